@@ -1,7 +1,8 @@
 """The command line: parses and presents, holds no logic.
 
 The packages hold the commands, by subject, and `output` renders their results. The loose modules are what all commands
-share: options (`common`), the way to hosts (`session`) and to Marathon (`connection`). No command imports another.
+share: options (`common`), `questions`, the way to hosts (`session`) and to Marathon (`connection`). No command imports
+another.
 
 Commands are imported when they are called, so that `mesosctl --help` costs little more than click itself.
 """
@@ -160,7 +161,7 @@ class LazyGroup(click.Group):
         try:
             return super().invoke(ctx)
         except MesosctlError as error:
-            from mesosctl.cli.outcome import print_error_document
+            from mesosctl.cli.envelope import print_error_document
 
             print_error_document(error)
             raise

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -11,15 +10,14 @@ from typing import Any, TypeVar
 
 import click
 
-from mesosctl.errors import ExitCode, MesosctlError, RefusedError, UsageError
+from mesosctl.cli.output import OWES_DOCUMENT, echo, text_hidden_by
+from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inventory.find import find_inventory
 from mesosctl.support.frozen import frozen
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 
 _META = "mesosctl.inventory"
-OWES_DOCUMENT = "mesosctl.owes_document"
-"""Key in click's `meta`: the context of a command on hosts that has yet to print the requested document."""
 
 
 def inventory_option(function: Function) -> Function:
@@ -132,11 +130,6 @@ class RunOptions:
     """`text`, `json` or `yaml`."""
     verbose: bool = False
 
-    @property
-    def for_programs(self) -> bool:
-        """Whether a document for programs is printed, as JSON or YAML."""
-        return self.output != "text"
-
 
 def change_options(function: Function) -> Function:
     """Adds --dry-run, --diff and --yes; the command gets them as `dry_run`, `diff` and `yes`."""
@@ -148,15 +141,23 @@ def run_options(function: Function) -> Function:
     return run_options_without()(function)
 
 
+def run_options_with_stages(function: Function) -> Function:
+    """`run_options` for a command whose --limit also takes stages."""
+    return _as_run_options(_RUN_OPTIONS | {"limit": _limit_option(with_stages=True)})(function)
+
+
 def run_options_without(*names: str) -> Callable[[Function], Function]:
     """`run_options` without the options for these fields: they make no sense for a command, or it has its own."""
-    options = {name: option for name, option in _RUN_OPTIONS.items() if name not in names}
+    return _as_run_options({name: option for name, option in _RUN_OPTIONS.items() if name not in names})
 
+
+def _as_run_options(options: dict[str, Callable[[Any], Any]]) -> Callable[[Function], Function]:
     def decorate(function: Function) -> Function:
         @functools.wraps(function)
         def inject(*args: Any, **kwargs: Any) -> Any:
-            given = {name: kwargs.pop(name) for name in options}
-            return function(*args, options=RunOptions(**given), **kwargs)
+            given = RunOptions(**{name: kwargs.pop(name) for name in options})
+            with text_hidden_by(given.output):
+                return function(*args, options=given, **kwargs)
 
         decorated: Any = inject
         for option in reversed(options.values()):
@@ -166,33 +167,31 @@ def run_options_without(*names: str) -> Callable[[Function], Function]:
     return decorate
 
 
-def limit_words(named: str | None, incomplete: str) -> list[str]:
+def limit_words(named: str | None, incomplete: str, *, with_stages: bool) -> list[str]:
     """Completions for --limit: hosts, roles and stages of the inventory."""
     from mesosctl.inventory.load import load_inventory
     from mesosctl.model import Role
     from mesosctl.tasks import STAGES
 
-    names = [*Role, *(stage.name for stage in STAGES)]
+    names = [*Role, *(stage.name for stage in STAGES if with_stages)]
     with suppress(MesosctlError):  # the command itself will say what is wrong
         names = [host.name for host in load_inventory(find_inventory(named), require_secrets=False).hosts] + names
     head, comma, last = incomplete.rpartition(",")
     return [f"{head}{comma}{name}" for name in dict.fromkeys(names) if name.startswith(last)]
 
 
-def _complete_limit(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    # click stops parsing at an incomplete option, and leaves the arguments after it in `args`
-    named = ctx.meta.get(_META) or next(iter(ctx.args), None)
-    return limit_words(named, incomplete)
+def _limit_option(*, with_stages: bool) -> Callable[[Function], Function]:
+    def complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
+        # click stops parsing at an incomplete option, and leaves the arguments after it in `args`
+        named = ctx.meta.get(_META) or next(iter(ctx.args), None)
+        return limit_words(named, incomplete, with_stages=with_stages)
+
+    others = ", roles or stages" if with_stages else " or roles"
+    text = f"Only these hosts (wildcards: * and ?){others}, separated by commas."
+    return click.option("-l", "--limit", multiple=True, metavar="NAMES", shell_complete=complete, help=text)
 
 
-limit_option = click.option(
-    "-l",
-    "--limit",
-    multiple=True,
-    metavar="NAMES",
-    shell_complete=_complete_limit,
-    help="Only these hosts (wildcards: * and ?), roles or stages, separated by commas.",
-)
+limit_option = _limit_option(with_stages=False)
 
 parallel_option = click.option(
     "--parallel",
@@ -236,64 +235,6 @@ _RUN_OPTIONS: dict[str, Callable[[Any], Any]] = {
 }
 
 
-def print_document(document: object, output: str) -> None:
-    """Print a document for programs; `output` is `json` or `yaml`."""
-    import json
-
-    if context := click.get_current_context(silent=True):
-        context.meta.pop(OWES_DOCUMENT, None)
-    if output == "yaml":
-        click.echo(yaml_text(document), nl=False)
-    else:
-        click.echo(json.dumps(document, indent=2))
-
-
-def yaml_text(document: object) -> str:
-    import json
-
-    import yaml
-
-    # what JSON would make of it: tuples are lists, and members of an enumeration are texts
-    plain = json.loads(json.dumps(document))
-    return yaml.safe_dump(plain, sort_keys=False, allow_unicode=True, default_flow_style=None, width=100)
-
-
-def would(change: str, output: str = "text") -> ExitCode:
-    """End the dry run of a command whose plan is one sentence, such as `write inventory.yaml`."""
-    if output == "text":
-        click.echo(f"would {change}")
-    else:
-        print_document({"would": change}, output)
-    return ExitCode.CHANGES_PENDING
-
-
-def name_cluster(name: str, source: object = "") -> None:
-    """Say which cluster a command is about to change. `source` is its inventory or its address."""
-    click.echo(f"Cluster: {name} ({source})" if source else f"Cluster: {name}", err=True)
-
-
-def about(cluster: str, question: str) -> str:
-    """The question with the name of the cluster that it concerns."""
-    words = (word.strip("?,.") for word in question.split())
-    return question if cluster in words else f"Cluster {cluster}: {question}"
-
-
-def confirm(question: str) -> None:
-    """Ask for confirmation. Raises RefusedError if the answer is no."""
-    click.echo()
-    if not click.confirm(question):
-        raise RefusedError("nothing was changed")
-
-
-def agree(question: str, yes: bool) -> None:
-    """Ask for confirmation unless --yes was given. Raises UsageError without a terminal, RefusedError for a no."""
-    if yes:
-        return
-    if not sys.stdin.isatty():
-        raise UsageError("confirmation needed, but standard input is not a terminal", fix="add --yes")
-    confirm(question)
-
-
 def treat_termination_as_interrupt() -> None:
     """So that a cancelled CI job or a closed terminal ends the command as orderly as Ctrl-C does."""
     import signal
@@ -308,4 +249,4 @@ def table(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> None:
     from mesosctl.cli.layout import columns  # not every command prints a table
 
     for line in columns(rows, fold):
-        click.echo(line)
+        echo(line)

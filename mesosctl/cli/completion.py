@@ -5,6 +5,8 @@ from __future__ import annotations
 import click
 from click.shell_completion import get_completion_class
 
+from mesosctl.cli.output import echo
+
 WHERE = {
     "bash": "mesosctl completion bash > /etc/bash_completion.d/mesosctl",
     "zsh": "mesosctl completion zsh > /usr/local/share/zsh/site-functions/_mesosctl",
@@ -19,4 +21,4 @@ def completion(shell: str) -> None:
     kind = get_completion_class(shell)
     assert kind is not None  # the three shells are click's own
     root = click.get_current_context().find_root().command
-    click.echo(kind(root, {}, "mesosctl", "_MESOSCTL_COMPLETE").source())
+    echo(kind(root, {}, "mesosctl", "_MESOSCTL_COMPLETE").source())

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import sys
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
@@ -12,8 +11,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
-from mesosctl.cli.common import about, agree, name_cluster
-from mesosctl.errors import UsageError
+from mesosctl.cli.output import name_cluster
 from mesosctl.inspection.apps.connection import PASSWORD_VARIABLE, ClusterConnection, LocalCluster, MarathonSelection
 
 if TYPE_CHECKING:
@@ -43,11 +41,6 @@ def announce(connection: ClusterConnection) -> None:
     name_cluster(connection.name, connection.source)
 
 
-def confirm_change(connection: ClusterConnection, question: str, yes: bool) -> None:
-    """Ask for confirmation of a change to this cluster. Raises UsageError, RefusedError."""
-    agree(about(connection.name, question), yes)
-
-
 def host_session(connection: ClusterConnection, options: RunOptions, *, needs_ssh: bool = True) -> Session:
     """The session of an operation on hosts that reaches the cluster's APIs this way. Raises UsageError."""
     from mesosctl.cli.session import Session
@@ -66,14 +59,10 @@ def _find_dev() -> LocalCluster | None:
 
 
 def _ask_password(name: str, server: str) -> str:
-    from mesosctl.cli.session import ask_secret
+    from mesosctl.cli.questions import ask_secret
 
-    if not sys.stdin.isatty():
-        raise UsageError(
-            f"cannot prompt for the password of {name}: standard input is not a terminal",
-            fix=f"set {PASSWORD_VARIABLE}, or pass --user {name}:env:VARIABLE",
-        )
-    return ask_secret(f"password of {name} at {server}").reveal()
+    fix = f"set {PASSWORD_VARIABLE}, or pass --user {name}:env:VARIABLE"
+    return ask_secret(f"password of {name}", detail=f"at {server}", fix=fix)
 
 
 def connection_options(function: Function) -> Function:

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 import click
 
+from mesosctl.cli.output import echo, screen
 from mesosctl.support.text import printable
 
 GAP = "  "
@@ -17,14 +18,26 @@ WORD = r"(?<=:) mesosctl [^,;]{1,60}$| *(?:`[^`]*`|[^ ])+"
 
 def say(text: str = "", *, colour: str | None = None, err: bool = False) -> None:
     """Print a line that may quote an app or the output of a task."""
-    click.echo(click.style(printable(text), fg=colour) if colour else printable(text), err=err)
+    echo(click.style(printable(text), fg=colour) if colour else printable(text), err=err)
+
+
+def tell(*lines: str, err: bool = False, always: bool = False) -> None:
+    """Print messages, fitted to the terminal. See `echo` for the options."""
+    for line in lines:
+        echo(fitted(line, err=err), err=err, always=always)
+
+
+def show_list(title: str, lines: Iterable[str]) -> None:
+    echo(title)
+    for line in lines:
+        echo(f"  {line}")
 
 
 def width(*, err: bool = False) -> int:
     """The number of characters that fit into a line of standard output, or of standard error."""
     import shutil  # it loads three compression libraries, and most commands print no table
 
-    stream = sys.stderr if err else sys.stdout
+    stream = sys.stderr if err else screen.stream
     return shutil.get_terminal_size((sys.maxsize, 40)).columns if stream.isatty() else sys.maxsize
 
 

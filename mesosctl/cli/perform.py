@@ -1,10 +1,14 @@
-"""Runs an operation on Marathon for a command: shows its plan, asks, applies it, and fills in the document."""
+"""Runs an operation on Marathon for a command: shows its plan, asks, applies it, and prints the document."""
 
 from __future__ import annotations
 
-from mesosctl.cli import outcome as envelope
-from mesosctl.cli.connection import announce, confirm_change
+from contextlib import closing
+
+from mesosctl.cli.connection import announce
+from mesosctl.cli.envelope import conclude, reporting_errors
+from mesosctl.cli.output import Fields
 from mesosctl.cli.output.operation import OperationView
+from mesosctl.cli.questions import about, confirm
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.base import E, MarathonOperation, P, R
@@ -19,7 +23,7 @@ def perform(
     yes: bool = False,
     quiet: bool = False,
 ) -> ExitCode:
-    """For a command that is `outcome.documented`. With `quiet` the cluster is not named. Raises MesosctlError."""
+    """For a command that is `documented`. With `quiet` the cluster is not named. Raises MesosctlError."""
     plan: P | None = None
     events: list[E] = []
     outcome: R | None = None
@@ -29,7 +33,10 @@ def perform(
             events.append(event)
         view.show_event(event)
 
-    try:
+    def fields() -> Fields:
+        return dict(view.document(plan, events, outcome))
+
+    with reporting_errors(fields), closing(view):
         if not quiet:
             announce(connection)
         plan = operation.plan(connection)
@@ -37,12 +44,11 @@ def perform(
         if plan.refusal:
             raise plan.refusal
         if dry_run:
-            return ExitCode.CHANGES_PENDING if plan.pending else ExitCode.OK
-        if plan.question:
-            confirm_change(connection, plan.question, yes)
-        outcome = operation.apply(plan, connection, emit)
-        view.show_outcome(outcome)
-        return ExitCode.OK
-    finally:
-        view.close()
-        envelope.note(**view.document(plan, events, outcome))
+            code = ExitCode.CHANGES_PENDING if plan.pending else ExitCode.OK
+        else:
+            if plan.question and not yes:
+                confirm(about(connection.name, plan.question))
+            outcome = operation.apply(plan, connection, emit)
+            view.show_outcome(outcome)
+            code = view.exit_code(outcome)
+    return conclude(code, fields)

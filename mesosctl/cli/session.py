@@ -2,35 +2,32 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-import click
-
-from mesosctl.cli import outcome
-from mesosctl.cli.common import RunOptions, about, confirm, name_cluster
-from mesosctl.cli.layout import fitted
-from mesosctl.cli.output import changes, display, summary
+from mesosctl.cli import envelope, questions
+from mesosctl.cli.common import RunOptions
+from mesosctl.cli.layout import fitted, tell
+from mesosctl.cli.output import Fields, display, echo, name_cluster, summary
+from mesosctl.cli.output.plan_view import PlanView
+from mesosctl.cli.present import present
 from mesosctl.engine.limit import Limit, parse
 from mesosctl.engine.run import Options, Run
-from mesosctl.engine.step import Step
-from mesosctl.errors import ExitCode, RefusedError, UsageError
+from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory, read
-from mesosctl.model import Cluster, Host, Secret
+from mesosctl.model import Cluster, Host
 from mesosctl.model.record import Record
-from mesosctl.model.report import Report, ReportListener, Status
-from mesosctl.operations import record, runner
-from mesosctl.operations.base import Operation, P, Plan, R
+from mesosctl.model.report import Report, ReportListener
+from mesosctl.operations import runner
+from mesosctl.operations.base import Operation, P, R
 from mesosctl.operations.context import Context
 from mesosctl.operations.events import Events
-from mesosctl.operations.workflow import IMAGES, PARTS
 from mesosctl.problems.accepted import Accepted
 from mesosctl.settings.problem import InvalidInventory
-from mesosctl.tasks import STAGES
+from mesosctl.tasks import STAGES, Stage
 from mesosctl.transport.prompts import Purpose, current_prompts
 
 if TYPE_CHECKING:
@@ -56,6 +53,8 @@ class Session(Events):
         self._requires_secrets = isinstance(inventory, Path)
         self._stages = stages
         self._bundle = bundle
+        self._planned: list[Fields] = []
+        self._written: list[Fields] = []
         cluster = load(inventory) if isinstance(inventory, Path) else inventory
         self.context = self._context_of(cluster)
         ask_passwords(options)
@@ -102,44 +101,37 @@ class Session(Events):
     def perform(
         self,
         operation: Operation[P, R],
+        view: PlanView[P, R],
         *,
         yes: bool,
         dry_run: bool,
-        diff: bool = False,
         accepted: Collection[str] = (),
-        show: Callable[[P], None] | None = None,
-    ) -> runner.Performed[P, R]:
-        """Perform an operation; see `runner.perform`. `show` prints its plan, by default the changes of its dry run."""
-        diffs = diff or dry_run
+    ) -> ExitCode:
+        """Perform an operation, and show it through a view; see `runner.perform`."""
 
-        def show_plan(plan: P) -> None:
-            if show:
-                show(plan)
-            else:
-                self.show_changes(plan, diffs=diffs)
+        def perform(show: Callable[[P], None]) -> runner.Performed[P, R]:
+            if view.needs_operator and not (yes or dry_run):
+                questions.require_operator(f"add {view.yes_option}, or --dry-run")
+            self._identify(dry_run=dry_run)
+            context = replace(self.context, diff=view.diff or dry_run, accepted=Accepted(accepted))
+            return runner.perform(operation, context, dry_run=dry_run, yes=yes, show=show)
 
+        return present(view, perform, dry_run=dry_run, shared_fields=lambda: self._fields(dry_run=dry_run))
+
+    def _identify(self, *, dry_run: bool) -> None:
         # The survey needs the name and the host keys, which the servers may know.
         if self.cluster.origins.is_unnamed or not all(host.host_keys for host in self.cluster.hosts):
             self.catch_up(only_if_behind=True)
         if not dry_run and not self._is_named:
             self._is_named = True
             name_cluster(self.cluster.name, self.cluster.path)
-        context = replace(self.context, diff=diffs, accepted=Accepted(accepted))
-        done = runner.perform(operation, context, dry_run=dry_run, yes=yes, show=show_plan)
-        if diff and done.outcome:
-            self.show_changes(Plan(steps=done.plan.steps, report=done.outcome.report), diffs=True)
-        return done
 
-    def expect_question(self, *, answered: bool, instead: str = "--yes, or --dry-run") -> None:
-        """Raise UsageError now, rather than after the plan, if the question could not be asked."""
-        if answered:
-            return
-        if not sys.stdin.isatty():
-            raise UsageError("confirmation needed, but standard input is not a terminal", fix=f"add {instead}")
-        if self.options.for_programs:
-            raise UsageError(
-                f"confirmation needed, but --output {self.options.output} shows no plan", fix=f"add {instead}"
-            )
+    def _fields(self, *, dry_run: bool) -> Fields:
+        fields: Fields = {"cluster": self.cluster.name}
+        # Plans count only in a dry run: otherwise the real run follows.
+        if runs := self._planned if dry_run else self._written:
+            fields["runs"] = runs
+        return fields
 
     def ask_for_logins(self) -> None:
         """Ask now for whatever the selected hosts need, and nothing later: forked processes cannot share answers."""
@@ -154,19 +146,6 @@ class Session(Events):
             run.on_hosts("login", run.hosts, become_root)
         prompts.terminal = None
 
-    def apply(
-        self,
-        operation: Operation[P, R],
-        *,
-        yes: bool,
-        dry_run: bool,
-        diff: bool = False,
-        accepted: Collection[str] = (),
-    ) -> ExitCode:
-        """Perform an operation that one report describes, and print its summary."""
-        self.expect_question(answered=yes or dry_run)
-        return self.finish(self.perform(operation, yes=yes, dry_run=dry_run, diff=diff, accepted=accepted).report)
-
     @contextmanager
     def run(self, action: str) -> Iterator[Run]:
         """A read-only `Run` on the selected hosts. Ctrl-C ends the body, and the run's report says `interrupted`."""
@@ -176,25 +155,6 @@ class Session(Events):
                 yield run
             except KeyboardInterrupt:
                 run.report.interrupted = True
-
-    def finish(self, report: Report | None) -> ExitCode:
-        """Print the summary of a run, or its JSON document, and return the exit code."""
-        if not report:
-            return ExitCode.OK
-        summary.show(report, self.options)
-        return exit_code(report)
-
-    def show_changes(self, plan: Plan, *, diffs: bool) -> None:
-        """Print the changes in the report of a plan, if it has one."""
-        if not plan.report or self.options.for_programs:
-            return
-        titles = _titles(plan.steps)
-        if diffs or self.options.verbose:
-            lines = changes.lines(plan.report, titles, diffs=diffs)
-        else:
-            lines = changes.overview(plan.report, titles)
-        for line in lines:
-            click.echo(line)
 
     def status(self) -> ClusterStatus:
         """Ask the hosts what runs on them."""
@@ -209,44 +169,33 @@ class Session(Events):
         return status
 
     def watch(
-        self, title: str, hosts: Sequence[str], stages: Sequence[str], *, quiet: bool
+        self, title: str, hosts: Sequence[str], stages: Sequence[Stage], *, quiet: bool
     ) -> AbstractContextManager[ReportListener]:
         return display.watch(title, hosts, stages, self.options, quiet=quiet)
 
     def ran(self, report: Report, *, writes: bool) -> None:
-        if outcome.wants_run(writes=writes):
-            outcome.add("runs", **summary.document(report))
+        if envelope.is_requested():
+            runs = self._written if writes else self._planned
+            runs.append(summary.document(report))  # now, because the operation may add later runs to this report
 
     def say(self, text: str) -> None:
-        """Print text for people, unless standard output is for a document that says the same."""
-        if not self.options.for_programs:
-            click.echo(fitted(text))
+        tell(text)
 
     def warn(self, text: str) -> None:
-        click.echo(fitted(text, err=True), err=True)
+        tell(text, err=True)
 
     def confirm(self, question: str, answer: str) -> None:
-        self.expect_question(answered=False, instead="--yes")
-        question = about(self.cluster.name, question)
-        if not answer:
-            confirm(question)
-            return
-        click.echo()
-        if click.prompt(question, default="", show_default=False) != answer:
-            raise RefusedError(f"that is not {answer}; nothing was changed")
-
-
-def _titles(steps: Sequence[Step]) -> dict[str, str]:
-    return {stage.name: stage.title for stage in (record.STAGE, PARTS, *(step.stage for step in steps), IMAGES)}
+        questions.confirm(questions.about(self.cluster.name, question), answer)
 
 
 def ask_passwords(options: RunOptions) -> None:
     """Ask now for the passwords of -k and -K, instead of when a host wants them."""
+    fix = "set it in the inventory: ssh.password or ssh.sudo_password, as env:NAME or file:PATH"
     typed = current_prompts().typed_ahead
     if options.ask_login and Purpose.LOGIN not in typed:
-        typed[Purpose.LOGIN] = ask_secret("login password").reveal()
+        typed[Purpose.LOGIN] = questions.ask_secret("login password", fix=fix)
     if options.ask_sudo and Purpose.SUDO not in typed:
-        typed[Purpose.SUDO] = ask_secret("sudo password").reveal()
+        typed[Purpose.SUDO] = questions.ask_secret("sudo password", fix=fix)
 
 
 def load(inventory: Path, *, require_secrets: bool = True) -> Cluster:
@@ -255,24 +204,5 @@ def load(inventory: Path, *, require_secrets: bool = True) -> Cluster:
     if loaded.cluster is None:
         raise InvalidInventory(inventory, loaded.problems)
     for warning in loaded.warnings:
-        click.echo(fitted(str(warning), err=True), err=True)
+        echo(fitted(str(warning), err=True), err=True)
     return loaded.cluster
-
-
-def exit_code(report: Report) -> ExitCode:
-    """The exit code for a report."""
-    if report.interrupted:
-        return ExitCode.INTERRUPTED
-    if report.failed:
-        return ExitCode.FAILED
-    return ExitCode.CHANGES_PENDING if report.count(Status.PENDING) else ExitCode.OK
-
-
-def ask_secret(question: str) -> Secret:
-    """Prompt for a secret. Raises UsageError without a terminal."""
-    if not sys.stdin.isatty():
-        raise UsageError(
-            f"cannot prompt for the {question}: standard input is not a terminal",
-            fix="set it in the inventory: ssh.password or ssh.sudo_password, as env:NAME or file:PATH",
-        )
-    return Secret("asked", click.prompt(question[0].upper() + question[1:], hide_input=True, err=True))

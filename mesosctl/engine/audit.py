@@ -121,6 +121,14 @@ def _join(run: dict[str, Any], part: dict[str, Any]) -> None:
     run["result"] = "failed" if run["failed_hosts"] else "ok"
 
 
+def joined(own: list[dict[str, Any]], others: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Merge this machine's runs with those that hosts recorded. Only the hosts know what a killed run has changed."""
+    known = {record["run"]: record for record in own}
+    for record in others:
+        known[record["run"]] = record | known.get(record["run"], {})
+    return sorted(known.values(), key=lambda record: str(record.get("time", "")))
+
+
 def from_hosts(run: Run) -> list[dict[str, Any]]:
     """The runs that the run's hosts have recorded, oldest first, as `records` returns them. Hosts that cannot
     be reached are in the run's report."""

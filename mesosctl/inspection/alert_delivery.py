@@ -7,6 +7,7 @@ import re
 import secrets
 import time
 from collections import Counter
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from mesosctl.engine.probe import ask_one
@@ -14,6 +15,7 @@ from mesosctl.engine.run import Run
 from mesosctl.errors import UsageError
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.report import Report
 from mesosctl.tasks.monitoring import alertmanager, configuration
 
 PATIENCE = 120
@@ -33,6 +35,16 @@ class AlertDelivery:
     """Whether all receivers of this kind have accepted the alert."""
     message: str = ""
     """Why not."""
+
+
+@dataclass(frozen=True, slots=True)
+class AlertTest:
+    deliveries: Sequence[AlertDelivery]
+    report: Report
+
+    @property
+    def has_passed(self) -> bool:
+        return not self.report.failures and all(delivery.delivered for delivery in self.deliveries)
 
 
 def senders(cluster: Cluster, selected: tuple[Host, ...]) -> list[Host]:

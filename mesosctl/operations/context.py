@@ -24,7 +24,7 @@ from mesosctl.operations.refusals import refuse
 from mesosctl.problems.accepted import Accepted
 from mesosctl.resources.program import Mode
 from mesosctl.settings.problem import InvalidInventory
-from mesosctl.tasks import Effect
+from mesosctl.tasks import Effect, Stage
 from mesosctl.tasks.safety_checks import identity
 from mesosctl.transport import Transport
 
@@ -194,7 +194,7 @@ class Context:
         With `final` the operation is done with these hosts, and their last program releases their locks. That saves a
         round trip, and is the only way if the run removes the key that we log in with.
         """
-        stages = [step.stage.name for step in steps]
+        stages = [step.stage for step in steps]
         with self._run(stages, writes=mode.write, quiet=not mode.write, final=final) as run:
             try:
                 cluster, facts = self._admit(run, steps, mode)
@@ -267,7 +267,7 @@ class Context:
     @contextmanager
     def _run(
         self,
-        stages: Sequence[str],
+        stages: Sequence[Stage],
         *,
         writes: bool,
         quiet: bool,
@@ -315,7 +315,7 @@ class Context:
             options=self.options,
         )
 
-    def _watch(self, stages: Sequence[str], *, quiet: bool) -> AbstractContextManager[ReportListener]:
+    def _watch(self, stages: Sequence[Stage], *, quiet: bool) -> AbstractContextManager[ReportListener]:
         names = [host.name for host in self.limit.hosts]
         return self.events.watch(f"{self.action} {self.cluster.name}", names, stages, quiet=quiet)
 

@@ -7,13 +7,14 @@ from contextlib import AbstractContextManager, nullcontext
 
 from mesosctl.errors import RefusedError
 from mesosctl.model.report import Report, ReportListener, Silent
+from mesosctl.tasks import Stage
 
 
 class Events:
     """Shows nothing and confirms nothing. The command line overrides every method."""
 
     def watch(
-        self, title: str, hosts: Sequence[str], stages: Sequence[str], *, quiet: bool
+        self, title: str, hosts: Sequence[str], stages: Sequence[Stage], *, quiet: bool
     ) -> AbstractContextManager[ReportListener]:
         """A listener for one run. `quiet` is for a run whose result matters more than its progress."""
         return nullcontext(Silent())

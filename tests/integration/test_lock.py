@@ -31,6 +31,7 @@ import sys, click
 from pathlib import Path
 from mesosctl import cli
 from mesosctl.cli.common import RunOptions
+from mesosctl.cli.output.plan_view import ReportView
 from mesosctl.cli.session import Session
 from mesosctl.engine.step import Step
 from mesosctl.operations.base import StepsOperation
@@ -42,7 +43,7 @@ def patch():
     command = Command(name="the step", check="[ -e {ROOT}/done ]", apply=sys.argv[2])
     steps = [Step(Stage("patch", "Patch", ()), lambda *_: [command])]
     session = Session(Path(sys.argv[1]), RunOptions(limit=("h2",)))
-    return session.apply(StepsOperation(action="patch", steps=steps), yes=True, dry_run=False)
+    return session.perform(StepsOperation(action="patch", steps=steps), ReportView(session), yes=True, dry_run=False)
 
 cli.root = patch
 cli.main([])

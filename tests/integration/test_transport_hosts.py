@@ -95,7 +95,7 @@ def test_scan_agree_connect(call: Call, inventory: Path, servers: list[Sshd], tm
 
 
 def test_answer_no(call: Call, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("mesosctl.cli.setup.hosts.terminal", lambda: True)
+    monkeypatch.setattr("mesosctl.cli.questions.has_terminal", lambda: True)
     assert isinstance(call("trust", answer="n\n").exception, RefusedError)
     assert not (tmp_path / "state/demo/known_hosts").exists()
     assert call("trust", answer="y\n").return_value == ExitCode.OK

@@ -13,7 +13,7 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.security import vault
 from tests.bench.startup import inventory
 
-OWN_MODULES = 47
+OWN_MODULES = 48
 OF_TASKS = {"mesosctl.tasks", "mesosctl.tasks.ports"}
 OF_TASKS |= {"mesosctl.tasks.sections.ingress", "mesosctl.tasks.sections.monitoring"}
 PACKAGES = {"cli", "errors", "inventory", "model", "settings", "support", "tasks"}

@@ -2,24 +2,22 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from pathlib import Path
 
 import click
 
-from mesosctl.cli.common import (
-    RunOptions,
-    dry_run_option,
-    inventory_option,
-    output_option,
-    print_document,
-    run_options,
-    yes_option,
-)
+from mesosctl.cli.common import RunOptions, dry_run_option, inventory_option, output_option, run_options, yes_option
+from mesosctl.cli.output import echo, render
+from mesosctl.cli.output.plan_view import ReportView
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
+from mesosctl.model import Cluster
 from mesosctl.model.state import ClusterState
-from mesosctl.operations.access.keys import PushKeys, RevokeKeys, RevokeOperator, RotateKeys
+from mesosctl.operations.access.keys import PushKeys, RevokeKeys, RevokeOperator, RotatedKeys, RotateKeys
+from mesosctl.operations.base import Plan
+from mesosctl.operations.runner import Performed
 from mesosctl.support.text import host_list
 
 NAMES_SHOWN = 60
@@ -45,7 +43,8 @@ def push(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCode:
 
     The first login can use a password: from the inventory, or typed on a terminal.
     """
-    return Session(inventory, options).apply(PushKeys(), yes=True, dry_run=dry_run)
+    session = Session(inventory, options)
+    return session.perform(PushKeys(), ReportView(session), yes=True, dry_run=dry_run)
 
 
 @keys.command()
@@ -59,23 +58,28 @@ def rotate(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCode:
     accept the new key. Until then the old keys stay in use; run the same command again to finish.
     """
     session = Session(inventory, options)
-    done = session.perform(RotateKeys(), yes=True, dry_run=dry_run)
-    code = session.finish(done.report)
-    if not (done.outcome and done.report and done.report.failed):
-        return code
-    failed = host_list(done.report.failures, NAMES_SHOWN)
-    if done.outcome.adopted:
-        session.warn(
-            f"\nThe new keys are in use. {failed} still accept the old ones too. To finish, run\n"
-            f"    mesosctl keys push {inventory}"
-        )
-    else:
-        why = "it was interrupted" if done.report.interrupted else f"{failed} did not accept the new keys"
-        session.warn(
-            f"\nNot rotated yet: {why}. All hosts still accept the old keys.\n"
-            "Run it again once the hosts are back or removed from the inventory."
-        )
-    return code
+    return session.perform(RotateKeys(), KeyRotationView(session, inventory), yes=True, dry_run=dry_run)
+
+
+@dataclass
+class KeyRotationView(ReportView[Plan, RotatedKeys]):
+    inventory: Path
+
+    def show_advice(self, done: Performed[Plan, RotatedKeys], code: ExitCode) -> None:
+        if not (done.outcome and done.report and done.report.failed):
+            return
+        failed = host_list(done.report.failures, NAMES_SHOWN)
+        if done.outcome.adopted:
+            self.session.warn(
+                f"\nThe new keys are in use. {failed} still accept the old ones too. To finish, run\n"
+                f"    mesosctl keys push {self.inventory}"
+            )
+        else:
+            why = "it was interrupted" if done.report.interrupted else f"{failed} did not accept the new keys"
+            self.session.warn(
+                f"\nNot rotated yet: {why}. All hosts still accept the old keys.\n"
+                "Run it again once the hosts are back or removed from the inventory."
+            )
 
 
 @keys.command()
@@ -96,8 +100,8 @@ def revoke(inventory: Path, operator: str | None, dry_run: bool, yes: bool, opti
     """
     session = Session(inventory, options)
     if operator:
-        return session.apply(RevokeOperator(operator), yes=True, dry_run=dry_run)
-    return session.apply(RevokeKeys(), yes=yes, dry_run=dry_run)
+        return session.perform(RevokeOperator(operator), ReportView(session), yes=True, dry_run=dry_run)
+    return session.perform(RevokeKeys(), ReportView(session), yes=yes, dry_run=dry_run)
 
 
 @keys.command()
@@ -105,9 +109,13 @@ def revoke(inventory: Path, operator: str | None, dry_run: bool, yes: bool, opti
 @output_option
 def show(inventory: Path, output: str) -> None:
     """Show the public keys and their fingerprints."""
+    cluster = load_inventory(inventory, require_secrets=False)
+    render(cluster, output, text=_show_keys, document=_public_keys)
+
+
+def _public_keys(cluster: Cluster) -> list[dict[str, str]]:
     from mesosctl.transport.host_keys import parse_key
 
-    cluster = load_inventory(inventory, require_secrets=False)
     state = ClusterState(cluster.state_dir)
     listed = []
     for name, path, public in (
@@ -116,10 +124,12 @@ def show(inventory: Path, output: str) -> None:
     ):
         key = parse_key(public, str(path))
         listed.append({"key": name, "file": str(path), "public": public, "fingerprint": key.fingerprint if key else ""})
-    if output != "text":
-        print_document(listed, output)
-    elif not cluster.keys.operator_public:
-        click.echo(f"{cluster.name} has no keys yet; create them with: mesosctl keys push", err=True)
-    else:
-        for one in listed:
-            click.echo(f"{one['key']}: {one['fingerprint']}\n  {one['file']}\n  {one['public']}")
+    return listed
+
+
+def _show_keys(cluster: Cluster) -> None:
+    if not cluster.keys.operator_public:
+        echo(f"{cluster.name} has no keys yet; create them with: mesosctl keys push", err=True)
+        return
+    for key in _public_keys(cluster):
+        echo(f"{key['key']}: {key['fingerprint']}\n  {key['file']}\n  {key['public']}")

@@ -2,32 +2,44 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import click
 
-from mesosctl.cli import outcome
-from mesosctl.cli.common import RunOptions, accept_option, dry_run_option, inventory_option, run_options, yes_option
-from mesosctl.cli.output import summary
+from mesosctl.cli.common import (
+    RunOptions,
+    accept_option,
+    dry_run_option,
+    inventory_option,
+    run_options_with_stages,
+    yes_option,
+)
+from mesosctl.cli.envelope import documented
+from mesosctl.cli.layout import tell
+from mesosctl.cli.output import Fields, summary
+from mesosctl.cli.output.plan_view import ClusterView
 from mesosctl.cli.output.rotation import pause_option, paused_lines
 from mesosctl.cli.output.status_table import login_lines
 from mesosctl.cli.session import STAGE_NAMES, Session
 from mesosctl.errors import ExitCode, UsageError
-from mesosctl.operations.access.secure import Secure, SecureChange, SecurePlan, not_rotated
+from mesosctl.model import Cluster
+from mesosctl.model.report import Report
+from mesosctl.operations.access.secure import Rotated, Secure, SecureChange, SecurePlan, not_rotated
+from mesosctl.operations.runner import Performed
 
 EXPORT = "mesosctl state export FILE, to keep a copy of the new keys"
 
 
 @click.command(short_help="Turn on passwords and TLS, even in a running cluster.")
-@outcome.documented("secure")
+@documented("secure")
 @inventory_option
 @dry_run_option
 @click.option("--rotate", is_flag=True, help="Replace the certificate authority, certificates and generated passwords.")
 @pause_option
 @yes_option
 @accept_option
-@run_options
+@run_options_with_stages
 def secure(
     inventory: Path, dry_run: bool, rotate: bool, pause: bool, yes: bool, accepted: tuple[str, ...], options: RunOptions
 ) -> ExitCode:
@@ -44,44 +56,64 @@ def secure(
     if pause and not rotate:
         raise UsageError("only a rotation can pause", fix="add --rotate")
     session = Session(inventory, options, stages=STAGE_NAMES)
-    session.expect_question(answered=yes or dry_run)
-    operation, name = Secure(session.cluster, rotate=rotate, pause=pause), session.cluster.name
-    outcome.note(cluster=name, new_keys=operation.makes_keys, runs=[], change=str(operation.change))
-    if operation.change is SecureChange.ROTATE:
-        outcome.note(hosts_to_restart=[host.name for host in session.cluster.hosts])
-    elif rotate:
-        session.say(f"{name} is not secured yet, so this will secure it instead of rotating its keys.")
-
-    def show(plan: SecurePlan) -> None:
-        session.show_changes(plan, diffs=dry_run)
-        _announce(session, operation.change, plan, inventory)
-
-    done = session.perform(operation, yes=yes, dry_run=dry_run, accepted=accepted, show=show)
-    if done.outcome and done.outcome.is_paused:
-        outcome.note(paused=True)
-        session.say("\n".join(paused_lines(session.cluster, "secure --rotate")))
-        return ExitCode.OK
-    if operation.change is SecureChange.BOOTSTRAP and (report := done.report):
-        outcome.note(**summary.document(report))
-        if (code := session.finish(report)) is not ExitCode.OK:
-            return code
-    elif dry_run:
-        return ExitCode.CHANGES_PENDING
-    for line in login_lines(replace(session.cluster, secure=True)):
-        session.say(line)
-    session.say(f"\nNext: {EXPORT if operation.makes_keys and not dry_run else 'mesosctl status'}")
-    return ExitCode.OK
+    operation = Secure(session.cluster, rotate=rotate, pause=pause)
+    if rotate and operation.change is not SecureChange.ROTATE:
+        tell(f"{session.cluster.name} is not secured yet, so this will secure it instead of rotating its keys.")
+    view = SecureView(session, operation.change, makes_keys=operation.makes_keys, dry_run=dry_run)
+    return session.perform(operation, view, yes=yes, dry_run=dry_run, accepted=accepted)
 
 
-def _announce(session: Session, change: SecureChange, plan: SecurePlan, inventory: Path) -> None:
-    name = session.cluster.name
+@dataclass
+class SecureView(ClusterView[SecurePlan, Rotated]):
+    change: SecureChange
+    makes_keys: bool
+    dry_run: bool
+    needs_operator = True
+
+    def show_plan(self, plan: SecurePlan, *, dry_run: bool) -> None:
+        self.show_changes(plan, diffs=dry_run)
+        _announce(self.cluster, self.change, plan)
+
+    def show_result(self, done: Performed[SecurePlan, Rotated]) -> None:
+        if done.outcome and done.outcome.is_paused:
+            tell(*paused_lines(self.cluster, "secure --rotate"))
+            return
+        if report := self._report(done):
+            summary.show(report, self.session.options)
+        if self.exit_code(done) is ExitCode.OK:
+            tell(*login_lines(replace(self.cluster, secure=True)))
+            tell(f"\nNext: {EXPORT if self.makes_keys and not self.dry_run else 'mesosctl status'}")
+
+    def exit_code(self, done: Performed[SecurePlan, Rotated]) -> ExitCode:
+        if report := self._report(done):
+            return summary.exit_code(report)
+        return ExitCode.CHANGES_PENDING if self.dry_run else ExitCode.OK
+
+    def document(self, plan: SecurePlan | None, outcome: Rotated | None) -> Fields:
+        fields: Fields = {"new_keys": self.makes_keys, "runs": [], "change": str(self.change)}
+        if self.change is SecureChange.ROTATE:
+            fields["hosts_to_restart"] = [host.name for host in self.cluster.hosts]
+        if outcome and outcome.is_paused:
+            fields["paused"] = True
+        elif plan and (outcome or self.dry_run or not plan.pending):
+            report = self._report(Performed(plan, outcome))
+            fields |= summary.document(report) if report else {}
+        return fields
+
+    def _report(self, done: Performed[SecurePlan, Rotated]) -> Report | None:
+        """Return the report that stands for the operation. Only a bootstrap has one: the others take several runs."""
+        return done.report if self.change is SecureChange.BOOTSTRAP else None
+
+
+def _announce(cluster: Cluster, change: SecureChange, plan: SecurePlan) -> None:
+    name = cluster.name
     if change is SecureChange.ROTATE:
-        session.say(f"This will replace the certificate authority, certificates and generated passwords of {name}.")
-        if kept := not_rotated(session.cluster):
-            session.say(f"These will stay valid; replace them yourself: {', '.join(kept)}")
-        session.say("Services will restart one at a time, three times. Tasks will keep running.")
+        tell(f"This will replace the certificate authority, certificates and generated passwords of {name}.")
+        if kept := not_rotated(cluster):
+            tell(f"These will stay valid; replace them yourself: {', '.join(kept)}")
+        tell("Services will restart one at a time, three times. Tasks will keep running.")
     elif change is SecureChange.TURN_ON:
-        session.say(f"\n{inventory.name}: secure: true")
+        tell(f"\n{cluster.path.name}: secure: true")
     if plan.is_running:
-        session.say("Services will restart one at a time, twice (ZooKeeper up to three times).")
-        session.say("Tasks will keep running.")
+        tell("Services will restart one at a time, twice (ZooKeeper up to three times).")
+        tell("Tasks will keep running.")

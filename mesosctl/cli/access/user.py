@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import sys
+from dataclasses import dataclass
 from pathlib import Path
 
 import click
 
-from mesosctl.cli import outcome
 from mesosctl.cli.common import (
     RunOptions,
     dry_run_option,
@@ -16,13 +16,19 @@ from mesosctl.cli.common import (
     table,
     yes_option,
 )
-from mesosctl.cli.session import Session, exit_code
+from mesosctl.cli.envelope import conclude, documented
+from mesosctl.cli.output import Fields, echo
+from mesosctl.cli.output.plan_view import ClusterView
+from mesosctl.cli.output.summary import exit_code
+from mesosctl.cli.session import Session
 from mesosctl.clients import endpoints
 from mesosctl.errors import ExitCode
 from mesosctl.model import Cluster, Role
 from mesosctl.model.report import Report
 from mesosctl.model.users import LEVELS, Level, UserRecord
 from mesosctl.operations.access.users import AddUser, RemoveUser, UserPlan, current_users
+from mesosctl.operations.base import Outcome
+from mesosctl.operations.runner import Performed
 from mesosctl.support.text import host_list
 
 host_options = run_options_without("limit", "timeout", "step_timeout", "output")
@@ -37,7 +43,7 @@ def user() -> None:
 
 
 @user.command(short_help="Add a login, and print what its owner needs to connect.")
-@outcome.documented("user add")
+@documented("user add")
 @click.argument("name")
 @click.option("--level", type=click.Choice(LEVELS), required=True, help="What the login may do.")
 @click.option("--group", "groups", multiple=True, metavar="ID", help="A group that deploy may change; repeatable.")
@@ -67,29 +73,55 @@ def add(
     chosen = sys.stdin.read().rstrip("\r\n") if password_stdin else None
     operation = AddUser(name=name, level=level, groups=groups, chosen=chosen, may_replace=replace)
     session = Session(inventory, options)
-    cluster = session.cluster
+    view = AddUserView(session, None if password_stdin else operation.password)
+    return session.perform(operation, view, yes=yes, dry_run=dry_run)
 
-    def show(plan: UserPlan) -> None:
-        outcome.note(cluster=cluster.name, user=_document(plan.user))
+
+class UserView(ClusterView[UserPlan, Outcome]):
+    def exit_code(self, done: Performed[UserPlan, Outcome]) -> ExitCode:
+        return exit_code(done.report) if done.report else ExitCode.CHANGES_PENDING
+
+    def document(self, plan: UserPlan | None, outcome: Outcome | None) -> Fields:
+        fields: Fields = {"user": _document(plan.user)} if plan else {}
+        if outcome and outcome.report:
+            fields["missing_on"] = sorted(outcome.report.failures)
+        return fields
+
+
+@dataclass
+class AddUserView(UserView):
+    generated_password: str | None
+
+    def show_plan(self, plan: UserPlan, *, dry_run: bool) -> None:
+        name = plan.user.name
         if plan.question:
-            click.echo(
-                f"{name} will get a new password and the level {_rights(plan.user)}. The old one will stop working."
-            )
+            echo(f"{name} will get a new password and the level {_rights(plan.user)}. The old one will stop working.")
         elif dry_run:
-            click.echo(f"{name} will be added with the level {_rights(plan.user)}.")
+            echo(f"{name} will be added with the level {_rights(plan.user)}.")
 
-    done = session.perform(operation, yes=yes, dry_run=dry_run, show=show)
-    if not done.report:
-        return ExitCode.CHANGES_PENDING
-    click.echo(f"Added {name} with the level {_rights(done.plan.user)}.")
-    _introduce(cluster, name, None if password_stdin else operation.password)
-    if level == "deploy" and not cluster.hardening.task_user:
-        click.echo(f'\nApps run as root by default here, so the commands of {name} need "user": "nobody".')
-    return _finish(done.report, f"{name} cannot log in there yet", "mesosctl bootstrap")
+    def show_outcome(self, plan: UserPlan, outcome: Outcome) -> None:
+        assert outcome.report
+        name = plan.user.name
+        echo(f"Added {name} with the level {_rights(plan.user)}.")
+        _introduce(self.cluster, name, self.generated_password)
+        if plan.user.level == "deploy" and not self.cluster.hardening.task_user:
+            echo(f'\nApps run as root by default here, so the commands of {name} need "user": "nobody".')
+        _show_failures(outcome.report, f"{name} cannot log in there yet", "mesosctl bootstrap")
+
+    def document(self, plan: UserPlan | None, outcome: Outcome | None) -> Fields:
+        fields = super().document(plan, outcome)
+        if outcome:
+            fields |= {
+                "password": self.generated_password,
+                "marathons": _marathons(self.cluster),
+                "masters": endpoints.masters(self.cluster),
+                "ca": endpoints.authorities(self.cluster),
+            }
+        return fields
 
 
 @user.command(short_help="Remove a login, and close its connections.")
-@outcome.documented("user remove")
+@documented("user remove")
 @click.argument("name")
 @inventory_only_option
 @dry_run_option
@@ -101,30 +133,34 @@ def remove(name: str, inventory: Path, dry_run: bool, yes: bool, options: RunOpt
     Exits with 1 if a host still accepts the login; run it again when that host is back.
     """
     session = Session(inventory, options)
-    session.expect_question(answered=yes or dry_run)
+    return session.perform(RemoveUser(name), RemoveUserView(session, yes), yes=yes, dry_run=dry_run)
 
-    def show(plan: UserPlan) -> None:
-        outcome.note(cluster=session.cluster.name, user=_document(plan.user))
-        if dry_run or not yes:
-            click.echo(f"{name}, with the level {_rights(plan.user)}, will no longer be able to log in.")
 
-    report = session.perform(RemoveUser(name), yes=yes, dry_run=dry_run, show=show).report
-    if not report:
-        return ExitCode.CHANGES_PENDING
-    if exit_code(report) is ExitCode.OK:
-        click.echo(f"Removed {name}.")
-    return _finish(report, f"{name} can still log in there", f"mesosctl user remove {name}")
+@dataclass
+class RemoveUserView(UserView):
+    yes: bool
+    needs_operator = True
+
+    def show_plan(self, plan: UserPlan, *, dry_run: bool) -> None:
+        if dry_run or not self.yes:
+            echo(f"{plan.user.name}, with the level {_rights(plan.user)}, will no longer be able to log in.")
+
+    def show_outcome(self, plan: UserPlan, outcome: Outcome) -> None:
+        assert outcome.report
+        name = plan.user.name
+        if exit_code(outcome.report) is ExitCode.OK:
+            echo(f"Removed {name}.")
+        _show_failures(outcome.report, f"{name} can still log in there", f"mesosctl user remove {name}")
 
 
 @user.command("list")
-@outcome.documented("user list")
+@documented("user list")
 @inventory_only_option
 @host_options
 def list_(inventory: Path, options: RunOptions) -> ExitCode:
     """List the users, including those added from other control machines."""
     session = Session(inventory, options)
     users = [account for account in current_users(session.context) if account.is_active]
-    outcome.note(cluster=session.cluster.name, users=[_document(account) for account in users])
     if users:
         rows = (
             (account.name, account.level, " ".join(account.groups), account.changed[:16].replace("T", " "))
@@ -132,34 +168,35 @@ def list_(inventory: Path, options: RunOptions) -> ExitCode:
         )
         table([("NAME", "LEVEL", "GROUPS", "CHANGED (UTC)"), *rows])
     else:
-        click.echo(f"{session.cluster.name} has no users. Add one: mesosctl user add NAME --level LEVEL")
-    return ExitCode.OK
+        echo(f"{session.cluster.name} has no users. Add one: mesosctl user add NAME --level LEVEL")
+    return conclude(ExitCode.OK, lambda: {"cluster": session.cluster.name, "users": list(map(_document, users))})
+
+
+def _marathons(cluster: Cluster) -> list[str]:
+    return endpoints.urls(cluster) if cluster.with_role(Role.MARATHON) else []
 
 
 def _introduce(cluster: Cluster, name: str, password: str | None) -> None:
     """Print what a machine without inventory and SSH needs, as lines for a shell."""
-    marathons = endpoints.urls(cluster) if cluster.with_role(Role.MARATHON) else []
+    marathons = _marathons(cluster)
     masters, authorities, file = endpoints.masters(cluster), endpoints.authorities(cluster), f"{cluster.name}-ca.pem"
-    outcome.note(password=password, marathons=marathons, masters=masters, ca=authorities)
     warning = "The password will not be shown again. " if password else ""
-    click.echo(f"{warning}On a laptop or in a CI job:\n")
-    click.echo(f"cat >{file} <<'END'\n{authorities}END")
-    click.echo(f'export MESOSCTL_CA_FILE="$PWD/{file}"')
-    click.echo(f"export MESOSCTL_USER={name} MESOSCTL_PASSWORD={password or '…'}")
+    echo(f"{warning}On a laptop or in a CI job:\n")
+    echo(f"cat >{file} <<'END'\n{authorities}END")
+    echo(f'export MESOSCTL_CA_FILE="$PWD/{file}"')
+    echo(f"export MESOSCTL_USER={name} MESOSCTL_PASSWORD={password or '…'}")
     if marathons:
-        click.echo(f"export MESOSCTL_MARATHON={','.join(marathons)}")
-        click.echo("mesosctl app list")
-    click.echo(f"\nThe same login opens the pages: {' and '.join(marathons[:1] + masters[:1])}")
+        echo(f"export MESOSCTL_MARATHON={','.join(marathons)}")
+        echo("mesosctl app list")
+    echo(f"\nThe same login opens the pages: {' and '.join(marathons[:1] + masters[:1])}")
 
 
-def _finish(report: Report, consequence: str, command: str) -> ExitCode:
-    outcome.note(missing_on=sorted(report.failures))
+def _show_failures(report: Report, consequence: str, command: str) -> None:
     for name, failure in report.failures.items():
-        click.echo(f"{name}: {failure.cause}: {failure.message}", err=True)
+        echo(f"{name}: {failure.cause}: {failure.message}", err=True)
     if report.failures or report.interrupted:
         hosts = "some hosts" if report.interrupted else host_list(list(report.failures), 60)
-        click.echo(f"The change has not reached {hosts}: {consequence}.\n  → to finish it, run: {command}", err=True)
-    return exit_code(report)
+        echo(f"The change has not reached {hosts}: {consequence}.\n  → to finish it, run: {command}", err=True)
 
 
 def _rights(user: UserRecord) -> str:

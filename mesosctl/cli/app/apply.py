@@ -6,11 +6,12 @@ from collections.abc import Mapping, Sequence
 
 import click
 
-from mesosctl.cli import outcome
 from mesosctl.cli.app.options import force_option, release_options, rollback_option
 from mesosctl.cli.common import yes_option
+from mesosctl.cli.envelope import documented
 from mesosctl.cli.layout import say
-from mesosctl.cli.output.apps import AppsView, Fields, will
+from mesosctl.cli.output import Fields
+from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.jobs import ApplyJobsView
 from mesosctl.cli.output.verdict import accept_mistake_option, findings_document
@@ -26,7 +27,7 @@ from mesosctl.operations.apps.tracking import WaitOptions
 
 
 @click.command(short_help="Create or replace apps, pods and groups from files; roll back if that fails.")
-@outcome.documented("app apply")
+@documented("app apply")
 @click.argument("files", metavar="FILE...", nargs=-1, required=True, type=click.Path(allow_dash=True))
 @rollback_option
 @click.option("--prune", is_flag=True, help="Then destroy all other apps and pods in the groups that the files define.")

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import click
 
-from mesosctl.cli import outcome
 from mesosctl.cli.app.options import deployment_options, force_option, release_options, rollback_option, waiting_options
 from mesosctl.cli.connection import complete_id, id_argument
+from mesosctl.cli.envelope import documented
 from mesosctl.cli.layout import say
-from mesosctl.cli.output.apps import AppsView, Fields
+from mesosctl.cli.output import Fields
+from mesosctl.cli.output.apps import AppsView
 from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.verdict import accept_mistake_option
 from mesosctl.cli.perform import perform
@@ -23,7 +24,7 @@ from mesosctl.support.text import plural
 
 
 @click.command()
-@outcome.documented("app scale")
+@documented("app scale")
 @id_argument
 @click.argument("instances", metavar="N", type=click.IntRange(min=0))
 @force_option
@@ -57,7 +58,7 @@ class ScaleView(AppsView[AppsPlan]):
 
 
 @click.command(short_help="Replace all instances of an app; undo that if the new ones fail.")
-@outcome.documented("app restart")
+@documented("app restart")
 @id_argument
 @rollback_option
 @force_option
@@ -91,7 +92,7 @@ class RestartView(AppsView[RestartPlan]):
 
 
 @click.command(short_help="Kill one instance of an app; Marathon replaces it.")
-@outcome.documented("app kill")
+@documented("app kill")
 @id_argument
 @click.argument("name", metavar="INSTANCE")
 @deployment_options
@@ -117,7 +118,7 @@ class KillView(AppsView[KillPlan]):
 
 
 @click.command()
-@outcome.documented("app update")
+@documented("app update")
 @id_argument
 @click.argument("changes", metavar="FILE|KEY=VALUE...", nargs=-1, required=True)
 @click.option("--replace", is_flag=True, help="Reset fields that the file omits to their defaults.")

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import click
 
-from mesosctl.cli import outcome
 from mesosctl.cli.app.options import deployment_options, force_option
 from mesosctl.cli.common import yes_option
 from mesosctl.cli.connection import complete_id
+from mesosctl.cli.envelope import documented
 from mesosctl.cli.layout import say
-from mesosctl.cli.output.apps import AppsView, Fields, will
+from mesosctl.cli.output import Fields
+from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.verdict import show_consequences
 from mesosctl.cli.perform import perform
 from mesosctl.errors import ExitCode
@@ -19,7 +20,7 @@ from mesosctl.operations.apps.tracking import WaitOptions
 
 
 @click.command(short_help="Destroy apps: stop their instances and delete their definitions.")
-@outcome.documented("app destroy")
+@documented("app destroy")
 @click.argument("ids", metavar="ID...", nargs=-1, required=True, shell_complete=complete_id)
 @click.option("-g", "--group", is_flag=True, help="The ids are groups: destroy all their apps and pods.")
 @yes_option

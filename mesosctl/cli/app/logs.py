@@ -9,6 +9,7 @@ import click
 
 from mesosctl.cli.connection import connection_options, id_argument
 from mesosctl.cli.layout import say
+from mesosctl.cli.output import echo
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.log_stream import LogLines, LogStream
@@ -78,7 +79,7 @@ def _show(items: Iterable[LogLines | MesosctlError]) -> None:
             continue
         prefix = _label(item) if item.needs_label else ""
         for line in item.lines:
-            click.echo(f"{prefix}{line}", err=item.file_number > 0)
+            echo(f"{prefix}{line}", err=item.file_number > 0)
 
 
 def _label(lines: LogLines) -> str:

@@ -6,12 +6,13 @@ from collections.abc import Callable
 
 import click
 
-from mesosctl.cli import outcome
 from mesosctl.cli.app.options import deployment_options, force_option, release_options
 from mesosctl.cli.common import yes_option
 from mesosctl.cli.connection import id_argument
+from mesosctl.cli.envelope import documented
 from mesosctl.cli.layout import say
-from mesosctl.cli.output.apps import AppsView, Fields, will
+from mesosctl.cli.output import Fields
+from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.times import ago
 from mesosctl.cli.output.verdict import accept_mistake_option
@@ -31,7 +32,7 @@ _EFFECTS_OF_CANCELLING = {
 
 
 @click.command(short_help="Roll an app back to its previous version.")
-@outcome.documented("app rollback")
+@documented("app rollback")
 @id_argument
 @click.option("--to", metavar="VERSION", help="A version of `app history`, or a part that only it contains.")
 @accept_mistake_option
@@ -70,7 +71,7 @@ class AppRollbackView(AppsView[AppRollbackPlan]):
 
 
 @click.command(short_help="Cancel a deployment, and roll back its changes.")
-@outcome.documented("app cancel")
+@documented("app cancel")
 @id_argument
 @click.option("--keep", is_flag=True, help="Do not roll back: keep the new definition, and all instances as they are.")
 @yes_option

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import click
 
-from mesosctl.cli import outcome
 from mesosctl.cli.app.options import force_option, release_options
+from mesosctl.cli.envelope import documented
 from mesosctl.cli.layout import say
 from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.verdict import accept_mistake_option
@@ -20,7 +20,7 @@ from mesosctl.operations.apps.tracking import WaitOptions
 
 
 @click.command(short_help="Create apps, pods or groups from definitions, a command or an image.")
-@outcome.documented("app run")
+@documented("app run")
 @click.argument("files", metavar="[FILE]...", nargs=-1, type=click.Path(allow_dash=True))
 @click.option("--id", metavar="ID", help="Use this id instead of the definition's.")
 @click.option("--instances", type=click.IntRange(min=0), metavar="N", help="Number of instances.")

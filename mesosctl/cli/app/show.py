@@ -11,10 +11,10 @@ from __future__ import annotations
 
 import click
 
-from mesosctl.cli.common import output_option, table, yaml_text
+from mesosctl.cli.common import output_option, table
 from mesosctl.cli.connection import connection_options, id_argument
 from mesosctl.cli.layout import say
-from mesosctl.cli.output import render
+from mesosctl.cli.output import render, yaml_text
 from mesosctl.cli.output.app_access import access_lines, excerpt_lines, warning_lines
 from mesosctl.cli.output.times import age_of, ago
 from mesosctl.inspection.apps.connection import ClusterConnection

@@ -3,24 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import asdict, replace
+from dataclasses import asdict, dataclass
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
-from mesosctl.cli import outcome
-from mesosctl.cli.backup.files import (
-    announce,
-    check_target,
-    file_options,
-    finish,
-    new_passphrase,
-    opened,
-    save,
-    saved_document,
-    show,
-)
+from mesosctl.cli.backup.files import SaveView, contents_document, file_options, new_passphrase, opened, saved_document
 from mesosctl.cli.common import (
     RunOptions,
     ask_login_option,
@@ -30,18 +19,23 @@ from mesosctl.cli.common import (
     run_options_without,
     treat_termination_as_interrupt,
 )
-from mesosctl.cli.output.orphaned_workloads import loss_lines, note_losses
+from mesosctl.cli.envelope import documented, reporting_errors
+from mesosctl.cli.layout import show_list
+from mesosctl.cli.output import Fields, echo
+from mesosctl.cli.output.orphaned_workloads import loss_lines, losses_document
+from mesosctl.cli.output.plan_view import ClusterView
 from mesosctl.cli.output.tasks_and_volumes import byte_size
 from mesosctl.cli.output.transfer import meter
-from mesosctl.errors import ExitCode, MesosctlError, RefusedError, UsageError
+from mesosctl.cli.present import perform_locally
+from mesosctl.cli.session import Session
+from mesosctl.errors import ExitCode, RefusedError, UsageError
+from mesosctl.operations.backup import control_machine, instances, saving, sealed, secret_keys, trees
+from mesosctl.operations.backup.contents import Contents, Data, SavedVolume
+from mesosctl.operations.backup.instances import omitted
+from mesosctl.operations.backup.volumes import BackupPlan, BackUpWithVolumes, SavedData, is_selected
+from mesosctl.operations.recovery.outgrowing import Arrival, OldLogins
+from mesosctl.operations.recovery.restore import Restore, Restored, RestorePlan, RestoreRefusal
 from mesosctl.support.text import plural, printable, some
-
-if TYPE_CHECKING:
-    from mesosctl.cli.session import Session
-    from mesosctl.operations.backup.contents import Contents, Data, SavedVolume
-    from mesosctl.operations.backup.volumes import BackupPlan
-    from mesosctl.operations.recovery.outgrowing import Arrival
-    from mesosctl.operations.recovery.restore import RestorePlan
 
 LOSSES = ("lost-apps", "lost-settings", "lost-volumes", "lost-features", "gained-rights")
 """The ids that `restore --accept` takes."""
@@ -49,7 +43,7 @@ AFTER_BACKUP = "Next: keep a copy on another machine, and store the passphrase s
 
 
 @click.command(short_help="Save the cluster's data, keys and inventory in one encrypted file.")
-@outcome.documented("backup")
+@documented("backup")
 @inventory_only_option
 @click.option("--volumes", "all_volumes", is_flag=True, help="Include the data of all persistent volumes.")
 @click.option("--volume", "apps", multiple=True, metavar="APP", help="Include the volumes of an app, pod or group.")
@@ -77,68 +71,33 @@ def backup(
     Persistent volumes are included only with --volumes or --volume. Their instances are then stopped one at a time,
     each while its volumes are read.
     """
-    from mesosctl.cli.session import Session
-    from mesosctl.inventory.load import read
-    from mesosctl.operations.backup import control_machine
-    from mesosctl.operations.backup.volumes import BackUpWithVolumes
-
     selection = ("/", *apps) if all_volumes else apps
     if no_stop and not selection:
         raise UsageError("--no-stop applies only to volumes", fix="add --volumes or --volume APP")
     session = Session(inventory, RunOptions(ask_login=ask_login, ask_sudo=ask_sudo))
-    replaces = bool(check_target(file))  # before the hosts are asked
+    replaces = saving.check_target(file)  # before the hosts are asked
     session.catch_up()
-    data = _cluster_data(session, dry_run=dry_run)
-    loaded = read(inventory)
-    try:
-        archive = control_machine.collect(inventory, loaded, session.cluster, data)
-    except OSError as error:
-        raise MesosctlError(f"cannot be read: {error.strerror}", where=error.filename) from None
-    held = [*_held(data), *control_machine.summary(archive, inventory, loaded)]
+    data = saving.cluster_data(session.context, dry_run=dry_run)
+    archive, of_this_machine = saving.collect(inventory, session.cluster, data)
+    held = [*_held(data), *of_this_machine]
+    ask_passphrase = partial(new_passphrase, passphrase)
     if not selection:
         held += _omissions(archive)
-        return save(file, archive, held, passphrase=passphrase, dry_run=dry_run, yes=yes, after=AFTER_BACKUP)
-
-    def show_plan(plan: BackupPlan) -> None:
-        announce(file, plan.contents, [*held, *_volumes_to_save(plan)])
+        save = saving.SaveFile(file, archive, ask_passphrase)
+        return perform_locally(save, SaveView(file, lambda plan: held, AFTER_BACKUP), yes=yes, dry_run=dry_run)
 
     treat_termination_as_interrupt()
     operation = BackUpWithVolumes(
         file=file,
         contents=archive,
-        ask_passphrase=lambda: new_passphrase(passphrase),
+        ask_passphrase=ask_passphrase,
         selection=selection,
         stops=not no_stop,
         replaces=replaces,
         meter=meter,
     )
-    written = session.perform(operation, yes=yes, dry_run=dry_run, show=show_plan).outcome
-    return finish(file, archive, written.kept, AFTER_BACKUP) if written else ExitCode.CHANGES_PENDING
-
-
-def _cluster_data(session: Session, *, dry_run: bool) -> Data:
-    """Read ZooKeeper, and bring this machine's files up to date with the cluster."""
-    from mesosctl.clients.endpoints import require_vault
-    from mesosctl.inspection.disasters import lost_data
-    from mesosctl.operations.access.users import current_users
-    from mesosctl.operations.backup import instances, secret_keys, trees, znodes
-    from mesosctl.operations.refusals import refuse
-    from mesosctl.security import users
-
-    require_vault(session.cluster)
-    with znodes.connected(session.cluster) as zookeeper:
-        data = trees.read(zookeeper, session.cluster)
-    if trees.interrupted(data) is not None or instances.unfilled(data):
-        raise RefusedError("a restore of this cluster was interrupted", fix="finish it first: mesosctl restore FILE")
-    if not trees.apps(data):
-        with session.run("backup") as run:
-            run.gather()
-        if loss := lost_data(session.cluster, run.facts):
-            refuse([loss])
-    if not dry_run:  # another control machine may have changed the users
-        users.keep(replace(session.cluster, users=current_users(session.context)))
-        secret_keys.fetch(session.context, data)
-    return data
+    view: SaveView[BackupPlan] = SaveView(file, lambda plan: [*held, *_volumes_to_save(plan)], AFTER_BACKUP)
+    return session.perform(operation, view, yes=yes, dry_run=dry_run)
 
 
 def _volumes_to_save(plan: BackupPlan) -> Iterator[str]:
@@ -153,9 +112,6 @@ def _volumes_to_save(plan: BackupPlan) -> Iterator[str]:
 
 
 def _omissions(archive: Contents) -> Iterator[str]:
-    from mesosctl.operations.backup import trees
-    from mesosctl.operations.backup.instances import omitted
-
     if archive.data and trees.REGISTRY not in archive.data.marathon and trees.apps(archive.data):
         yield "not the data in persistent volumes: use mesosctl volume export"
     elif apps := sorted({volume.app for volume in omitted(archive)}):
@@ -168,7 +124,7 @@ def _described(volume: SavedVolume) -> str:
 
 
 @click.command(short_help="Restore the apps, settings and volumes of a backup.")
-@outcome.documented("restore")
+@documented("restore")
 @inventory_only_option
 @click.option(
     "--accept",
@@ -209,33 +165,15 @@ def restore(
 
     To restore the keys and the inventory, use `mesosctl state import FILE`.
     """
-    from mesosctl.cli.session import Session
-    from mesosctl.operations.backup import control_machine, instances, sealed, secret_keys, trees
-    from mesosctl.operations.backup.volumes import SavedData
-    from mesosctl.operations.recovery.outgrowing import OldLogins
-    from mesosctl.operations.recovery.restore import Restore, RestoreRefusal
-
     archive, secret = opened(file, passphrase)
-    if archive.data is None:
-        raise RefusedError(
-            "this is an export of a control machine, and has none of the cluster's data",
-            where=str(file),
-            fix=f"import it with: mesosctl state import {file}",
-        )
-    session, data = Session(inventory, options), archive.data
-    outcome.note(cluster=session.cluster.name, tasks=dict(trees.tasks(data)))
-
-    def show_plan(plan: RestorePlan) -> None:
-        _note(plan)
-        if plan.resumed:
-            click.echo("This will continue a restore that was interrupted.")
-        if plan.only_fills:
-            lines = [*_volume_fates(plan.filled, plan, replaced)]
-        else:
-            restored = plan.arrival.data if plan.arrival else data
-            lines = [*_held(restored), *_volume_fates(archive.volumes, plan, replaced), *_plan(restored, plan)]
-        show(f"From {file}, made on {archive.when} by {archive.by}, into {session.cluster.name}:", lines)
-
+    with reporting_errors(lambda: contents_document(file, archive)):
+        if archive.data is None:
+            raise RefusedError(
+                "this is an export of a control machine, and has none of the cluster's data",
+                where=str(file),
+                fix=f"import it with: mesosctl state import {file}",
+            )
+        session, data = Session(inventory, options), archive.data
     saved = None
     if archive.volumes:
         streams = sealed.Streams(file, secret, len(archive.volumes))
@@ -244,39 +182,60 @@ def restore(
     operation = Restore(
         data=data, made=archive.when, keys=secret_keys.of(archive), saved=saved, replaced=replaced, logins=logins
     )
-    try:
-        done = session.perform(operation, yes=yes, dry_run=dry_run, accepted=accept, show=show_plan)
-    except RestoreRefusal as refusal:
-        _note(refusal.plan)
-        raise
-    if not done.outcome:
-        return ExitCode.CHANGES_PENDING
-    filled = done.outcome.filled
-    outcome.note(empty_volumes=list(done.outcome.empty_volumes), filled_volumes=list(map(saved_document, filled)))
-    volumes = f" and {plural(len(filled), 'volume')}" if filled else ""
-    click.echo(f"Restored {plural(len(trees.apps(data)), 'app')}{volumes}. Next: mesosctl app list, mesosctl verify")
-    return ExitCode.OK
+    view = RestoreView(session, file, archive, data, replaced)
+    return session.perform(operation, view, yes=yes, dry_run=dry_run, accepted=accept)
 
 
-def _note(plan: RestorePlan) -> None:
-    lost = {"apps": list(plan.lost.apps), "settings": list(plan.lost.settings)}
-    note_losses(plan.losses)
-    outcome.note(resumed=plan.resumed, lost=lost, empty_volumes=list(plan.empty_volumes))
-    outcome.note(filled_volumes=list(map(saved_document, plan.filled)))
-    outcome.note(ending_runs=[{"job": job, "run": run} for job, run in plan.ending_runs])
-    if arrival := plan.arrival:
-        outcome.note(
-            lost_features=list(map(asdict, arrival.lost_features)),
-            gained_rights=list(map(asdict, arrival.gained_rights)),
-            suspended=list(arrival.suspended),
-            disabled_schedules=list(arrival.unscheduled),
-        )
+@dataclass
+class RestoreView(ClusterView[RestorePlan, Restored]):
+    file: Path
+    archive: Contents
+    data: Data
+    replaced: Sequence[str]
+
+    def show_plan(self, plan: RestorePlan, *, dry_run: bool) -> None:
+        archive, replaced = self.archive, self.replaced
+        if plan.resumed:
+            echo("This will continue a restore that was interrupted.")
+        if plan.only_fills:
+            lines = [*_volume_fates(plan.filled, plan, replaced)]
+        else:
+            data = plan.arrival.data if plan.arrival else self.data
+            lines = [*_held(data), *_volume_fates(archive.volumes, plan, replaced), *_plan(data, plan)]
+        show_list(f"From {self.file}, made on {archive.when} by {archive.by}, into {self.cluster.name}:", lines)
+
+    def show_outcome(self, plan: RestorePlan, outcome: Restored) -> None:
+        apps = plural(len(trees.apps(self.data)), "app")
+        volumes = f" and {plural(len(outcome.filled), 'volume')}" if outcome.filled else ""
+        echo(f"Restored {apps}{volumes}. Next: mesosctl app list, mesosctl verify")
+
+    def document(self, plan: RestorePlan | None, outcome: Restored | None) -> Fields:
+        fields = contents_document(self.file, self.archive) | {"tasks": dict(trees.tasks(self.data))}
+        if plan:
+            latest = outcome or plan
+            fields |= {
+                **losses_document(plan.losses),
+                "resumed": plan.resumed,
+                "lost": {"apps": list(plan.lost.apps), "settings": list(plan.lost.settings)},
+                "empty_volumes": list(latest.empty_volumes),
+                "filled_volumes": list(map(saved_document, latest.filled)),
+                "ending_runs": [{"job": job, "run": run} for job, run in plan.ending_runs],
+            }
+        if plan and (arrival := plan.arrival):
+            fields |= {
+                "lost_features": list(map(asdict, arrival.lost_features)),
+                "gained_rights": list(map(asdict, arrival.gained_rights)),
+                "suspended": list(arrival.suspended),
+                "disabled_schedules": list(arrival.unscheduled),
+            }
+        return fields
+
+    def refused_plan(self, refusal: RefusedError) -> RestorePlan | None:
+        return refusal.plan if isinstance(refusal, RestoreRefusal) else None
 
 
 def _held(data: Data) -> Iterator[str]:
     """Describe the cluster's data in a backup, a line each."""
-    from mesosctl.operations.backup import trees
-
     apps, settings = list(trees.apps(data)), list(trees.settings(data))
     yield f"{plural(len(apps), 'app')}: {some(sorted(apps), 'in all')}" if apps else "no apps"
     if jobs := trees.jobs(data):
@@ -292,8 +251,6 @@ def _held(data: Data) -> Iterator[str]:
 
 
 def _volume_fates(volumes: Sequence[SavedVolume], plan: RestorePlan, replaced: Sequence[str]) -> Iterator[str]:
-    from mesosctl.operations.backup.volumes import is_selected
-
     for volume in volumes:
         if volume not in plan.filled:
             fate = f"will not be used, because the app still has one; to go back to it: --replace-volume {volume.app}"
@@ -319,8 +276,6 @@ def _arrival_lines(arrival: Arrival) -> Iterator[str]:
 
 
 def _plan(data: Data, plan: RestorePlan) -> Iterator[str]:
-    from mesosctl.operations.backup import trees
-
     if kept := [name for name in trees.names(data) if name not in plan.others]:
         yield f"of these, {some(kept, 'in all')} already exist and will be left unchanged"
     if plan.lost:

@@ -1,25 +1,28 @@
-"""Shared parts of the commands that write or read a backup file: the passphrase, the plan, the question."""
+"""Shared parts of the commands that write or read a backup file: the passphrase and the view."""
 
 from __future__ import annotations
 
-import sys
 import time
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 
 import click
 
-from mesosctl.cli import outcome
-from mesosctl.cli.common import agree, yes_option
-from mesosctl.errors import ExitCode, RefusedError, UsageError
+from mesosctl.cli.common import yes_option
+from mesosctl.cli.layout import show_list
+from mesosctl.cli.output import Fields, echo
+from mesosctl.cli.output.plan_view import PlanView
+from mesosctl.cli.questions import ask_secret
+from mesosctl.errors import UsageError
 from mesosctl.model import Secret
-
-if TYPE_CHECKING:
-    from mesosctl.operations.backup.contents import Contents, SavedVolume
-    from mesosctl.operations.backup.previous import KeptBackup
+from mesosctl.operations.backup import contents, previous, sealed
+from mesosctl.operations.backup.contents import Contents, SavedVolume
+from mesosctl.operations.backup.saving import BackupWritten, SavePlan
 
 Function = TypeVar("Function", bound=Callable[..., Any])
+S = TypeVar("S", bound=SavePlan)
 SHORTEST = 8
 """Characters of a new passphrase."""
 
@@ -46,19 +49,16 @@ def new_passphrase(reference: str | None) -> Secret:
 
 def opened(file: Path, reference: str | None) -> tuple[Contents, Secret]:
     """Open a backup file. Returns its passphrase too. Raises RefusedError and UsageError."""
-    from mesosctl.operations.backup import contents, previous, sealed
-
     data = sealed.read(file)
     passphrase = _passphrase(reference, twice=False)
     archive = contents.read(data, passphrase, file)
-    _note(file, archive)
     if kept := previous.kept_beside(file):
-        click.echo(f"note: an earlier file was kept because it may hold more: {kept[-1]}", err=True)
+        echo(f"note: an earlier file was kept because it may hold more: {kept[-1]}", err=True)
     return archive, passphrase
 
 
-def _note(file: Path, archive: Contents) -> None:
-    """Put the names of what a backup holds into the command's document."""
+def contents_document(file: Path, archive: Contents) -> Fields:
+    """The names of what a backup holds."""
     made = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(archive.made))
     held: dict[str, object] = {
         "cluster": archive.cluster,
@@ -81,7 +81,7 @@ def _note(file: Path, archive: Contents) -> None:
         held["settings"] = list(trees.settings(archive.data))
         held["znodes"] = list(trees.names(archive.data))
         held["omitted_znodes"] = list(archive.data.foreign)
-    outcome.note(cluster=archive.cluster, file=str(file), contents=held)
+    return {"cluster": archive.cluster, "file": str(file), "contents": held}
 
 
 def saved_document(volume: SavedVolume) -> dict[str, object]:
@@ -95,62 +95,32 @@ def saved_document(volume: SavedVolume) -> dict[str, object]:
     }
 
 
-def check_target(file: Path) -> str:
-    """What writing a backup there would overwrite, "" for nothing. Raises RefusedError for another kind of file."""
-    from mesosctl.operations.backup import sealed
+@dataclass
+class SaveView(PlanView[S, BackupWritten]):
+    file: Path
+    held: Callable[[S], Iterable[str]]
+    """Describes what the file will hold, a line each."""
+    next_step: str
 
-    if not file.parent.is_dir():
-        raise RefusedError("the folder does not exist", where=str(file.parent), fix="create it, or choose another file")
-    if not file.exists():
-        return ""
-    with file.open("rb") as present:
-        if present.read(len(sealed.MAGIC)) != sealed.MAGIC:
-            raise RefusedError("exists and is not a backup", where=str(file), fix="choose another file")
-    return f"will replace the existing backup, {file}"
+    def show_plan(self, plan: S, *, dry_run: bool) -> None:
+        show_list(f"{self.file} will contain, from {plan.contents.cluster}:", self.held(plan))
+        if plan.replaces:
+            echo(f"will replace the existing backup, {self.file}")
 
+    def show_outcome(self, plan: S, outcome: BackupWritten) -> None:
+        if kept := outcome.kept:
+            echo(f"warning: the previous file was kept as {kept.path}, because {kept.reason}", err=True)
+        echo(f"Wrote {self.file} ({size(outcome.size)}). {self.next_step}")
 
-def show(title: str, lines: Iterable[str]) -> None:
-    click.echo(title)
-    for line in lines:
-        click.echo(f"  {line}")
-
-
-def save(
-    file: Path, archive: Contents, held: Iterable[str], *, passphrase: str | None, dry_run: bool, yes: bool, after: str
-) -> ExitCode:
-    """Show what a backup file will hold, and write it; ask first if that replaces one. `after` is the next step."""
-    from mesosctl.operations.backup import previous
-
-    replaces = announce(file, archive, held)
-    if dry_run:
-        return ExitCode.CHANGES_PENDING
-    if replaces:
-        agree("Replace it?", yes)
-    return finish(file, archive, previous.write_over(file, archive, new_passphrase(passphrase)), after)
-
-
-def announce(file: Path, archive: Contents, held: Iterable[str]) -> bool:
-    """Show what a backup file will hold. Returns whether it will replace one."""
-    replaces = check_target(file)
-    _note(file, archive)
-    outcome.note(replaces=bool(replaces), bytes=None, kept=None)
-    show(f"{file} will contain, from {archive.cluster}:", held)
-    if replaces:
-        click.echo(replaces)
-    return bool(replaces)
-
-
-def finish(file: Path, archive: Contents, kept: KeptBackup | None, after: str) -> ExitCode:
-    """Record and report that a backup file has been written."""
-    from mesosctl.operations.backup import control_machine
-
-    control_machine.remember(archive)
-    written = file.stat().st_size
-    outcome.note(bytes=written, kept=str(kept.path) if kept else None)
-    if kept:
-        click.echo(f"warning: the previous file was kept as {kept.path}, because {kept.reason}", err=True)
-    click.echo(f"Wrote {file} ({size(written)}). {after}")
-    return ExitCode.OK
+    def document(self, plan: S | None, outcome: BackupWritten | None) -> Fields:
+        if not plan:
+            return {}
+        return {
+            **contents_document(self.file, plan.contents),
+            "replaces": plan.replaces,
+            "bytes": outcome.size if outcome else None,
+            "kept": str(outcome.kept.path) if outcome and outcome.kept else None,
+        }
 
 
 def size(count: int) -> str:
@@ -163,9 +133,4 @@ def _passphrase(reference: str | None, *, twice: bool) -> Secret:
         from mesosctl.settings.references import secret
 
         return secret(reference, option="--passphrase")
-    if not sys.stdin.isatty():
-        raise UsageError(
-            "cannot prompt for the passphrase: standard input is not a terminal",
-            fix="pass it with --passphrase env:NAME or file:PATH",
-        )
-    return Secret("asked", click.prompt("Passphrase", hide_input=True, confirmation_prompt=twice, err=True))
+    return Secret("asked", ask_secret("passphrase", twice=twice, fix="pass it with --passphrase env:NAME or file:PATH"))

@@ -3,16 +3,23 @@
 from __future__ import annotations
 
 import os
-from contextlib import nullcontext
+from dataclasses import dataclass
 from pathlib import Path
 
 import click
 
-from mesosctl.cli import outcome
-from mesosctl.cli.backup.files import file_options, opened, save, show
-from mesosctl.cli.common import accept_option, agree, inventory_only_option
-from mesosctl.errors import ExitCode, MesosctlError
+from mesosctl.cli.backup.files import SaveView, contents_document, file_options, new_passphrase, opened
+from mesosctl.cli.common import accept_option, inventory_only_option
+from mesosctl.cli.envelope import documented
+from mesosctl.cli.layout import show_list
+from mesosctl.cli.output import Fields, echo
+from mesosctl.cli.output.plan_view import PlanView
+from mesosctl.cli.present import perform_locally
+from mesosctl.errors import ExitCode
 from mesosctl.inventory.find import DEFAULT, VARIABLE
+from mesosctl.operations.backup import saving
+from mesosctl.operations.backup.contents import Contents
+from mesosctl.operations.backup.state_import import ImportState, StateImported, StateImportPlan
 from mesosctl.support.text import plural
 
 
@@ -27,7 +34,7 @@ def state() -> None:
 
 
 @state.command()
-@outcome.documented("state export")
+@documented("state export")
 @inventory_only_option
 @file_options
 def export(file: Path, inventory: Path, passphrase: str | None, dry_run: bool, yes: bool) -> ExitCode:
@@ -36,24 +43,14 @@ def export(file: Path, inventory: Path, passphrase: str | None, dry_run: bool, y
     It holds the inventory, the files in its folder that it names, and the keys, known hosts and audit log that mesosctl
     keeps on this machine. Works without the hosts; `mesosctl backup` also saves the cluster's data.
     """
-    from mesosctl.inventory.load import read
-    from mesosctl.operations.backup import control_machine
-    from mesosctl.settings.problem import InvalidInventory
-
-    loaded = read(inventory, require_secrets=False)
-    if loaded.cluster is None:
-        raise InvalidInventory(inventory, loaded.problems)
-    try:
-        archive = control_machine.collect(inventory, loaded, loaded.cluster)
-    except OSError as error:
-        raise MesosctlError(f"cannot be read: {error.strerror}", where=error.filename) from None
-    held = control_machine.summary(archive, inventory, loaded)
+    archive, held = saving.collect(inventory)
     after = f"On the other machine: mesosctl state import {file.name}"
-    return save(file, archive, held, passphrase=passphrase, dry_run=dry_run, yes=yes, after=after)
+    operation = saving.SaveFile(file, archive, lambda: new_passphrase(passphrase))
+    return perform_locally(operation, SaveView(file, lambda plan: held, after), yes=yes, dry_run=dry_run)
 
 
 @state.command("import")
-@outcome.documented("state import")
+@documented("state import")
 @click.option(
     "-i",
     "--inventory",
@@ -71,44 +68,45 @@ def import_(
     Adds what this machine lacks, and replaces what is damaged or older here, keeping a copy. Refuses certificates and
     passwords that are unrelated to this machine's. This machine keeps its own operator's key if it has one.
     """
-    from mesosctl.operations.backup import control_machine
-
     archive, _ = opened(file, passphrase)
     target = inventory or Path(os.environ.get(VARIABLE) or DEFAULT)
-    try:
-        with nullcontext() if dry_run else control_machine.locked(archive.cluster):
-            changes = list(control_machine.changes(archive, target, accepted))
-            kept = control_machine.kept(archive, target, [change.path for change in changes])
-            outcome.note(changes=[{"path": str(change.path), "change": change.what} for change in changes])
-            for path in kept:
-                why = "is tracked by git" if control_machine.is_in_git(path) else "was changed after this export"
-                click.echo(f"{path} {why}, so it will be kept. To get the exported one, delete it first.")
-            if not changes:
-                click.echo(
-                    f"Nothing to change: this machine already has everything in {file}, made on {archive.when} by "
-                    f"{archive.by}"
-                )
-                if not dry_run:
-                    control_machine.remember(archive)
-                return ExitCode.OK
-            show(
-                f"From {file}, made on {archive.when} by {archive.by}, for the cluster {archive.cluster}:",
-                (f"{change.path}  {change.what}" for change in changes),
-            )
-            if dry_run:
-                return ExitCode.CHANGES_PENDING
-            agree("Write these files?", yes)
-            control_machine.apply(changes, archive)
-    except OSError as error:
-        raise MesosctlError(
-            f"cannot be read or written: {error.strerror}", where=error.filename, fix="correct it, and run this again"
-        ) from None
-    absent = control_machine.absent(target)
-    outcome.note(missing=[str(path) for path in absent])
-    first = f"copy {', '.join(map(str, absent))}, which the inventory names, to this machine; then " if absent else ""
-    click.echo(f"Wrote {plural(len(changes), 'file')}. Next: {first}mesosctl plan {target}")
-    if any(change.what == control_machine.OPERATOR_KEY for change in changes):
-        click.echo(
-            f"This machine logs in with the SSH key of {archive.by}. To get its own: mesosctl keys push {target}"
-        )
-    return ExitCode.OK
+    view = StateImportView(file, archive, target)
+    return perform_locally(ImportState(archive, target, accepted), view, yes=yes, dry_run=dry_run)
+
+
+@dataclass
+class StateImportView(PlanView[StateImportPlan, StateImported]):
+    file: Path
+    archive: Contents
+    inventory: Path
+
+    @property
+    def _source(self) -> str:
+        return f"{self.file}, made on {self.archive.when} by {self.archive.by}"
+
+    def show_plan(self, plan: StateImportPlan, *, dry_run: bool) -> None:
+        for path in plan.kept:
+            why = "is tracked by git" if path in plan.tracked else "was changed after this export"
+            echo(f"{path} {why}, so it will be kept. To get the exported one, delete it first.")
+        if plan.files:
+            lines = (f"{file.path}  {file.what}" for file in plan.files)
+            show_list(f"From {self._source}, for the cluster {self.archive.cluster}:", lines)
+
+    def show_nothing_to_do(self, plan: StateImportPlan) -> None:
+        echo(f"Nothing to change: this machine already has everything in {self._source}")
+
+    def show_outcome(self, plan: StateImportPlan, outcome: StateImported) -> None:
+        missing = ", ".join(map(str, outcome.missing))
+        first = f"copy {missing}, which the inventory names, to this machine; then " if missing else ""
+        echo(f"Wrote {plural(len(plan.files), 'file')}. Next: {first}mesosctl plan {self.inventory}")
+        if plan.takes_operator_key:
+            push = f"mesosctl keys push {self.inventory}"
+            echo(f"This machine logs in with the SSH key of {self.archive.by}. To get its own: {push}")
+
+    def document(self, plan: StateImportPlan | None, outcome: StateImported | None) -> Fields:
+        fields = contents_document(self.file, self.archive)
+        if plan:
+            fields["changes"] = [{"path": str(file.path), "change": file.what} for file in plan.files]
+        if outcome:
+            fields["missing"] = [str(path) for path in outcome.missing]
+        return fields

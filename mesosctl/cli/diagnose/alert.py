@@ -6,18 +6,19 @@ the fields of those classes.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from pathlib import Path
 
 import click
 
-from mesosctl.cli.common import RunOptions, inventory_option, print_document, run_options
+from mesosctl.cli.common import RunOptions, inventory_option, run_options
 from mesosctl.cli.layout import wrapped
+from mesosctl.cli.output import Fields, echo, render
+from mesosctl.cli.output.summary import failures_document
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection import alert_delivery
-from mesosctl.model.report import HostFailure
+from mesosctl.inspection.alert_delivery import AlertTest
 from mesosctl.support.text import host_list
 
 
@@ -45,26 +46,25 @@ def send_test(inventory: Path, options: RunOptions) -> ExitCode:
         deliveries = alert_delivery.send_test(run, hosts)
     if run.report.interrupted:
         raise KeyboardInterrupt
-    failures = {name: host.failure for name, host in run.report.hosts.items() if host.failure}
-    is_ok = not failures and all(delivery.delivered for delivery in deliveries)
-    if options.for_programs:
-        document = {
-            "cluster": session.cluster.name,
-            "ok": is_ok,
-            "deliveries": [asdict(delivery) for delivery in deliveries],
-            "failures": {name: asdict(failure) for name, failure in failures.items()},
-        }
-        print_document(document, options.output)
-    else:
-        _show(deliveries, failures)
-        if not is_ok:
-            click.echo("→ after a change of monitoring.alerts, run mesosctl bootstrap; then test again")
-    return ExitCode.OK if is_ok else ExitCode.FAILED
+    test = AlertTest(deliveries, run.report)
+    render(test, options.output, text=_show, document=_document)
+    return ExitCode.OK if test.has_passed else ExitCode.FAILED
 
 
-def _show(deliveries: Sequence[alert_delivery.AlertDelivery], failures: Mapping[str, HostFailure]) -> None:
-    for delivery in deliveries:
+def _document(test: AlertTest) -> Fields:
+    return {
+        "cluster": test.report.cluster,
+        "ok": test.has_passed,
+        "deliveries": [asdict(delivery) for delivery in test.deliveries],
+        "failures": failures_document(test.report),
+    }
+
+
+def _show(test: AlertTest) -> None:
+    for delivery in test.deliveries:
         result = click.style("delivered", fg="green") if delivery.delivered else click.style("failed: ", fg="red")
-        click.echo(wrapped(f"{delivery.host}  {delivery.receiver:<7}  {result}{delivery.message}"))
-    for name, failure in failures.items():
-        click.echo(wrapped(f"{name}  {click.style('not tested:', fg='red')} {failure.message}"))
+        echo(wrapped(f"{delivery.host}  {delivery.receiver:<7}  {result}{delivery.message}"))
+    for name, failure in test.report.failures.items():
+        echo(wrapped(f"{name}  {click.style('not tested:', fg='red')} {failure.message}"))
+    if not test.has_passed:
+        echo("→ after a change of monitoring.alerts, run mesosctl bootstrap; then test again")

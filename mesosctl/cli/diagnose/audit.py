@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import click
 
-from mesosctl.cli.common import RunOptions, inventory_option, print_document, run_options, table
-from mesosctl.cli.session import Session, exit_code
-from mesosctl.engine.audit import from_hosts, records
+from mesosctl.cli.common import RunOptions, inventory_option, run_options, table
+from mesosctl.cli.output import echo, render
+from mesosctl.cli.output.summary import exit_code
+from mesosctl.cli.session import Session
+from mesosctl.engine.audit import from_hosts, joined, records
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.requests import collect
 from mesosctl.inventory.load import load_inventory
@@ -63,7 +66,7 @@ def audit(
         entries, code = _with_runs_of_hosts(entries, Session(inventory, options))
 
     needs_requests = bool(requests or login)
-    is_table = not (options.for_programs or run_id)
+    is_table = options.output == "text" and not run_id
     if needs_requests or (requests is None and is_table and logins.are_used(cluster)):
         logged, is_complete = _requests(inventory, options, last, login, required=needs_requests)
         entries = sorted(logged if login else [*entries, *logged], key=_time)
@@ -74,12 +77,11 @@ def audit(
         entries = _of_run(entries, run_id, cluster.name, asked_hosts=everyone)
     entries = entries[-last:]
 
-    if options.for_programs:
-        print_document(entries, options.output)
-    elif run_id:
-        _show(entries[0])
+    if run_id:
+        render(entries, options.output, text=lambda entries: _show(entries[0]), document=list)
     else:
-        _list(entries, if_empty=f"no requests of {login}" if login else f"no runs on {cluster.name} yet")
+        if_empty = f"no requests of {login}" if login else f"no runs on {cluster.name} yet"
+        render(entries, options.output, text=partial(_list, if_empty=if_empty), document=list)
     return code
 
 
@@ -90,7 +92,7 @@ def _check_options(run_id: str | None, login: str | None, requests: bool | None)
 
 def _with_runs_of_hosts(own: list[Entry], session: Session) -> tuple[list[Entry], ExitCode]:
     with session.run("audit") as run:
-        entries = _joined(own, from_hosts(run))
+        entries = joined(own, from_hosts(run))
     code = exit_code(run.report)
     _name_failures(run.report)
     return entries, code
@@ -110,7 +112,7 @@ def _of_run(entries: list[Entry], run_id: str, cluster: str, *, asked_hosts: boo
 
 def _list(entries: list[Entry], *, if_empty: str) -> None:
     if not entries:
-        click.echo(if_empty, err=True)
+        echo(if_empty, err=True)
         return
     rows = [_row(entry) if "run" in entry else _request_row(entry) for entry in entries]
     if any(row[-1] for row in rows):
@@ -129,7 +131,7 @@ def _requests(
     except MesosctlError as error:
         if required:
             raise
-        click.echo(f"warning: requests are not shown: {error.what}", err=True)
+        echo(f"warning: requests are not shown: {error.what}", err=True)
         return [], False
     if run.report.interrupted:
         raise KeyboardInterrupt
@@ -139,25 +141,17 @@ def _requests(
 
 def _name_failures(report: Report, consequence: str = "") -> None:
     for name, failure in report.failures.items():
-        click.echo(f"{name}: {consequence}{failure.cause}: {failure.message}", err=True)
-
-
-def _joined(own: list[Entry], others: list[Entry]) -> list[Entry]:
-    """Merge this machine's runs with those that hosts recorded. Only the hosts know what a killed run has changed."""
-    known = {record["run"]: record for record in own}
-    for record in others:
-        known[record["run"]] = record | known.get(record["run"], {})
-    return sorted(known.values(), key=lambda record: str(record.get("time", "")))
+        echo(f"{name}: {consequence}{failure.cause}: {failure.message}", err=True)
 
 
 def _show(record: Entry) -> None:
     for key, value in record.items():
         if key != "changes":
-            click.echo(f"{key + ':':<14}{_text(value)}")
+            echo(f"{key + ':':<14}{_text(value)}")
     if changes := record.get("changes"):
-        click.echo("changes:")
+        echo("changes:")
         for resource, hosts in changes.items():
-            click.echo(f"  {resource}  on {host_list(hosts, 60)}")
+            echo(f"  {resource}  on {host_list(hosts, 60)}")
 
 
 def _row(record: Entry) -> tuple[str, ...]:

@@ -8,12 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import asdict
+from functools import partial
 from pathlib import Path
 
 import click
 
-from mesosctl.cli.common import RunOptions, inventory_option, print_document, run_options
+from mesosctl.cli.common import RunOptions, inventory_option, run_options
 from mesosctl.cli.layout import wrapped
+from mesosctl.cli.output import Fields, echo, render
 from mesosctl.cli.output.health_lines import app_lines, certificate_lines
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
@@ -47,23 +49,28 @@ def doctor(inventory: Path, no_probe: bool, options: RunOptions) -> ExitCode:
     session.catch_up()
     with session.run("doctor") as run:
         result = examine(run, probe=not no_probe)
-    if options.for_programs:
-        document = {
-            "cluster": session.cluster.name,
-            "healthy": result.healthy,
-            "causes": [as_cause(cause) for cause in result.causes],
-            "effects": effects(result.status),
-            "apps": [asdict(app) for app in result.status.troubled],
-            "probes": [asdict(probe) for probe in result.probes],
-            "clients": asdict(result.ways),
-        }
-        print_document(document, options.output)
-    else:
-        for number, cause in enumerate(result.causes, 1):
-            _show(number, cause)
-        for line in _summary(session.cluster, result):
-            click.echo(wrapped(line))
+    cluster = session.cluster
+    render(result, options.output, text=partial(_show_examination, cluster), document=partial(_document, cluster))
     return ExitCode.OK if result.healthy else ExitCode.FAILED
+
+
+def _document(cluster: Cluster, result: Examination) -> Fields:
+    return {
+        "cluster": cluster.name,
+        "healthy": result.healthy,
+        "causes": [as_cause(cause) for cause in result.causes],
+        "effects": effects(result.status),
+        "apps": [asdict(app) for app in result.status.troubled],
+        "probes": [asdict(probe) for probe in result.probes],
+        "clients": asdict(result.ways),
+    }
+
+
+def _show_examination(cluster: Cluster, result: Examination) -> None:
+    for number, cause in enumerate(result.causes, 1):
+        _show(number, cause)
+    for line in _summary(cluster, result):
+        echo(wrapped(line))
 
 
 def _summary(cluster: Cluster, result: Examination) -> Iterator[str]:
@@ -98,9 +105,9 @@ def _client_lines(ways: ClientWays) -> Iterator[str]:
 
 def _show(number: int, cause: Problem) -> None:
     where = host_list(filter(None, cause.hosts), 60)
-    click.echo(f"{number}. {click.style(cause.title, fg='red', bold=True)}{f' on {where}' if where else ''}")
+    echo(f"{number}. {click.style(cause.title, fg='red', bold=True)}{f' on {where}' if where else ''}")
     for line in cause.text.splitlines():
-        click.echo(wrapped(f"   {line}", 3))
+        echo(wrapped(f"   {line}", 3))
     if cause.fix:
-        click.echo(wrapped(f"   → {cause.fix}", 5))
-    click.echo()
+        echo(wrapped(f"   → {cause.fix}", 5))
+    echo()

@@ -8,29 +8,22 @@ one such entry a line.
 
 from __future__ import annotations
 
-import json
 import shlex
 import threading
 import time
 from collections.abc import Mapping
 from dataclasses import asdict
 from datetime import datetime
+from functools import partial
 from pathlib import Path
 
 import click
 
-from mesosctl.cli.common import (
-    RunOptions,
-    dry_run_option,
-    inventory_only_option,
-    inventory_option,
-    print_document,
-    run_options,
-    would,
-    yaml_text,
-)
-from mesosctl.cli.output.run_log import echo
-from mesosctl.cli.session import Session, exit_code
+from mesosctl.cli.common import RunOptions, dry_run_option, inventory_only_option, inventory_option, run_options
+from mesosctl.cli.output import Fields, echo, render, would
+from mesosctl.cli.output.run_log import log_line
+from mesosctl.cli.output.summary import exit_code, failures_document
+from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection import logs as log
 from mesosctl.inspection.logs import LogLine
@@ -63,16 +56,14 @@ def exec_(command: tuple[str, ...], inventory: Path, stream: bool, dry_run: bool
     prefixes = _prefixes(session)
 
     def on_line(host: str, line: str) -> None:
-        if stream and not options.for_programs:
+        if stream:
             with told:
-                echo(f"{prefixes[host]}{line}")
+                log_line(f"{prefixes[host]}{line}")
 
     with session.run("exec") as run:
         outcomes = execute(run, text, on_line)
-    if options.for_programs:
-        print_document(_document(text, outcomes, run.report), options.output)
-    else:
-        _show(outcomes, run.report, outputs=not stream)
+    show = partial(_show, report=run.report, outputs=not stream)
+    render(outcomes, options.output, text=show, document=partial(_document, text, report=run.report))
     return exit_code(run.report)
 
 
@@ -100,9 +91,9 @@ def _show(outcomes: Mapping[str, ExecResult], report: Report, *, outputs: bool) 
         if host.failure and not (outputs and host.failure.cause == EXIT_STATUS):
             failed.setdefault((f"{host.failure.cause}: {host.failure.message}", host.failure.fix), []).append(name)
     for (what, fix), hosts in failed.items():
-        click.echo(click.style(f"{host_list(hosts, 60)}: {what}", fg="red"), err=True)
+        echo(click.style(f"{host_list(hosts, 60)}: {what}", fg="red"), err=True)
         if fix:
-            click.echo(f"  → {fix}", err=True)
+            echo(f"  → {fix}", err=True)
 
 
 def _show_outputs(outcomes: Mapping[str, ExecResult]) -> None:
@@ -114,9 +105,9 @@ def _show_outputs(outcomes: Mapping[str, ExecResult]) -> None:
         if status is None and not lines:
             continue
         ended, colour = ("", "green") if status == 0 else (f" (exit status {status})", "red")
-        click.echo(click.style(f"== {host_list(hosts, 60)}{ended}", fg=colour, bold=True))
+        echo(click.style(f"== {host_list(hosts, 60)}{ended}", fg=colour, bold=True))
         for line in lines:
-            click.echo(line)
+            echo(line)
 
 
 @click.command(short_help="Show the logs of a service from all its hosts.")
@@ -146,30 +137,34 @@ def logs(service: str, inventory: Path, lines: int, since: str | None, follow: b
     prefixes = _prefixes(session)
 
     def show(entry: LogLine) -> None:
-        if options.output == "json":
-            click.echo(json.dumps(asdict(entry)))  # one JSON document a line, for programs that follow the log
-        elif options.output == "yaml":
-            click.echo(f"---\n{yaml_text(asdict(entry))}", nl=False)
-        else:
-            echo(f"{prefixes[entry.host]}{_text(entry)}")
+        log_line(f"{prefixes[entry.host]}{_text(entry)}")
+
+    def show_all(entries: list[LogLine]) -> None:
+        for entry in entries:
+            show(entry)
+        _show({}, run.report, outputs=False)
+
+    def render_one(entry: LogLine) -> None:
+        render(entry, options.output, text=show, document=asdict, is_one_of_many=True)
 
     entries: list[LogLine] = []
     with session.run("logs") as run:
         if follow:
-            log.follow(run, wanted, show, count=lines, since=start)
+            log.follow(run, wanted, render_one, count=lines, since=start)
         else:
             entries = log.read(run, wanted, count=lines, since=start)
     if follow and run.report.interrupted:
         return ExitCode.OK
-    if options.for_programs and not follow:
-        failures = {name: asdict(host.failure) for name, host in run.report.hosts.items() if host.failure}
-        document = {"cluster": session.cluster.name, "service": service, "entries": [asdict(one) for one in entries]}
-        print_document({**document, "failures": failures}, options.output)
-    else:
-        for entry in entries:
-            show(entry)
+    if follow:
         _show({}, run.report, outputs=False)
+    else:
+        render(entries, options.output, text=show_all, document=partial(_log_document, service, run.report))
     return exit_code(run.report)
+
+
+def _log_document(service: str, report: Report, entries: list[LogLine]) -> Fields:
+    lines = [asdict(entry) for entry in entries]
+    return {"cluster": report.cluster, "service": service, "entries": lines, "failures": failures_document(report)}
 
 
 def _text(entry: LogLine) -> str:

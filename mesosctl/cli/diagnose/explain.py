@@ -9,6 +9,7 @@ import textwrap
 
 import click
 
+from mesosctl.cli.output import echo
 from mesosctl.problems import catalogue
 from mesosctl.problems.ids import Declaration, IdKind
 
@@ -26,8 +27,8 @@ def explain(id: str | None) -> None:
     rows = catalogue.explain(id) if id else catalogue.DECLARATIONS
     for number, (kind, of_kind) in enumerate(itertools.groupby(rows, lambda row: row.kind)):
         if number > 0:
-            click.echo()
-        click.secho(kind.value, bold=True)
+            echo()
+        echo(click.style(kind.value, bold=True))
         if id:
             for row in of_kind:
                 _print_declaration(row)
@@ -46,4 +47,4 @@ def _print_declaration(row: Declaration) -> None:
 
 def _paragraph(text: str) -> None:
     width = min(shutil.get_terminal_size().columns, 100)
-    click.echo(textwrap.fill(text, width, initial_indent="  ", subsequent_indent="    ", break_on_hyphens=False))
+    echo(textwrap.fill(text, width, initial_indent="  ", subsequent_indent="    ", break_on_hyphens=False))

@@ -9,20 +9,18 @@ the `id`, `what` and `fix` of what this control machine lacks.
 from __future__ import annotations
 
 import time
+from functools import partial
 from pathlib import Path
 
 import click
 
-from mesosctl.cli.common import (
-    RunOptions,
-    inventory_option,
-    print_document,
-    run_options,
-)
-from mesosctl.cli.output import status_table
+from mesosctl.cli.common import RunOptions, inventory_option, run_options
+from mesosctl.cli.output import Fields, echo, render, status_table
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.control_machine import misleads
+from mesosctl.inspection.status import ClusterStatus
+from mesosctl.model import Cluster
 
 
 @click.command(short_help="Show each host's services, ZooKeeper's quorum, the leading master and Marathon.")
@@ -42,15 +40,20 @@ def status(inventory: Path, watch: float | None, options: RunOptions) -> ExitCod
     session = Session(inventory, options)
     while True:
         cluster_status = session.status()
-        if options.for_programs:
-            document = {"cluster": session.cluster.name, "green": cluster_status.green, **cluster_status.document()}
-            open_ports = [] if misleads(cluster_status.out_of_date) else status_table.unprotected_ports(session.cluster)
-            print_document({**document, "open_ports": open_ports}, options.output)
-        else:
-            if watch:
-                click.clear()
-                click.echo(f"{time.strftime('%H:%M:%S')}, every {watch:g} s")
-            status_table.show(session.cluster, cluster_status)
+        show = partial(_show, session.cluster, watch=watch)
+        render(cluster_status, options.output, text=show, document=partial(_document, session.cluster))
         if not watch:
             return ExitCode.OK if cluster_status.green else ExitCode.FAILED
         time.sleep(watch)
+
+
+def _show(cluster: Cluster, status: ClusterStatus, *, watch: float | None) -> None:
+    if watch:
+        click.clear()
+        echo(f"{time.strftime('%H:%M:%S')}, every {watch:g} s")
+    status_table.show(cluster, status)
+
+
+def _document(cluster: Cluster, status: ClusterStatus) -> Fields:
+    open_ports = [] if misleads(status.out_of_date) else status_table.unprotected_ports(cluster)
+    return {"cluster": cluster.name, "green": status.green, **status.document(), "open_ports": open_ports}

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import click
 
-from mesosctl.cli import outcome
 from mesosctl.cli.common import dry_run_option, yes_option
 from mesosctl.cli.connection import connection_options
+from mesosctl.cli.envelope import documented
 from mesosctl.cli.output.jobs import ApplyJobsView, DestroyJobsView
 from mesosctl.cli.output.verdict import accept_mistake_option
 from mesosctl.cli.perform import perform
@@ -18,7 +18,7 @@ from mesosctl.operations.apps.jobs import ApplyJobs, DestroyJobs
 
 
 @click.command(short_help="Create or update jobs and their schedules from definitions.")
-@outcome.documented("job apply")
+@documented("job apply")
 @click.argument("files", metavar="FILE...", nargs=-1, required=True, type=click.Path(allow_dash=True))
 @accept_mistake_option
 @dry_run_option
@@ -34,7 +34,7 @@ def apply(files: tuple[str, ...], accepted: tuple[str, ...], dry_run: bool, conn
 
 
 @click.command(short_help="Destroy jobs with their schedules and history.")
-@outcome.documented("job destroy")
+@documented("job destroy")
 @click.argument("ids", metavar="ID...", nargs=-1, required=True)
 @click.option("-f", "--force", is_flag=True, help="Stop active runs. Without it, a job with one is refused.")
 @yes_option

@@ -8,7 +8,8 @@ import time
 import click
 
 from mesosctl import dev as cluster
-from mesosctl.cli.common import dry_run_option, would
+from mesosctl.cli.common import dry_run_option
+from mesosctl.cli.output import echo, would
 from mesosctl.errors import ExitCode, MesosctlError
 
 
@@ -41,7 +42,7 @@ def dev(context: click.Context, keep: bool, detach: bool, dry_run: bool) -> Exit
         while not (ended := made.ended()):
             time.sleep(0.5)
     except KeyboardInterrupt:
-        click.echo("\nStopping …")
+        echo("\nStopping …")
         cluster.stop(made)
         return ExitCode.OK
     if cluster.was_stopped(made):
@@ -58,12 +59,12 @@ def stop(context: click.Context, dry_run: bool) -> ExitCode:
     """Stop the cluster and its apps."""
     recorded = cluster.recorded()
     if not recorded:
-        click.echo("no cluster is running")
+        echo("no cluster is running")
         return ExitCode.OK
     if dry_run or (context.parent and context.parent.params["dry_run"]):
         return would("stop the cluster and its apps" + ("" if recorded.keep else ", and delete its state"))
     cluster.stop(recorded)
-    click.echo("stopped" + ("; its state is kept" if recorded.keep else ""))
+    echo("stopped" + ("; its state is kept" if recorded.keep else ""))
     return ExitCode.OK
 
 
@@ -82,12 +83,12 @@ def status() -> ExitCode:
 
 def _show(made: cluster.DevCluster, heading: str, *, stop: str) -> None:
     marathon = made.urls["marathon"]
-    click.echo(f"{heading}\n")
-    click.echo(f"  Marathon  {marathon}")
-    click.echo(f"  Mesos     {made.urls['master']}")
-    click.echo(f"  logs      {made.folder}\n")
+    echo(f"{heading}\n")
+    echo(f"  Marathon  {marathon}")
+    echo(f"  Mesos     {made.urls['master']}")
+    echo(f"  logs      {made.folder}\n")
     if not made.docker:
-        click.echo("Docker is not available, so apps with images cannot run.")
+        echo("Docker is not available, so apps with images cannot run.")
     # Without the address, an inventory in the folder where the line is pasted would choose the cluster.
-    click.echo(f"Run an app:  mesosctl app run -m {marathon} --id /hello --cmd 'echo Hello; sleep 1d'")
-    click.echo(f"Stop it:     {stop}")
+    echo(f"Run an app:  mesosctl app run -m {marathon} --id /hello --cmd 'echo Hello; sleep 1d'")
+    echo(f"Stop it:     {stop}")

@@ -6,6 +6,8 @@ import importlib.resources
 
 import click
 
+from mesosctl.cli.output import echo
+
 FOLDER = "distribution/prefix/marathon/examples"
 """They are also installed on hosts, next to Marathon."""
 EXAMPLES = {
@@ -25,10 +27,10 @@ def example(name: str | None) -> None:
     """
     if name is None:
         for example_name, what in EXAMPLES.items():
-            click.echo(f"{example_name:<11}{what}")
+            echo(f"{example_name:<11}{what}")
     elif name == "inventory":
         from mesosctl.inventory.example import EXAMPLE
 
-        click.echo(EXAMPLE, nl=False)
+        echo(EXAMPLE, nl=False)
     else:
-        click.echo(importlib.resources.files("mesosctl").joinpath(FOLDER, f"{name}.json").read_text(), nl=False)
+        echo(importlib.resources.files("mesosctl").joinpath(FOLDER, f"{name}.json").read_text(), nl=False)

@@ -7,13 +7,15 @@ import shutil
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import click
 
 from mesosctl import lab as labs
-from mesosctl.cli.common import dry_run_option, output_option, print_document, would
+from mesosctl.cli.common import dry_run_option, output_option
+from mesosctl.cli.output import echo, render, would
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.lab.state import Progress
 from mesosctl.support.text import plural
@@ -76,7 +78,7 @@ def up(
     """
     if dry_run:
         if _exists(name):
-            click.echo(f"the lab {name} already exists", err=True)
+            echo(f"the lab {name} already exists", err=True)
             return ExitCode.OK
         return would(f"create the lab {name} with {plural(hosts, 'host')}", output)
     kind = labs.ImageKind.BAKED if baked else labs.ImageKind.PLAIN
@@ -94,24 +96,28 @@ def up(
                 where=str(inventory),
                 fix=f"there is a copy in {made.state.inventory}",
             ) from error
-    if output != "text":
-        print_document({**_described(made), "inventory": text}, output)
-    elif inventory:
-        names = ", ".join(host.name for host in made.hosts)
-        click.echo(f"up: {names}; the inventory is {inventory}")
-    else:
-        click.echo(text, nl=False)
+    render(
+        made, output, text=partial(_show_new, inventory), document=lambda made: {**_described(made), "inventory": text}
+    )
     return ExitCode.OK
+
+
+def _show_new(inventory: Path | None, made: labs.Lab) -> None:
+    if inventory:
+        names = ", ".join(host.name for host in made.hosts)
+        echo(f"up: {names}; the inventory is {inventory}")
+    else:
+        echo(made.inventory_text(), nl=False)
 
 
 @lab.command("list")
 @output_option
 def list_(output: str) -> None:
     """List the labs and their hosts."""
-    existing = labs.labs()
-    if output != "text":
-        print_document([_described(one) for one in existing], output)
-        return
+    render(labs.labs(), output, text=_show_labs, document=lambda existing: list(map(_described, existing)))
+
+
+def _show_labs(existing: Sequence[labs.Lab]) -> None:
     rows = [
         (one.name, host.name, host.address, one.image, one.release, _state(one, host))
         for one in existing
@@ -119,10 +125,10 @@ def list_(output: str) -> None:
     ]
     rows += [(one.name, "-", "-", "-", "-", "left over: mesosctl lab down") for one in existing if not one.hosts]
     if not rows:
-        click.echo("no labs", err=True)
+        echo("no labs", err=True)
         return
     for row in [("LAB", "HOST", "ADDRESS", "IMAGE", "RELEASE", "STATE"), *rows]:
-        click.echo("{:<12} {:<5} {:<15} {:<6} {:<9} {}".format(*row))
+        echo("{:<12} {:<5} {:<15} {:<6} {:<9} {}".format(*row))
 
 
 @lab.command(context_settings={"ignore_unknown_options": True, "allow_interspersed_args": False})
@@ -151,7 +157,7 @@ def stop(name: str, hosts: tuple[str, ...], dry_run: bool) -> ExitCode:
     if dry_run:
         return would(f"power off {_known(name, hosts)}")
     labs.find(name).stop(*hosts)
-    click.echo(f"off: {', '.join(hosts)}")
+    echo(f"off: {', '.join(hosts)}")
     return ExitCode.OK
 
 
@@ -164,7 +170,7 @@ def start(name: str, hosts: tuple[str, ...], dry_run: bool) -> ExitCode:
     if dry_run:
         return would(f"power on {_known(name, hosts)}")
     labs.find(name).start(*hosts)
-    click.echo(f"on: {', '.join(hosts)}")
+    echo(f"on: {', '.join(hosts)}")
     return ExitCode.OK
 
 
@@ -181,7 +187,7 @@ def partition(name: str, a: str, b: str, dry_run: bool) -> ExitCode:
     if dry_run:
         return would(f"cut {_known(name, a.split(','))} from {_known(name, b.split(','))}")
     labs.find(name).partition(a.split(","), b.split(","))
-    click.echo(f"cut: {a} from {b}")
+    echo(f"cut: {a} from {b}")
     return ExitCode.OK
 
 
@@ -193,10 +199,10 @@ def heal(name: str, dry_run: bool) -> ExitCode:
     if dry_run:
         if any(labs.find(name).cuts().values()):
             return would("reconnect all hosts")
-        click.echo("no host is cut off")
+        echo("no host is cut off")
         return ExitCode.OK
     labs.find(name).heal()
-    click.echo("healed")
+    echo("healed")
     return ExitCode.OK
 
 
@@ -215,7 +221,7 @@ def load(name: str, image: str, hosts: tuple[str, ...], dry_run: bool) -> ExitCo
         return would(f"load {image} on {_known(name, hosts) or 'all hosts with a running engine'}")
     with _progress() as tell:
         loaded = labs.load(labs.find(name), image, hosts, tell)
-    click.echo(f"loaded: {image} on {', '.join(host.name for host in loaded)}")
+    echo(f"loaded: {image} on {', '.join(host.name for host in loaded)}")
     return ExitCode.OK
 
 
@@ -230,9 +236,9 @@ def down(name: str, dry_run: bool) -> ExitCode:
     if dry_run:
         if _exists(name):
             return would(f"remove the lab {name} with all its hosts")
-        click.echo(f"there is no lab {name}")
+        echo(f"there is no lab {name}")
         return ExitCode.OK
-    click.echo(f"removed the lab {name}" if labs.down(name) else f"there is no lab {name}")
+    echo(f"removed the lab {name}" if labs.down(name) else f"there is no lab {name}")
     return ExitCode.OK
 
 
@@ -250,13 +256,13 @@ def _known(name: str, hosts: Sequence[str]) -> str:
 def _progress() -> Iterator[Progress]:
     """Progress on standard error: one line that changes on a terminal, else a line for each step."""
     if not sys.stderr.isatty():
-        yield lambda text: click.echo(f"lab: {text}", err=True)
+        yield lambda text: echo(f"lab: {text}", err=True)
         return
     width = shutil.get_terminal_size().columns - 1
     try:
-        yield lambda text: click.echo(f"\r\033[Klab: {text} …"[: width + 4], err=True, nl=False)
+        yield lambda text: echo(f"\r\033[Klab: {text} …"[: width + 4], err=True, nl=False)
     finally:
-        click.echo("\r\033[K", err=True, nl=False)
+        echo("\r\033[K", err=True, nl=False)
 
 
 def _described(one: labs.Lab) -> dict[str, Any]:

@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+
 import click
 
-from mesosctl.cli import outcome
 from mesosctl.cli.common import RunOptions, dry_run_option, yes_option
 from mesosctl.cli.connection import connection_options, host_session
-from mesosctl.cli.maintain.draining import host_options, note_moves, show_moves, timeout_option
+from mesosctl.cli.envelope import documented
+from mesosctl.cli.maintain.draining import host_options, moves_document, show_moves, timeout_option
+from mesosctl.cli.output import Fields, echo
+from mesosctl.cli.output.plan_view import ClusterView
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.operations.base import Outcome, Plan
 from mesosctl.operations.hosts.drain import DrainAgent, DrainPlan, UndrainAgent, agent_named
 
 
 @click.command(short_help="Move all tasks of an agent to other agents.")
-@outcome.documented("drain")
+@documented("drain")
 @click.argument("host")
 @dry_run_option
 @yes_option
@@ -30,27 +35,33 @@ def drain(
     The plan lists every task that will be killed. If the drain is interrupted, run it again. The agent stays drained
     until `mesosctl undrain`.
     """
+    session = host_session(connection, options, needs_ssh=False)
+    operation = DrainAgent(agent_named(session.cluster, host), timeout)
+    return session.perform(operation, DrainView(session, host), yes=yes, dry_run=dry_run)
 
-    def show(plan: DrainPlan) -> None:
-        outcome.note(was_drained=plan.moves.agent.state == "DRAINED")
-        note_moves(plan.moves)
+
+@dataclass
+class DrainView(ClusterView[DrainPlan, Outcome]):
+    host: str
+
+    def show_plan(self, plan: DrainPlan, *, dry_run: bool) -> None:
         if plan.pending:
             show_moves(plan.moves)
 
-    session = host_session(connection, options, needs_ssh=False)
-    operation = DrainAgent(agent_named(session.cluster, host), timeout)
-    outcome.note(cluster=session.cluster.name, host=host)
-    if not session.perform(operation, yes=yes, dry_run=dry_run, show=show).plan.pending:
-        click.echo(f"{host} is already drained")
-    elif dry_run:
-        return ExitCode.CHANGES_PENDING
-    else:
-        click.echo(f"{host} is drained. Next: reboot or repair it, then mesosctl undrain {host}")
-    return ExitCode.OK
+    def show_outcome(self, plan: DrainPlan, outcome: Outcome) -> None:
+        echo(f"{self.host} is drained. Next: reboot or repair it, then mesosctl undrain {self.host}")
+
+    def show_nothing_to_do(self, plan: DrainPlan) -> None:
+        echo(f"{self.host} is already drained")
+
+    def document(self, plan: DrainPlan | None, outcome: Outcome | None) -> Fields:
+        if not plan:
+            return {"host": self.host}
+        return {"host": self.host, "was_drained": plan.moves.agent.state == "DRAINED", **moves_document(plan.moves)}
 
 
 @click.command(short_help="Let a drained agent run tasks again.")
-@outcome.documented("undrain")
+@documented("undrain")
 @click.argument("host")
 @dry_run_option
 @host_options
@@ -59,15 +70,22 @@ def undrain(host: str, dry_run: bool, options: RunOptions, connection: ClusterCo
     """Let the agent of HOST run tasks again, also after a drain that was interrupted."""
     session = host_session(connection, options, needs_ssh=False)
     operation = UndrainAgent(agent_named(session.cluster, host))
-    outcome.note(cluster=session.cluster.name, host=host)
-    done = session.perform(
-        operation, yes=True, dry_run=dry_run, show=lambda plan: outcome.note(was_drained=plan.pending)
-    )
-    if not done.plan.pending:
-        click.echo(f"{host} is not drained")
-    elif dry_run:
-        click.echo(f"{host} would accept tasks again")
-        return ExitCode.CHANGES_PENDING
-    else:
-        click.echo(f"{host} accepts tasks again; those that have moved stay where they are. Next: mesosctl status")
-    return ExitCode.OK
+    return session.perform(operation, UndrainView(session, host), yes=True, dry_run=dry_run)
+
+
+@dataclass
+class UndrainView(ClusterView[Plan, Outcome]):
+    host: str
+
+    def show_plan(self, plan: Plan, *, dry_run: bool) -> None:
+        if dry_run and plan.pending:
+            echo(f"{self.host} would accept tasks again")
+
+    def show_outcome(self, plan: Plan, outcome: Outcome) -> None:
+        echo(f"{self.host} accepts tasks again; those that have moved stay where they are. Next: mesosctl status")
+
+    def show_nothing_to_do(self, plan: Plan) -> None:
+        echo(f"{self.host} is not drained")
+
+    def document(self, plan: Plan | None, outcome: Outcome | None) -> Fields:
+        return {"host": self.host, "was_drained": plan.pending} if plan else {"host": self.host}

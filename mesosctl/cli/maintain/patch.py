@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from typing import Any
 
 import click
 
-from mesosctl.cli import outcome
 from mesosctl.cli.common import RunOptions, accept_option, dry_run_option, run_options_without, yes_option
 from mesosctl.cli.connection import connection_options, host_session
+from mesosctl.cli.envelope import documented
 from mesosctl.cli.maintain.draining import runs_document, timeout_option, unmoved_lines
+from mesosctl.cli.output import Fields, echo
+from mesosctl.cli.output.plan_view import ClusterView
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.model import Cluster, Role
 from mesosctl.operations.patch.needs import ON_REQUEST
-from mesosctl.operations.patch.operation import Patch, PatchPlan
+from mesosctl.operations.patch.operation import Patch, Patched, PatchPlan
 from mesosctl.operations.patch.planning import Turn, is_server
 from mesosctl.support.text import host_list, plural, some
 
@@ -26,7 +29,7 @@ def _options(function: Callable[..., Any]) -> Any:
 
 
 @click.command(short_help="Install OS updates and reboot where needed, while apps keep running.")
-@outcome.documented("patch")
+@documented("patch")
 @_options
 def patch(timeout: float, **options: Any) -> ExitCode:
     """Install OS updates and reboot where needed, while apps keep running.
@@ -40,7 +43,7 @@ def patch(timeout: float, **options: Any) -> ExitCode:
 
 
 @click.command(short_help="Reboot hosts in a safe order, draining their agents first.")
-@outcome.documented("reboot")
+@documented("reboot")
 @_options
 def reboot(timeout: float, **options: Any) -> ExitCode:
     """Reboot all hosts, or those selected with --limit, while apps keep running.
@@ -61,31 +64,42 @@ def _perform(
     connection: ClusterConnection,
 ) -> ExitCode:
     session = host_session(connection, options)
-    session.expect_question(answered=yes or dry_run)
-    name = session.cluster.name
-    outcome.note(cluster=name, hosts=[], rebooted=[])
+    view = PatchView(session, operation.action)
+    return session.perform(operation, view, yes=yes, dry_run=dry_run, accepted=accepted)
 
-    def show(plan: PatchPlan) -> None:
-        for turn in plan.turns:
-            needs = turn.needs
-            item = outcome.add("hosts", host=turn.host.name, updates=needs.updates, reboot=needs.reboot, down=turn.down)
-            item.update(job_runs=runs_document(turn.moves))
+
+@dataclass
+class PatchView(ClusterView[PatchPlan, Patched]):
+    action: str
+    needs_operator = True
+
+    def show_plan(self, plan: PatchPlan, *, dry_run: bool) -> None:
         if plan.turns:
-            click.echo("\n".join(_plan_lines(plan, session.cluster)))
+            echo("\n".join(_plan_lines(plan, self.cluster)))
 
-    done = session.perform(operation, yes=yes, dry_run=dry_run, accepted=accepted, show=show)
-    if not done.plan.pending:
-        click.echo(f"{operation.action} {name}: all hosts are up to date, and none needs a reboot")
-    elif not done.outcome:
-        return ExitCode.CHANGES_PENDING
-    else:
-        outcome.note(rebooted=done.outcome.rebooted)
-        updated = sum(bool(turn.needs.updates) for turn in done.plan.turns)
+    def show_outcome(self, plan: PatchPlan, outcome: Patched) -> None:
+        updated = sum(bool(turn.needs.updates) for turn in plan.turns)
         parts = [f"updated {plural(updated, 'host')}"] if updated else []
-        rebooted = host_list(done.outcome.rebooted, 60)
+        rebooted = host_list(outcome.rebooted, 60)
         parts.append(f"rebooted {rebooted}" if rebooted else "no reboot was needed")
-        click.echo(f"\n{operation.action} {name}: {'; '.join(parts)}")
-    return ExitCode.OK
+        echo(f"\n{self.action} {self.cluster.name}: {'; '.join(parts)}")
+
+    def show_nothing_to_do(self, plan: PatchPlan) -> None:
+        echo(f"{self.action} {self.cluster.name}: all hosts are up to date, and none needs a reboot")
+
+    def document(self, plan: PatchPlan | None, outcome: Patched | None) -> Fields:
+        hosts = [_turn_document(turn) for turn in plan.turns] if plan else []
+        return {"hosts": hosts, "rebooted": outcome.rebooted if outcome else []}
+
+
+def _turn_document(turn: Turn) -> Fields:
+    return {
+        "host": turn.host.name,
+        "updates": turn.needs.updates,
+        "reboot": turn.needs.reboot,
+        "down": turn.down,
+        "job_runs": runs_document(turn.moves),
+    }
 
 
 def _plan_lines(plan: PatchPlan, cluster: Cluster) -> Iterator[str]:

@@ -4,22 +4,23 @@ from __future__ import annotations
 
 import click
 
-from mesosctl.cli import outcome
 from mesosctl.cli.common import RunOptions
 from mesosctl.cli.connection import host_session
-from mesosctl.cli.maintain.draining import departure_options, finish_departure, show_departed, show_departure
+from mesosctl.cli.envelope import documented
+from mesosctl.cli.maintain.departure_views import FinishDepartureView, RemoveView, ReplaceView
+from mesosctl.cli.maintain.draining import departure_options
+from mesosctl.cli.output import echo
 from mesosctl.cli.output.transfer import meter
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.model import Role
 from mesosctl.operations import membership
-from mesosctl.operations.hosts.remove import Remove, has_left_inventory, host_named
-from mesosctl.operations.hosts.replace import Replace, Succession
+from mesosctl.operations.hosts.remove import FinishDeparture, Remove, has_left_inventory, host_named
+from mesosctl.operations.hosts.replace import Replace
 
 
 @click.command(short_help="Take a host out of the cluster permanently.")
-@outcome.documented("remove")
+@documented("remove")
 @click.argument("host")
 @departure_options("HOST")
 def remove(
@@ -41,7 +42,7 @@ def remove(
     """
     session = host_session(connection, options)
     if has_left_inventory(session.cluster, host):
-        return finish_departure(session, host, "remove", yes=yes, dry_run=dry_run)
+        return _finish_departure(session, host, "remove", yes=yes, dry_run=dry_run)
     inventory = _relist(session, host)
     operation = Remove(
         host_named(session.cluster, host),
@@ -51,16 +52,11 @@ def remove(
         meter=meter,
         inventory=inventory,
     )
-    outcome.note(cluster=session.cluster.name, host=host)
-    session.perform(operation, yes=yes, dry_run=dry_run, show=lambda plan: show_departure(plan, session))
-    if dry_run:
-        return ExitCode.CHANGES_PENDING
-    show_departed(session.cluster, host, f"{host} has been removed")
-    return ExitCode.OK
+    return session.perform(operation, RemoveView(session, host), yes=yes, dry_run=dry_run)
 
 
 @click.command(short_help="Replace a host with a new one.")
-@outcome.documented("replace")
+@documented("replace")
 @click.argument("old")
 @click.argument("new", metavar="NEW=ADDRESS")
 @departure_options("OLD")
@@ -81,22 +77,9 @@ def replace(
     loses its vote, NEW joins with an id of its own, and no host answers OLD if it returns. Lists all this and asks.
     If it is interrupted, run it again.
     """
-
-    def show(plan: Succession) -> None:
-        host, keys = plan.new, [scan.key.fingerprint for scan in plan.host_keys if scan.key]
-        outcome.note(
-            new={"host": host.name, "address": host.address, "zookeeper_id": host.zookeeper_id, "host_keys": keys}
-        )
-        click.echo(f"  {host.name} ({host.address}) will get the settings of {old}: {', '.join(sorted(host.roles))}")
-        for key in keys:
-            click.echo(f"  {host.name} will be trusted by its SSH host key {key}")
-        if host.has(Role.ZOOKEEPER):
-            click.echo(f"  ZooKeeper: {host.name} will join as server {host.zookeeper_id}")
-        show_departure(plan.departure, session)
-
     session = host_session(connection, options)
     if has_left_inventory(session.cluster, old):
-        return finish_departure(session, old, "replace", yes=yes, dry_run=dry_run)
+        return _finish_departure(session, old, "replace", yes=yes, dry_run=dry_run)
     inventory = _relist(session, old)
     removal = Remove(
         host_named(session.cluster, old),
@@ -107,12 +90,12 @@ def replace(
         inventory=inventory,
     )
     operation = Replace(session.cluster, removal, new)
-    outcome.note(cluster=session.cluster.name, host=old)
-    done = session.perform(operation, yes=yes, dry_run=dry_run, show=show)
-    if dry_run:
-        return ExitCode.CHANGES_PENDING
-    show_departed(session.cluster, old, f"{done.plan.new.name} has replaced {old}")
-    return ExitCode.OK
+    return session.perform(operation, ReplaceView(session, old), yes=yes, dry_run=dry_run)
+
+
+def _finish_departure(session: Session, name: str, action: str, *, yes: bool, dry_run: bool) -> ExitCode:
+    echo(f"{name} has already left the inventory; this will update the other hosts.")
+    return session.perform(FinishDeparture(action, name), FinishDepartureView(session, name), yes=yes, dry_run=dry_run)
 
 
 def _relist(session: Session, name: str) -> bytes | None:

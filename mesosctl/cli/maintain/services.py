@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import secrets
+from dataclasses import dataclass
 from pathlib import Path
 
 import click
@@ -16,12 +17,15 @@ from mesosctl.cli.common import (
     run_options,
     yes_option,
 )
+from mesosctl.cli.layout import tell
 from mesosctl.cli.output import status_table
+from mesosctl.cli.output.plan_view import ReportView
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.logs import service_named
 from mesosctl.inspection.status import once_settled
-from mesosctl.operations.base import Impact, StepsOperation
+from mesosctl.operations.base import Impact, Outcome, Plan, StepsOperation
+from mesosctl.operations.runner import Performed
 from mesosctl.operations.setup import services
 from mesosctl.operations.setup.start_cluster import StartCluster
 from mesosctl.support.text import host_list
@@ -40,12 +44,11 @@ def start_cluster(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCo
     service is not installed, or does not become ready; then it shows the end of its log.
     """
     session = Session(inventory, options)
-    code = session.apply(StartCluster(), yes=True, dry_run=dry_run)
+    code = session.perform(StartCluster(), ReportView(session), yes=True, dry_run=dry_run)
     if dry_run or code is not ExitCode.OK:
         return code
     status = once_settled(session.status)
-    if not options.for_programs:
-        status_table.show(session.cluster, status)
+    status_table.show(session.cluster, status)
     return ExitCode.OK if status.green else ExitCode.FAILED
 
 
@@ -65,7 +68,7 @@ def stop_cluster(inventory: Path, dry_run: bool, yes: bool, options: RunOptions)
     operation = StepsOperation(
         action="stop-cluster", steps=services.stop_steps(), question=question, known_impact=Impact(is_watched=False)
     )
-    return session.apply(operation, yes=yes, dry_run=dry_run)
+    return session.perform(operation, ReportView(session), yes=yes, dry_run=dry_run)
 
 
 @click.command(short_help="Restart a service on all its hosts, without an outage.")
@@ -91,7 +94,13 @@ def restart(service: str, inventory: Path, dry_run: bool, diff: bool, yes: bool,
         steps=[services.restart_step(component, secrets.token_hex(4))],
         question=f"Restart {component.service} on {host_list(hosts, 60)}?",
     )
-    code = session.apply(operation, yes=yes, dry_run=dry_run, diff=diff)
-    if not dry_run and code is not ExitCode.INTERRUPTED:
-        session.say(f"\nNext: mesosctl {'status' if code is ExitCode.OK else 'doctor, then run this again'}")
-    return code
+    return session.perform(operation, ServiceRestartView(session, dry_run, diff=diff), yes=yes, dry_run=dry_run)
+
+
+@dataclass
+class ServiceRestartView(ReportView[Plan, Outcome]):
+    dry_run: bool
+
+    def show_advice(self, done: Performed[Plan, Outcome], code: ExitCode) -> None:
+        if not self.dry_run and code is not ExitCode.INTERRUPTED:
+            tell(f"\nNext: mesosctl {'status' if code is ExitCode.OK else 'doctor, then run this again'}")

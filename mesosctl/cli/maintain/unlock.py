@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import time
-from dataclasses import asdict
+from collections.abc import Iterator
 from pathlib import Path
 
 import click
 
-from mesosctl.cli import outcome
 from mesosctl.cli.common import (
     RunOptions,
     accept_option,
@@ -17,15 +16,20 @@ from mesosctl.cli.common import (
     run_options_without,
     yes_option,
 )
+from mesosctl.cli.envelope import documented
+from mesosctl.cli.output import Fields, echo
+from mesosctl.cli.output.plan_view import ClusterView
+from mesosctl.cli.output.summary import failures_document
 from mesosctl.cli.session import Session
 from mesosctl.engine.lock_holder import by_run, locks_text
 from mesosctl.errors import ExitCode
-from mesosctl.operations.hosts.unlock import Unlock, UnlockPlan
+from mesosctl.operations.hosts.unlock import Unlock, Unlocked, UnlockPlan
+from mesosctl.operations.runner import Performed
 from mesosctl.support.text import host_list
 
 
 @click.command(short_help="Release the locks that a killed run has left on the hosts.")
-@outcome.documented("unlock")
+@documented("unlock")
 @inventory_option
 @dry_run_option
 @yes_option
@@ -38,35 +42,45 @@ def unlock(inventory: Path, dry_run: bool, yes: bool, accepted: tuple[str, ...],
     programs is still working on a host. A run that is alive on another machine stops at its next step.
     """
     session = Session(inventory, options)
-    outcome.note(cluster=session.cluster.name, locks=[], released=[], failures={})
-    done = session.perform(Unlock(), yes=yes, dry_run=dry_run, accepted=accepted, show=_show)
-    failures = done.report.failures if done.report else {}
-    outcome.note(failures={name: asdict(failure) for name, failure in failures.items()})
-    if done.outcome and done.outcome.released:
-        outcome.note(released=done.outcome.released)
-        click.echo(f"released {host_list(done.outcome.released, 60)}. Next: run the interrupted command again")
-    elif not done.plan.pending:
-        click.echo("none of the hosts that answered is locked" if failures else "no host is locked")
-    for name, failure in failures.items():
-        click.echo(f"{name}: {failure.cause}: {failure.message}", err=True)
-    if failures:
-        return ExitCode.FAILED
-    return ExitCode.CHANGES_PENDING if dry_run and done.plan.pending else ExitCode.OK
+    return session.perform(Unlock(), UnlockView(session), yes=yes, dry_run=dry_run, accepted=accepted)
 
 
-def _show(plan: UnlockPlan) -> None:
+class UnlockView(ClusterView[UnlockPlan, Unlocked]):
+    def show_plan(self, plan: UnlockPlan, *, dry_run: bool) -> None:
+        for _, hosts in by_run(plan.holders):
+            echo(locks_text({name: plan.holders[name] for name in hosts}))
+
+    def show_result(self, done: Performed[UnlockPlan, Unlocked]) -> None:
+        failures = done.report.failures if done.report else {}
+        if done.outcome and done.outcome.released:
+            echo(f"released {host_list(done.outcome.released, 60)}. Next: run the interrupted command again")
+        elif not done.plan.pending:
+            echo("none of the hosts that answered is locked" if failures else "no host is locked")
+        for name, failure in failures.items():
+            echo(f"{name}: {failure.cause}: {failure.message}", err=True)
+
+    def exit_code(self, done: Performed[UnlockPlan, Unlocked]) -> ExitCode:
+        return ExitCode.FAILED if done.report and done.report.failures else super().exit_code(done)
+
+    def document(self, plan: UnlockPlan | None, outcome: Unlocked | None) -> Fields:
+        report = Performed(plan, outcome).report if plan else None
+        return {
+            "locks": list(_locks(plan)) if plan else [],
+            "released": outcome.released if outcome else [],
+            "failures": failures_document(report) if report else {},
+        }
+
+
+def _locks(plan: UnlockPlan) -> Iterator[Fields]:
     for holder, hosts in by_run(plan.holders):
-        click.echo(locks_text({name: plan.holders[name] for name in hosts}))
-        expires = max(plan.holders[name].expires for name in hosts)
-        outcome.add(
-            "locks",
-            run=holder.run,
-            owner=holder.owner,
-            action=holder.action or None,
-            since=_utc(holder.since) if holder.since else None,
-            expires=_utc(expires),
-            hosts=hosts,
-        )
+        yield {
+            "run": holder.run,
+            "owner": holder.owner,
+            "action": holder.action or None,
+            "since": _utc(holder.since) if holder.since else None,
+            "expires": _utc(max(plan.holders[name].expires for name in hosts)),
+            "hosts": hosts,
+        }
 
 
 def _utc(moment: float) -> str:

@@ -7,12 +7,18 @@ from pathlib import Path
 import click
 
 from mesosctl.cli.common import RunOptions, change_options, inventory_option, run_options
-from mesosctl.cli.output import versions
+from mesosctl.cli.layout import tell
+from mesosctl.cli.output import summary, versions
+from mesosctl.cli.output.plan_view import ReportView
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
+from mesosctl.model import Cluster
 from mesosctl.model.report import Action, Status
+from mesosctl.operations.base import Outcome
+from mesosctl.operations.runner import Performed
 from mesosctl.operations.upgrade import choice
 from mesosctl.operations.upgrade.back import Rollback, RollbackPlan
+from mesosctl.operations.upgrade.canary import Upgraded
 from mesosctl.operations.upgrade.forward import Finalize, FinalizePlan, Upgrade, UpgradePlan
 from mesosctl.support.text import host_list, versions_text
 
@@ -53,28 +59,36 @@ def upgrade(
     """
     session = Session(inventory, options)
     if finalize:
-        return _finalize(session, yes=yes, dry_run=dry_run)
+        return session.perform(Finalize(), FinalizeView(session), yes=yes, dry_run=dry_run)
     operation = Upgrade(choice.chosen(session.cluster, to))
-    session.expect_question(answered=yes or dry_run)
+    return session.perform(operation, UpgradeView(session, diff=diff), yes=yes, dry_run=dry_run)
 
-    def show(plan: UpgradePlan) -> None:
-        _show(session, plan, diffs=diff)
-        if plan.pending and plan.report.failed and not dry_run and not options.for_programs:
-            session.finish(plan.report)
 
-    done = session.perform(operation, yes=yes, dry_run=dry_run, diff=diff, show=show)
-    if not done.outcome:
-        plan = done.plan
-        code = session.finish(plan.report) if plan.report.failed or options.for_programs else ExitCode.CHANGES_PENDING
-        return code if plan.pending or plan.report.failed else ExitCode.OK
-    code = session.finish(done.outcome.report)
-    if done.outcome.canary_failure:
-        session.say(f"\n{versions.after_canary_failure(done.outcome.canary_failure, 'upgrade')}")
-    elif code is ExitCode.OK:
-        session.say(f"\nNext: {FINALIZE}, or {ROLL_BACK}")
-    else:
-        session.say(f"\nNext: run this again, or roll back: {ROLL_BACK}")
-    return code
+class UpgradeView(ReportView[UpgradePlan, Upgraded]):
+    def show_plan(self, plan: UpgradePlan, *, dry_run: bool) -> None:
+        _show_versions(self.cluster, plan)
+        if self.diff and plan.canaries:
+            self.show_changes(plan, diffs=True)
+        if plan.pending and plan.report.failed and not dry_run:
+            summary.show_text(plan.report)
+
+    def has_summary(self, done: Performed[UpgradePlan, Upgraded]) -> bool:
+        return bool(done.outcome or done.plan.report.failed)
+
+    def show_advice(self, done: Performed[UpgradePlan, Upgraded], code: ExitCode) -> None:
+        if not done.outcome:
+            return
+        if done.outcome.canary_failure:
+            tell(f"\n{versions.after_canary_failure(done.outcome.canary_failure, 'upgrade')}")
+        elif code is ExitCode.OK:
+            tell(f"\nNext: {FINALIZE}, or {ROLL_BACK}")
+        else:
+            tell(f"\nNext: run this again, or roll back: {ROLL_BACK}")
+
+    def exit_code(self, done: Performed[UpgradePlan, Upgraded]) -> ExitCode:
+        if self.has_summary(done):
+            return super().exit_code(done)
+        return ExitCode.CHANGES_PENDING if done.plan.pending else ExitCode.OK
 
 
 @click.command(short_help="Roll the cluster back to the version before the last upgrade.")
@@ -89,68 +103,62 @@ def rollback(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: Run
     again.
     """
     session = Session(inventory, options)
-    session.expect_question(answered=yes or dry_run)
+    return session.perform(Rollback(), RollbackView(session, diff=diff), yes=yes, dry_run=dry_run)
 
-    def show(plan: RollbackPlan) -> None:
+
+class RollbackView(ReportView[RollbackPlan, Outcome]):
+    def show_plan(self, plan: RollbackPlan, *, dry_run: bool) -> None:
         for line in versions.way_back(plan.before, plan.former):
-            session.say(line)
+            tell(line)
         if agents := list(plan.former.without_trash):
-            session.warn(
+            self.session.warn(
                 f"{host_list(agents, 60)}: the previous version has no trash. Destroyed volumes will be deleted "
                 "immediately, and those in the trash will not expire (mesosctl volume list)"
             )
         for loss in plan.losses:
-            session.warn(loss)
-        session.show_changes(plan, diffs=diff or dry_run)
+            self.session.warn(loss)
+        super().show_plan(plan, dry_run=dry_run)
 
-    done = session.perform(Rollback(), yes=yes, dry_run=dry_run, diff=diff, show=show)
-    code = session.finish(done.report)
-    if done.plan.hosts and code in (ExitCode.OK, ExitCode.FAILED):
-        session.say("\nGo back to the previous inventory and mesosctl too, or `bootstrap` will upgrade again.")
-        session.say(f"\nNext: {'mesosctl status' if code is ExitCode.OK else f'run this again: {ROLL_BACK}'}")
-    return code
+    def show_advice(self, done: Performed[RollbackPlan, Outcome], code: ExitCode) -> None:
+        if done.plan.hosts and code in (ExitCode.OK, ExitCode.FAILED):
+            tell("\nGo back to the previous inventory and mesosctl too, or `bootstrap` will upgrade again.")
+            tell(f"\nNext: {'mesosctl status' if code is ExitCode.OK else f'run this again: {ROLL_BACK}'}")
 
 
-def _finalize(session: Session, *, yes: bool, dry_run: bool) -> ExitCode:
-    def show(plan: FinalizePlan) -> None:
+class FinalizeView(ReportView[FinalizePlan, Outcome]):
+    def show_plan(self, plan: FinalizePlan, *, dry_run: bool) -> None:
         if plan.upgraded:
-            for line in (
-                *versions.present(session.cluster, plan.upgraded),
-                "These versions will be kept, and rollback will no longer be possible.",
-            ):
-                session.say(line)
-        session.show_changes(plan, diffs=dry_run)
+            tell(*versions.present(self.cluster, plan.upgraded))
+            tell("These versions will be kept, and rollback will no longer be possible.")
+        super().show_plan(plan, dry_run=dry_run)
 
-    session.expect_question(answered=yes or dry_run)
-    done = session.perform(Finalize(), yes=yes, dry_run=dry_run, show=show)
-    # A host that did not answer may be the one that was upgraded.
-    if not done.plan.upgraded and done.report and not done.report.failed:
-        session.warn("there is no upgrade to finalize")
-        return session.finish(done.report if session.options.for_programs else None)
-    code = session.finish(done.report)
-    if code is ExitCode.OK:
-        session.say("\nNext: mesosctl plan, which shows what else this version of mesosctl would change")
-    return code
+    def has_summary(self, done: Performed[FinalizePlan, Outcome]) -> bool:
+        # A host that did not answer may be the one that was upgraded.
+        return bool(done.plan.upgraded or not done.report or done.report.failed)
+
+    def show_advice(self, done: Performed[FinalizePlan, Outcome], code: ExitCode) -> None:
+        if not self.has_summary(done):
+            tell("there is no upgrade to finalize", err=True)
+        elif code is ExitCode.OK:
+            tell("\nNext: mesosctl plan, which shows what else this version of mesosctl would change")
 
 
-def _show(session: Session, plan: UpgradePlan, *, diffs: bool) -> None:
+def _show_versions(cluster: Cluster, plan: UpgradePlan) -> None:
     if not plan.canaries:
         if not plan.report.failed:
             present = {name: host.version or "no version" for name, host in plan.before.items()}
-            session.say(f"All hosts are up to date: Mesos {versions_text(present)}")
+            tell(f"All hosts are up to date: Mesos {versions_text(present)}")
         return
-    for line in [*versions.forward(session.cluster, plan.report, plan.before, plan.packages)] or ["Configuration only"]:
-        session.say(line)
+    for line in [*versions.forward(cluster, plan.report, plan.before, plan.packages)] or ["Configuration only"]:
+        tell(line)
     restarts: dict[str, list[str]] = {}
     for name, result in plan.report.results():
         if result.status is Status.PENDING and Action.RESTART in result.actions:
             restarts.setdefault(result.subject, []).append(name)
     for service, names in restarts.items():
-        session.say(f"  {service} will restart on {host_list(names, 60)}")
+        tell(f"  {service} will restart on {host_list(names, 60)}")
     for note, names_concerned in plan.notes.items():
-        session.say(f"{host_list(names_concerned, 60)}: {note}")
+        tell(f"{host_list(names_concerned, 60)}: {note}")
     if plan.finalizes_earlier:
-        session.say(versions.FINALIZES_EARLIER)
-    session.say(versions.canary_line(plan.canaries))
-    if diffs:
-        session.show_changes(plan, diffs=True)
+        tell(versions.FINALIZES_EARLIER)
+    tell(versions.canary_line(plan.canaries))

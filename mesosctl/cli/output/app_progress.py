@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import re
-import sys
 import time
 from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING
 
 from mesosctl.cli.layout import say
+from mesosctl.cli.output import screen
 from mesosctl.cli.output.app_access import excerpt_lines
 from mesosctl.cli.output.display import lively
 from mesosctl.inspection.apps.logs import LogExcerpt
@@ -37,13 +37,13 @@ class ProgressDisplay:
         self._display: AppBoard | AppLines | None = None
         if quiet:
             return
-        if lively(sys.stdout):
+        if lively(screen.stream):
             from rich import console, live
 
             self._display = AppBoard(title, ids, self._excerpts)
-            screen = console.Console(file=sys.stdout)
+            terminal = console.Console(file=screen.stream)
             self._live = live.Live(
-                get_renderable=self._display.draw, console=screen, refresh_per_second=6, transient=True
+                get_renderable=self._display.draw, console=terminal, refresh_per_second=6, transient=True
             )
             self._live.start()
         else:

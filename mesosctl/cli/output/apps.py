@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-import click
-
 from mesosctl.cli.layout import say
+from mesosctl.cli.output import Fields, echo
 from mesosctl.cli.output.app_access import access_lines, warning_lines
 from mesosctl.cli.output.app_progress import ProgressDisplay, show_excerpt
 from mesosctl.cli.output.operation import OperationView
@@ -30,8 +29,6 @@ from mesosctl.operations.apps.events import (
     WatchEnded,
 )
 from mesosctl.operations.apps.plans import AnyPlan, DestructionLosses, SpecChange
-
-Fields = dict[str, object]
 
 
 class AppsView(OperationView[AnyPlan, AppEvent, AppsOutcome]):
@@ -146,7 +143,7 @@ def _show_losses(losses: DestructionLosses) -> None:
         return
     tasks = (task for agent in losses.holdings for task in agent.tasks)
     for line in (*task_lines(tasks), *release_lines(losses.holdings)):
-        click.echo(line)
+        echo(line)
 
 
 def _replacement(running: RunningDeployment, *, dry_run: bool) -> str:

@@ -13,25 +13,27 @@ from contextlib import closing, contextmanager
 from typing import TextIO
 
 from mesosctl.cli.common import RunOptions
+from mesosctl.cli.output import screen
 from mesosctl.cli.output.run_log import StageLog, VerboseLog
 from mesosctl.model.report import ReportListener, Silent
+from mesosctl.tasks import Stage
 
 
 @contextmanager
 def watch(
-    title: str, hosts: Sequence[str], stages: Sequence[str], options: RunOptions, *, quiet: bool
+    title: str, hosts: Sequence[str], stages: Sequence[Stage], options: RunOptions, *, quiet: bool
 ) -> Iterator[ReportListener]:
     """A listener that shows a run over these hosts and stages.
 
     With `quiet`, or with JSON output, standard output is left to the result: progress goes to standard error, and
     only if that is a terminal.
     """
-    aside = quiet or options.for_programs
-    stream = sys.stderr if aside else sys.stdout
+    aside = quiet or bool(screen.hidden_by)
+    stream = sys.stderr if aside else screen.stream
     if lively(stream) and (aside or not options.verbose):
         from mesosctl.cli.output.live import Board, live
 
-        board = Board(title, hosts, stages)
+        board = Board(title, hosts, [stage.name for stage in stages])
         with live(board, stream):
             yield board
     elif aside:
@@ -39,7 +41,7 @@ def watch(
     elif options.verbose:
         yield VerboseLog()
     else:
-        with closing(StageLog(hosts)) as log:
+        with closing(StageLog(hosts, stages)) as log:
             yield log
 
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import click
 
+from mesosctl.cli import questions
 from mesosctl.cli.common import table
 from mesosctl.cli.layout import GAP, fitted, width
-from mesosctl.errors import RefusedError
+from mesosctl.cli.output import echo
 from mesosctl.operations.access.host_trust import KeyDecision, KeyVerdict, TrustPlan
 
 ON_THE_HOST = "ssh-keygen -l -f /etc/ssh/ssh_host_{algorithm}_key.pub"
@@ -19,19 +20,19 @@ def show(plan: TrustPlan) -> None:
     table(rows)
     for decision in plan.decisions:
         if alarm := _alarm(decision):
-            click.secho(fitted(f"\n{alarm}"), fg="red", bold=True)
+            echo(click.style(fitted(f"\n{alarm}"), fg="red", bold=True))
         elif decision.server.problem:
-            click.echo(fitted(f"\n{decision.server.problem}"))
+            echo(fitted(f"\n{decision.server.problem}"))
 
 
 def confirm(plan: TrustPlan) -> None:
     """Ask one question for all keys. Raises RefusedError if the answer is no."""
+    questions.require_operator("compare them, then use --yes")
     keys = [decision.server.key for decision in plan.unconfirmed if decision.server.key]
     commands = dict.fromkeys(ON_THE_HOST.format(algorithm=_algorithm(key.type)) for key in keys)
-    click.echo("\n  ".join(["\nOn its console, a host prints its fingerprint with:", *commands]))
+    how = "\n  ".join(["\nOn its console, a host prints its fingerprint with:", *commands])
     question = f"Are these {len(keys)} fingerprints correct?" if len(keys) > 1 else "Is this fingerprint correct?"
-    if not click.confirm(question):
-        raise RefusedError("no key was stored")
+    questions.confirm(question, preface=how, declined="no key was stored")
 
 
 def _algorithm(key_type: str) -> str:

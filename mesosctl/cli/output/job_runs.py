@@ -7,12 +7,13 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
-import click
 import msgspec
 
-from mesosctl.cli.common import table, would
+from mesosctl.cli.common import table
 from mesosctl.cli.layout import say
+from mesosctl.cli.output import echo, would
 from mesosctl.cli.output.operation import OperationView
+from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.job_runs import ListedRun, last_result, runs_of, trouble
 from mesosctl.operations.apps.job_run import JobRunPlan, RunEvent, RunRemark, RunStarted
 from mesosctl.shared.marathon_model.answers.jobs import JobStatus, RunHistory, RunState, RunStatus
@@ -49,6 +50,9 @@ class RunJobView(OperationView[JobRunPlan, RunEvent, RunStatus]):
             self.failed = outcome
             say(f"mesosctl: run {outcome.id} of {outcome.job_id} failed: {outcome.message}", err=True)
 
+    def exit_code(self, outcome: RunStatus) -> ExitCode:
+        return ExitCode.FAILED if self.failed else ExitCode.OK
+
     def document(
         self, plan: JobRunPlan | None, events: Sequence[RunEvent], outcome: RunStatus | None
     ) -> Mapping[str, object]:
@@ -63,7 +67,7 @@ def show_remark(job: str, text: str) -> None:
 
 
 def write_output(stream: str, text: str) -> None:
-    click.echo(text, nl=False, err=stream == "stderr")
+    echo(text, nl=False, err=stream == "stderr")
 
 
 def show_jobs(jobs: Sequence[JobStatus]) -> None:

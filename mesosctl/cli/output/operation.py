@@ -6,6 +6,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from typing import Generic
 
+from mesosctl.errors import ExitCode
 from mesosctl.operations.apps.base import E, P, R
 
 
@@ -20,6 +21,9 @@ class OperationView(ABC, Generic[P, E, R]):
 
     def show_outcome(self, outcome: R) -> None:
         """Print what has been done."""
+
+    def exit_code(self, outcome: R) -> ExitCode:
+        return ExitCode.OK
 
     def is_recorded(self, event: E) -> bool:
         """Whether `document` needs the event. Frequent reports of progress are not worth their memory."""

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from mesosctl.cli import outcome
+from mesosctl.cli.output import Fields
 from mesosctl.support.text import host_list, plural
 
 if TYPE_CHECKING:
@@ -39,8 +39,7 @@ def ownerless_lines(volumes: Iterable[Volume]) -> Iterator[str]:
         yield f"the volume of {volume.app} on {volume.host} will stay, but no app will use it\n    {volume.path}"
 
 
-def note_losses(losses: Losses) -> None:
-    """Put the same into the command's document."""
+def losses_document(losses: Losses) -> Fields:
     volumes = [
         {
             "app": volume.app,
@@ -51,9 +50,8 @@ def note_losses(losses: Losses) -> None:
         }
         for volume in losses.volumes
     ]
-    note_ending(losses.tasks)
-    outcome.note(released_volumes=volumes, unasked_agents=list(losses.unasked))
+    return {**ending_document(losses.tasks), "released_volumes": volumes, "unasked_agents": list(losses.unasked)}
 
 
-def note_ending(tasks: Iterable[Task]) -> None:
-    outcome.note(ending_tasks=[{"app": task.app, "host": task.host, "id": task.id} for task in tasks])
+def ending_document(tasks: Iterable[Task]) -> Fields:
+    return {"ending_tasks": [{"app": task.app, "host": task.host, "id": task.id} for task in tasks]}

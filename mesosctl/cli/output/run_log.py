@@ -6,19 +6,22 @@ import os
 import posixpath
 import threading
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
 import click
 
 from mesosctl.cli.layout import fitted
+from mesosctl.cli.output import echo
 from mesosctl.cli.output.changes import CHANGES, COLOURS, heading
 from mesosctl.cli.output.phrases import added_kind, on_hosts, phrase
 from mesosctl.engine.run import FACTS_STAGE
 from mesosctl.model.report import HostFailure, Result, Status
+from mesosctl.operations import record
+from mesosctl.operations.workflow import IMAGES, PARTS
 from mesosctl.support.text import plural
-from mesosctl.tasks import STAGES
+from mesosctl.tasks import STAGES, Stage
 
 TITLES = {FACTS_STAGE: "Inspection of the hosts", **{stage.name: stage.title for stage in STAGES}}
 SLOW_STEP = 5.0
@@ -27,10 +30,16 @@ COUNTED_FROM = 3
 """This many new files in one directory are counted instead of listed."""
 
 
+def titles_of(stages: Iterable[Stage]) -> dict[str, str]:
+    """Return the titles of a run's stages in their order, with the stages that any run may add."""
+    return {stage.name: stage.title for stage in (record.STAGE, PARTS, *stages, IMAGES)}
+
+
 class StageLog:
     """Prints each stage's changes when it ends, once for all their hosts. Failures and slow steps appear at once."""
 
-    def __init__(self, hosts: Sequence[str]) -> None:
+    def __init__(self, hosts: Sequence[str], stages: Sequence[Stage] = ()) -> None:
+        self._titles = TITLES | titles_of(stages)
         self._hosts = hosts
         self._stage = ""
         self._has_heading = False
@@ -92,8 +101,8 @@ class StageLog:
         with self._printing:
             if not self._has_heading:
                 self._has_heading = True
-                echo(heading(self._stage, TITLES))
-            echo(fitted(f"  {line}"))
+                log_line(heading(self._stage, self._titles))
+            log_line(fitted(f"  {line}"))
 
 
 def _folded(changes: Mapping[Result, set[str]], place_of: Callable[[set[str]], str]) -> Iterator[str]:
@@ -121,7 +130,7 @@ class VerboseLog:
 
     def stage_started(self, stage: str, hosts: list[str]) -> None:
         if stage != self._stage:
-            echo(f"== {stage}: {plural(len(hosts), 'host')}")
+            log_line(f"== {stage}: {plural(len(hosts), 'host')}")
         self._stage = stage
 
     def host_started(self, host: str, stage: str) -> None:
@@ -129,21 +138,21 @@ class VerboseLog:
         self._counts[host] = {}
 
     def resource_started(self, host: str, stage: str, resource: str) -> None:
-        echo(f"{host}: {resource} …")
+        log_line(f"{host}: {resource} …")
 
     def result(self, host: str, stage: str, result: Result) -> None:
         counts = self._counts.setdefault(host, {})
         counts[result.status] = counts.get(result.status, 0) + 1
         message = f": {result.message}" if result.message else ""
-        echo(f"{host}: {_paint(result.status)} {result.resource}{message}")
+        log_line(f"{host}: {_paint(result.status)} {result.resource}{message}")
 
     def host_finished(self, host: str, stage: str, failure: HostFailure | None) -> None:
         if failure:
-            echo(_failure(host, stage, failure))
+            log_line(_failure(host, stage, failure))
             return
         seconds = time.monotonic() - self._begun.get(host, time.monotonic())
         counts = ", ".join(f"{count} {status}" for status, count in self._counts.get(host, {}).items())
-        echo(f"{host}: {stage} done{f': {counts}' if counts else ''} ({seconds:.1f} s)")
+        log_line(f"{host}: {stage} done{f': {counts}' if counts else ''} ({seconds:.1f} s)")
 
 
 def _failure(host: str, stage: str, failure: HostFailure) -> str:
@@ -156,7 +165,7 @@ def _paint(status: Status) -> str:
     return click.style(str(status), fg=COLOURS[status])
 
 
-def echo(line: str) -> None:
+def log_line(line: str) -> None:
     """Print from a worker thread. It lacks click's context, which turns colours off for NO_COLOR."""
     with suppress(BrokenPipeError):  # a reader that went away (`| head`) must not end a run that changes hosts
-        click.echo(line, color=False if os.environ.get("NO_COLOR") else None)
+        echo(line, color=False if os.environ.get("NO_COLOR") else None)

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import click
 
 from mesosctl.cli.layout import wrapped
-from mesosctl.cli.output import versions
+from mesosctl.cli.output import echo, versions
 from mesosctl.cli.output.health_lines import app_lines, certificate_lines
 from mesosctl.inspection import control_machine
 from mesosctl.inspection.status import ClusterStatus
@@ -31,7 +31,7 @@ def show(cluster: Cluster, status: ClusterStatus) -> None:
     else:
         lines = [*_table(status.hosts), *_failures(status.hosts), *_verdict(cluster, status)]
     for line in lines:
-        click.echo(wrapped(line))
+        echo(wrapped(line))
 
 
 def unprotected_ports(cluster: Cluster) -> list[int]:

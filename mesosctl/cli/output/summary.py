@@ -15,15 +15,17 @@ The JSON document, the only thing on standard output then:
 from __future__ import annotations
 
 import shutil
-import sys
 from contextlib import suppress
+from dataclasses import asdict
 from typing import Any
 
 import click
 
-from mesosctl.cli.common import RunOptions, print_document
+from mesosctl.cli.common import RunOptions
 from mesosctl.cli.layout import fitted
+from mesosctl.cli.output import echo, render, screen
 from mesosctl.cli.output.changes import COLOURS
+from mesosctl.errors import ExitCode
 from mesosctl.model.report import HostFailure, HostReport, Report, Status
 from mesosctl.operations.runner import CONTINUE
 from mesosctl.support.text import duration, host_list, plural
@@ -34,15 +36,16 @@ MESSAGE_LINES = 6
 """Lines of a failure's message that are shown."""
 
 
-def show(report: Report, options: RunOptions) -> None:
+def show(report: Report, options: RunOptions, *, with_text: bool = True) -> None:
     """Print the summary of a run, or its document."""
-    size = shutil.get_terminal_size((100, 40))
-    height = size.lines if sys.stdout.isatty() else UNLIMITED
     with suppress(BrokenPipeError):  # without a reader, the exit code still reports the result
-        if options.for_programs:
-            print_document(document(report), options.output)
-        else:
-            click.echo(fitted("\n".join(lines(report, size.columns, height))))
+        render(report, options.output, text=show_text if with_text else lambda report: None, document=document)
+
+
+def show_text(report: Report) -> None:
+    size = shutil.get_terminal_size((100, 40))
+    height = size.lines if screen.stream.isatty() else UNLIMITED
+    echo(fitted("\n".join(lines(report, size.columns, height))))
 
 
 def show_remarks(report: Report) -> None:
@@ -50,7 +53,16 @@ def show_remarks(report: Report) -> None:
     width = shutil.get_terminal_size((100, 40)).columns
     failures = ["", _headline(report), *_kinds_of_failures(report, width)] if report.failures else []
     for line in [*failures, *_notes(report, width)]:
-        click.echo(fitted(line))
+        echo(fitted(line))
+
+
+def exit_code(report: Report) -> ExitCode:
+    """The exit code for a report."""
+    if report.interrupted:
+        return ExitCode.INTERRUPTED
+    if report.failed:
+        return ExitCode.FAILED
+    return ExitCode.CHANGES_PENDING if report.count(Status.PENDING) else ExitCode.OK
 
 
 def document(report: Report) -> dict[str, Any]:
@@ -64,6 +76,11 @@ def document(report: Report) -> dict[str, Any]:
         "counts": {str(status): report.count(status) for status in Status},
         "hosts": {name: _host_document(host) for name, host in report.hosts.items()},
     }
+
+
+def failures_document(report: Report) -> dict[str, dict[str, str]]:
+    """The field `failures` of a command's document."""
+    return {name: asdict(failure) for name, failure in report.failures.items()}
 
 
 def _host_document(host: HostReport) -> dict[str, Any]:

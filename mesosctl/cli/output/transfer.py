@@ -7,8 +7,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 
-import click
-
+from mesosctl.cli.output import echo
 from mesosctl.cli.output.tasks_and_volumes import byte_size
 from mesosctl.support.text import printable
 
@@ -43,4 +42,4 @@ def meter(title: str, expected: int | None) -> Iterator[Callable[[int], None]]:
 
 def _write(text: str) -> None:
     with suppress(OSError):  # nobody is watching, which is no reason to stop
-        click.echo(text, nl=False, err=True)
+        echo(text, nl=False, err=True)

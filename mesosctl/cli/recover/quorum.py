@@ -2,25 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
 import click
 
-from mesosctl.cli import outcome
-from mesosctl.cli.backup.files import show
 from mesosctl.cli.common import RunOptions, dry_run_option, inventory_only_option, run_options_without, yes_option
-from mesosctl.cli.output.orphaned_workloads import loss_lines, note_losses
+from mesosctl.cli.envelope import documented, reporting_errors
+from mesosctl.cli.layout import show_list
+from mesosctl.cli.output import Fields, echo
+from mesosctl.cli.output.orphaned_workloads import loss_lines, losses_document
+from mesosctl.cli.output.plan_view import ClusterView
 from mesosctl.cli.session import Session
-from mesosctl.errors import ExitCode
+from mesosctl.errors import ExitCode, RefusedError
 from mesosctl.model import Role, learned
+from mesosctl.operations.base import Outcome
 from mesosctl.operations.recovery.orphaned_workloads import LOST_VOLUMES
 from mesosctl.operations.recovery.recover_quorum import Rebuild, RebuildRefusal, RecoverQuorum
 from mesosctl.support.text import host_list, plural
 
 
 @click.command(short_help="Rebuild ZooKeeper after most of its servers are permanently lost.")
-@outcome.documented("recover quorum")
+@documented("recover quorum")
 @click.argument("hosts", nargs=-1, required=True, metavar="HOST...")
 @inventory_only_option
 @click.option(
@@ -43,46 +47,51 @@ def quorum(
     interrupted, run it again.
     """
     session = Session(inventory, options)
-    outcome.note(cluster=session.cluster.name, lost_hosts=list(hosts))
-    operation = RecoverQuorum(session.cluster, hosts)
-    session.expect_question(answered=yes or dry_run)
+    with reporting_errors(lambda: {"cluster": session.cluster.name, "lost_hosts": list(hosts)}):
+        operation = RecoverQuorum(session.cluster, hosts)
+    return session.perform(operation, RebuildView(session, hosts), yes=yes, dry_run=dry_run, accepted=accept)
 
-    def show_plan(plan: Rebuild) -> None:
-        _note(plan)
+
+@dataclass
+class RebuildView(ClusterView[Rebuild, Outcome]):
+    lost_hosts: Sequence[str]
+    needs_operator = True
+
+    def show_plan(self, plan: Rebuild, *, dry_run: bool) -> None:
         if plan.resumed:
-            click.echo("This will continue a recovery that was interrupted.")
-        show(f"{session.cluster.name} will continue without {host_list(hosts, 60)}:", _lines(plan))
+            echo("This will continue a recovery that was interrupted.")
+        show_list(f"{self.cluster.name} will continue without {host_list(self.lost_hosts, 60)}:", _lines(plan))
 
-    try:
-        done = session.perform(operation, yes=yes, dry_run=dry_run, accepted=accept, show=show_plan)
-    except RebuildRefusal as refusal:
-        _note(refusal.plan)
-        raise
-    if dry_run:
-        return ExitCode.CHANGES_PENDING
-    servers = len(done.plan.after.with_role(Role.ZOOKEEPER))
-    click.echo(f"\nZooKeeper has a quorum again, with {plural(servers, 'server')}. Next: mesosctl status")
-    if servers < 3:
-        ids = "" if session.cluster.origins.has_lists else f", each with a zookeeper_id above {_highest_id(session)}"
-        click.echo(
-            "None of them may fail. To get back to three, give further hosts the roles zookeeper, master and marathon\n"
-            f"in {inventory.name}{ids}. "
-            "Then: mesosctl hosts trust && mesosctl bootstrap"
-        )
-    return ExitCode.OK
+    def show_outcome(self, plan: Rebuild, outcome: Outcome) -> None:
+        servers = len(plan.after.with_role(Role.ZOOKEEPER))
+        echo(f"\nZooKeeper has a quorum again, with {plural(servers, 'server')}. Next: mesosctl status")
+        if servers < 3:
+            highest = learned.next_zookeeper_id(self.cluster) - 1
+            ids = "" if self.cluster.origins.has_lists else f", each with a zookeeper_id above {highest}"
+            echo(
+                "None of them may fail. To get back to three, give further hosts the roles zookeeper, master and "
+                "marathon\n"
+                f"in {self.cluster.path.name}{ids}. "
+                "Then: mesosctl hosts trust && mesosctl bootstrap"
+            )
 
+    def document(self, plan: Rebuild | None, outcome: Outcome | None) -> Fields:
+        fields: Fields = {"lost_hosts": list(self.lost_hosts)}
+        if plan:
+            fields |= {
+                "resumed": plan.resumed,
+                "newest": plan.newest,
+                "zookeeper_members": _members(plan, Role.ZOOKEEPER),
+                **losses_document(plan.losses),
+            }
+        return fields
 
-def _highest_id(session: Session) -> int:
-    return learned.next_zookeeper_id(session.cluster) - 1
+    def refused_plan(self, refusal: RefusedError) -> Rebuild | None:
+        return refusal.plan if isinstance(refusal, RebuildRefusal) else None
 
 
 def _members(plan: Rebuild, role: Role) -> list[str]:
     return [host.name for host in plan.after.with_role(role)]
-
-
-def _note(plan: Rebuild) -> None:
-    outcome.note(resumed=plan.resumed, newest=plan.newest, zookeeper_members=_members(plan, Role.ZOOKEEPER))
-    note_losses(plan.losses)
 
 
 def _lines(plan: Rebuild) -> Iterator[str]:

@@ -6,7 +6,6 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli import outcome
 from mesosctl.cli.common import (
     RunOptions,
     accept_option,
@@ -15,17 +14,22 @@ from mesosctl.cli.common import (
     run_options_without,
     yes_option,
 )
+from mesosctl.cli.envelope import documented
+from mesosctl.cli.layout import tell
+from mesosctl.cli.output import Fields
+from mesosctl.cli.output.plan_view import ClusterView
 from mesosctl.cli.output.rotation import pause_option, paused_lines
 from mesosctl.cli.output.status_table import login_lines
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.model.state import ClusterState
+from mesosctl.operations.access.secure import Rotated
 from mesosctl.operations.recovery.recover_vault import KEPT, RecoverSecrets, RecoveryPlan
 from mesosctl.support.text import host_list, plural
 
 
 @click.command(short_help="Manage a secured cluster again after its control machine's files were lost.")
-@outcome.documented("recover secrets")
+@documented("recover secrets")
 @inventory_option
 @dry_run_option
 @pause_option
@@ -42,33 +46,41 @@ def secrets(
     interrupted and run again. If another machine or a backup has the files, `mesosctl state import` is enough.
     """
     session = Session(inventory, options)
-    session.expect_question(answered=yes or dry_run)
-    name, path = session.cluster.name, ClusterState(session.cluster.state_dir).secrets
+    view = SecretsRecoveryView(session)
+    return session.perform(RecoverSecrets(pause=pause), view, yes=yes, dry_run=dry_run, accepted=accepted)
 
-    def show(plan: RecoveryPlan) -> None:
-        hosts = list(plan.recovered.hosts) if plan.recovered else []
-        outcome.note(cluster=name, new_keys=plan.pending, recovered_from=hosts, runs=[])
+
+class SecretsRecoveryView(ClusterView[RecoveryPlan, Rotated]):
+    needs_operator = True
+
+    def show_plan(self, plan: RecoveryPlan, *, dry_run: bool) -> None:
+        name, path = self.cluster.name, ClusterState(self.cluster.state_dir).secrets
         if not plan.pending:
-            session.say(f"Nothing to recover: this machine has the certificates and passwords of {name}.")
+            tell(f"Nothing to recover: this machine has the certificates and passwords of {name}.")
             return
         if plan.recovered:
-            session.say(f"The passwords and the certificates of {plural(len(hosts), 'host')} will be stored in {path}.")
+            hosts = plan.recovered.hosts
+            tell(f"The passwords and the certificates of {plural(len(hosts), 'host')} will be stored in {path}.")
         if plan.replaces:
-            session.say(f"That file currently has different ones. They will be kept as {path.name}{KEPT}.")
+            tell(f"That file currently has different ones. They will be kept as {path.name}{KEPT}.")
         if plan.unreachable:
-            session.say(f"They cannot be replaced yet, because {host_list(plan.unreachable, 60)} cannot be reached.")
+            tell(f"They cannot be replaced yet, because {host_list(plan.unreachable, 60)} cannot be reached.")
             return
-        session.say("The certificate authority, all certificates and all passwords will be replaced.")
-        session.say("Services will restart one at a time, up to three times. Tasks will keep running.")
+        tell("The certificate authority, all certificates and all passwords will be replaced.")
+        tell("Services will restart one at a time, up to three times. Tasks will keep running.")
 
-    done = session.perform(RecoverSecrets(pause=pause), yes=yes, dry_run=dry_run, accepted=accepted, show=show)
-    if not done.outcome:
-        return ExitCode.CHANGES_PENDING if done.plan.pending else ExitCode.OK
-    if done.outcome.is_paused:
-        outcome.note(paused=True)
-        session.say("\n".join(paused_lines(session.cluster, "recover secrets")))
-        return ExitCode.OK
-    for line in ("", *login_lines(session.cluster)):
-        session.say(line)
-    session.say("\nNext: mesosctl keys rotate, if the SSH keys were lost too; then mesosctl state export FILE")
-    return ExitCode.OK
+    def show_outcome(self, plan: RecoveryPlan, outcome: Rotated) -> None:
+        if outcome.is_paused:
+            tell(*paused_lines(self.cluster, "recover secrets"))
+            return
+        tell("", *login_lines(self.cluster))
+        tell("\nNext: mesosctl keys rotate, if the SSH keys were lost too; then mesosctl state export FILE")
+
+    def document(self, plan: RecoveryPlan | None, outcome: Rotated | None) -> Fields:
+        if not plan:
+            return {}
+        hosts = list(plan.recovered.hosts) if plan.recovered else []
+        fields: Fields = {"new_keys": plan.pending, "recovered_from": hosts, "runs": []}
+        if outcome and outcome.is_paused:
+            fields["paused"] = True
+        return fields

@@ -3,21 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import dataclass
 from pathlib import Path
 
 import click
 
-from mesosctl.cli import outcome
-from mesosctl.cli.backup.files import show
 from mesosctl.cli.common import RunOptions, dry_run_option, inventory_only_option, run_options_without, yes_option
-from mesosctl.cli.output.orphaned_workloads import note_ending, ownerless_lines, task_lines
+from mesosctl.cli.envelope import documented
+from mesosctl.cli.layout import show_list
+from mesosctl.cli.output import Fields, echo
+from mesosctl.cli.output.orphaned_workloads import ending_document, ownerless_lines, task_lines
+from mesosctl.cli.output.plan_view import ClusterView
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
+from mesosctl.operations.base import Outcome
 from mesosctl.operations.recovery.without_backup import FreshStart, WithoutBackup
+from mesosctl.operations.runner import Performed
 
 
 @click.command(short_help="Continue without a backup after ZooKeeper has lost its data.")
-@outcome.documented("recover without-backup")
+@documented("recover without-backup")
 @inventory_only_option
 @click.option("--end-tasks", is_flag=True, help="Also kill the tasks of the previous Marathon. Their volumes are kept.")
 @dry_run_option
@@ -30,22 +35,28 @@ def without_backup(inventory: Path, end_tasks: bool, dry_run: bool, yes: bool, o
     stay. Run the apps again, copy the volumes' data, then call this with --end-tasks.
     """
     session = Session(inventory, options)
-    outcome.note(cluster=session.cluster.name)
-    session.expect_question(answered=yes or dry_run)
+    return session.perform(WithoutBackup(end_tasks), FreshStartView(session, end_tasks), yes=yes, dry_run=dry_run)
 
-    def show_plan(plan: FreshStart) -> None:
-        note_ending(plan.tasks if end_tasks else ())
+
+@dataclass
+class FreshStartView(ClusterView[FreshStart, Outcome]):
+    end_tasks: bool
+    needs_operator = True
+
+    def show_plan(self, plan: FreshStart, *, dry_run: bool) -> None:
         state = "will start afresh" if plan.restarts else "has already started afresh"
-        show(f"{session.cluster.name} {state}:", _lines(plan, end_tasks=end_tasks))
+        show_list(f"{self.cluster.name} {state}:", _lines(plan, end_tasks=self.end_tasks))
 
-    plan = session.perform(WithoutBackup(end_tasks), yes=yes, dry_run=dry_run, show=show_plan).plan
-    if dry_run and plan.pending:
-        return ExitCode.CHANGES_PENDING
-    if plan.tasks and not end_tasks:
-        click.echo("\nNext: mesosctl app run FILE for each app, then mesosctl recover without-backup --end-tasks")
-    else:
-        click.echo("\nNext: mesosctl status")
-    return ExitCode.OK
+    def show_result(self, done: Performed[FreshStart, Outcome]) -> None:
+        if self.exit_code(done) is ExitCode.CHANGES_PENDING:
+            return
+        if done.plan.tasks and not self.end_tasks:
+            echo("\nNext: mesosctl app run FILE for each app, then mesosctl recover without-backup --end-tasks")
+        else:
+            echo("\nNext: mesosctl status")
+
+    def document(self, plan: FreshStart | None, outcome: Outcome | None) -> Fields:
+        return ending_document(plan.tasks if self.end_tasks else ()) if plan else {}
 
 
 def _lines(plan: FreshStart, *, end_tasks: bool) -> Iterator[str]:

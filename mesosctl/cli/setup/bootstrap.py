@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 import click
@@ -15,15 +16,22 @@ from mesosctl.cli.common import (
     diff_option,
     dry_run_option,
     inventory_option,
-    run_options,
+    run_options_with_stages,
 )
-from mesosctl.cli.output import summary, versions
+from mesosctl.cli.layout import tell
+from mesosctl.cli.output import echo, summary, versions
+from mesosctl.cli.output.plan_view import ReportView
 from mesosctl.cli.output.tasks_and_volumes import deletion_lines, task_lines
+from mesosctl.cli.questions import require_operator
 from mesosctl.cli.session import STAGE_NAMES, Session
 from mesosctl.errors import ExitCode, RefusedError
+from mesosctl.model import Cluster
 from mesosctl.model.report import Action, Status
+from mesosctl.operations.base import Outcome
+from mesosctl.operations.runner import Performed
 from mesosctl.operations.setup.bootstrap import Bootstrap, BootstrapPlan
 from mesosctl.operations.setup.reset import Reset, ResetPlan
+from mesosctl.operations.upgrade.canary import Upgraded
 from mesosctl.support.text import host_list, versions_text
 
 
@@ -31,14 +39,15 @@ from mesosctl.support.text import host_list, versions_text
 @inventory_option
 @bundle_option
 @accept_option
-@run_options
+@run_options_with_stages
 def plan(inventory: Path, bundle: Path | None, accepted: tuple[str, ...], options: RunOptions) -> ExitCode:
     """Show what bootstrap would change, as diffs; changes nothing.
 
     Exits with 0 if everything is up to date, with 2 if changes are pending, and with 1 if a host failed.
     """
     session = Session(inventory, options, stages=STAGE_NAMES, bundle=bundle)
-    return _bootstrap(session, Bootstrap("plan"), yes=False, dry_run=True, diff=True, accepted=accepted)
+    view = BootstrapView(session, yes=False, diff=True)
+    return session.perform(Bootstrap("plan"), view, yes=False, dry_run=True, accepted=accepted)
 
 
 @click.command(short_help="Install and configure all hosts as the inventory declares.")
@@ -47,7 +56,7 @@ def plan(inventory: Path, bundle: Path | None, accepted: tuple[str, ...], option
 @bundle_option
 @accept_option
 @click.option("--no-canary", is_flag=True, help="If the version changes, do not try it on a canary first.")
-@run_options
+@run_options_with_stages
 def bootstrap(
     inventory: Path,
     dry_run: bool,
@@ -73,11 +82,12 @@ def bootstrap(
     """
     session = Session(inventory, options, stages=STAGE_NAMES, bundle=bundle)
     is_interactive = not (yes or dry_run)
-    session.expect_question(answered=not is_interactive)
     if is_interactive:
+        require_operator()
         _trust_new_hosts(session)
     operation = Bootstrap("plan" if dry_run else "bootstrap", use_canary=not no_canary, preflight=is_interactive)
-    return _bootstrap(session, operation, yes=yes, dry_run=dry_run, diff=diff, accepted=accepted)
+    view = BootstrapView(session, yes=yes, diff=diff)
+    return session.perform(operation, view, yes=yes, dry_run=dry_run, accepted=accepted)
 
 
 def _trust_new_hosts(session: Session) -> None:
@@ -92,47 +102,46 @@ def _trust_new_hosts(session: Session) -> None:
     if trust.unconfirmed:
         fingerprints.show(trust)
         fingerprints.confirm(trust)
-        click.echo()
+        echo()
     trust.apply()
     session.reload()
 
 
-def _bootstrap(
-    session: Session, operation: Bootstrap, *, yes: bool, dry_run: bool, diff: bool, accepted: Sequence[str]
-) -> ExitCode:
-    def show(plan: BootstrapPlan) -> None:
-        if dry_run or not yes:
-            session.show_changes(plan, diffs=diff or dry_run)
-        _show_versions(session, plan)
-        if plan.report and plan.pending and not (dry_run or yes):
+@dataclass
+class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
+    yes: bool
+
+    def show_plan(self, plan: BootstrapPlan, *, dry_run: bool) -> None:
+        if dry_run or not self.yes:
+            super().show_plan(plan, dry_run=dry_run)
+        _show_versions(self.cluster, plan)
+        if plan.report and plan.pending and not (dry_run or self.yes):
             summary.show_remarks(plan.report)
 
-    done = session.perform(operation, yes=yes, dry_run=dry_run, diff=diff, accepted=accepted, show=show)
-    code = session.finish(done.report)
-    if not done.outcome:
-        return code
-    if failure := done.outcome.canary_failure:
-        session.say(f"\n{versions.after_canary_failure(failure, 'bootstrap')}")
-        session.say("If the inventory has a change that all hosts must make together, add --no-canary.")
-    elif code is ExitCode.OK and done.outcome.report.count(Status.CHANGED):
-        # Services that are enabled but not started belong to a cluster that does not run yet.
-        is_idle = any(result.actions == {Action.ENABLE} for _, result in done.outcome.report.results())
-        undo = "; mesosctl rollback restores the previous version" if done.plan.upgrade else ""
-        session.say(f"\nNext: mesosctl {'start-cluster' if is_idle else 'status'}{undo}")
-    return code
+    def show_advice(self, done: Performed[BootstrapPlan, Upgraded], code: ExitCode) -> None:
+        if not done.outcome:
+            return
+        if failure := done.outcome.canary_failure:
+            tell(f"\n{versions.after_canary_failure(failure, 'bootstrap')}")
+            tell("If the inventory has a change that all hosts must make together, add --no-canary.")
+        elif code is ExitCode.OK and done.outcome.report.count(Status.CHANGED):
+            # Services that are enabled but not started belong to a cluster that does not run yet.
+            is_idle = any(result.actions == {Action.ENABLE} for _, result in done.outcome.report.results())
+            undo = "; mesosctl rollback restores the previous version" if done.plan.upgrade else ""
+            tell(f"\nNext: mesosctl {'start-cluster' if is_idle else 'status'}{undo}")
 
 
-def _show_versions(session: Session, plan: BootstrapPlan) -> None:
+def _show_versions(cluster: Cluster, plan: BootstrapPlan) -> None:
     upgrade = plan.upgrade
     if not plan.report:
         return
     if not upgrade:
-        if new := versions.new_zookeeper(session.cluster, plan.report):
-            session.say(f"\nWill install ZooKeeper {versions_text(new)} on {host_list(new, 50)}")
+        if new := versions.new_zookeeper(cluster, plan.report):
+            tell(f"\nWill install ZooKeeper {versions_text(new)} on {host_list(new, 50)}")
         return
-    say = session.warn if session.options.for_programs else session.say  # the document has no versions
+    say = partial(tell, always=True)  # the document has no versions
     say("\nThis changes the version. The previous one will be kept for `mesosctl rollback`.")
-    for line in versions.forward(session.cluster, plan.report, upgrade.before, {}):
+    for line in versions.forward(cluster, plan.report, upgrade.before, {}):
         say(line)
     if upgrade.finalizes_earlier:
         say(versions.FINALIZES_EARLIER)
@@ -151,7 +160,7 @@ def _show_versions(session: Session, plan: BootstrapPlan) -> None:
 @dry_run_option
 @diff_option
 @accept_option
-@run_options
+@run_options_with_stages
 def reset(
     inventory: Path,
     data: bool,
@@ -169,17 +178,19 @@ def reset(
     """
     session = Session(inventory, options, stages=STAGE_NAMES)
     cluster = session.cluster.name
-    session.expect_question(answered=named is not None or dry_run, instead="--yes-really NAME, or --dry-run")
     if named not in (None, cluster):
         raise RefusedError(f"the cluster of {inventory} is {cluster}, not {named}; nothing was changed")
+    view = ResetView(session, data, diff=diff)
+    return session.perform(Reset(data=data), view, yes=named is not None, dry_run=dry_run, accepted=accepted)
 
-    def show(plan: ResetPlan) -> None:
-        session.show_changes(plan, diffs=diff or dry_run)
+
+@dataclass
+class ResetView(ReportView[ResetPlan, Outcome]):
+    deletes_data: bool
+    yes_option = "--yes-really NAME"
+
+    def show_plan(self, plan: ResetPlan, *, dry_run: bool) -> None:
+        super().show_plan(plan, dry_run=dry_run)
         tasks = task_lines(task for agent in plan.holdings for task in agent.tasks)
-        if lines := [*tasks, *(deletion_lines(plan.holdings) if data else ())]:
-            click.echo("\n".join(["", "Tasks and persistent volumes", *lines]), err=options.for_programs)
-
-    done = session.perform(
-        Reset(data=data), yes=named is not None, dry_run=dry_run, diff=diff, accepted=accepted, show=show
-    )
-    return session.finish(done.report)
+        if lines := [*tasks, *(deletion_lines(plan.holdings) if self.deletes_data else ())]:
+            echo("\n".join(["", "Tasks and persistent volumes", *lines]), always=True)

@@ -5,35 +5,28 @@ The JSON document of `show`: the bundle's manifest, whose fields are those of `B
 
 from __future__ import annotations
 
-import hashlib
 import platform
-import shutil
 import sys
-import tempfile
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import nullcontext
+from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
 
 import click
 
-from mesosctl.cli.common import (
-    RunOptions,
-    agree,
-    dry_run_option,
-    inventory_option,
-    output_option,
-    print_document,
-    yes_option,
-)
+from mesosctl.cli.common import RunOptions, dry_run_option, inventory_option, output_option, yes_option
+from mesosctl.cli.output import echo, render
 from mesosctl.cli.output.display import lively
-from mesosctl.errors import ExitCode, MesosctlError, RefusedError
+from mesosctl.cli.output.plan_view import PlanView
+from mesosctl.cli.present import perform_locally
+from mesosctl.cli.session import Session, load
+from mesosctl.distribution.offline import contents, requirements
+from mesosctl.distribution.offline.contents import BundledFile, OfflineBundle, TargetSystem
+from mesosctl.distribution.offline.create import BundleMaker
+from mesosctl.errors import ExitCode
+from mesosctl.operations.setup.create_bundle import BundleCreated, BundlePlan, CreateBundle, systems_of_hosts
 from mesosctl.support.text import plural
-
-if TYPE_CHECKING:
-    from mesosctl.distribution.offline.contents import BundledFile, OfflineBundle, TargetSystem
-    from mesosctl.distribution.offline.create import BundleMaker
 
 
 @click.group()
@@ -106,50 +99,43 @@ def create(
     createrepo_c for the RHEL family, and a Docker engine for images. If it is interrupted, run it again: it continues
     where it stopped.
     """
-    from mesosctl.cli.session import load
-    from mesosctl.distribution.offline import create as creation
-    from mesosctl.distribution.offline import requirements
-
     cluster = load(inventory, require_secrets=False)
     named = [requirements.named(name, arch or platform.machine()) for name in systems]
-    wanted = list({system.name: system for system in named or _ask_hosts(inventory)}.values())
-    requirements.refuse(cluster, wanted)
-    path = file or cluster.bundle or Path(f"{cluster.name}.bundle.tar")
-    if not path.absolute().parent.is_dir():
-        raise RefusedError("the folder does not exist", where=str(path.parent), fix="create it, or choose another file")
-    parts = path.with_name(f"{path.name}.parts")
-    wanted = [requirements.complete(cluster, target, packages) for target in wanted]
-    begun = time.monotonic()
     ticker = Ticker()
+    operation = CreateBundle(
+        cluster=cluster,
+        file=file or cluster.bundle or Path(f"{cluster.name}.bundle.tar"),
+        systems=named or _ask_hosts(inventory),
+        packages=packages,
+        images=images,
+        apps=apps,
+        repo_files=repo_files,
+        tell=ticker,
+    )
     try:
-        with tempfile.TemporaryDirectory() if dry_run else nullcontext(str(parts)) as folder:
-            maker = creation.BundleMaker(
-                cluster=cluster,
-                systems=wanted,
-                images=[*images, *_images_of(apps)],
-                folder=Path(folder),
-                repo_files=repo_files,
-            )
-            maker.prepare(ticker)
-        ticker.end()
-        for line in _plan(maker):
-            click.echo(line)
-        if dry_run:
-            click.echo(f"{path} would be written")
-            return ExitCode.CHANGES_PENDING
-        agree(f"Fetch this and write {path}?", yes)
-        made = creation.make(maker, path, ticker)
-    except OSError as error:
-        raise MesosctlError(f"cannot be used: {error.strerror}", where=str(error.filename or parts)) from None
+        return perform_locally(operation, BundleView(ticker, begun=time.monotonic()), yes=yes, dry_run=dry_run)
     finally:
         ticker.end()
-    shutil.rmtree(parts)
-    with path.open("rb") as content:
-        digest = hashlib.file_digest(content, "sha256").hexdigest()
-    files = plural(len(made.manifest.files), "file")
-    click.echo(f"\n{path}: {made.size / 1e6:.0f} MB, {files}, in {time.monotonic() - begun:.0f} s\nSHA-256 {digest}")
-    click.echo(f"\nNext: take it to the control machine, and run: mesosctl bootstrap --bundle {path.name}")
-    return ExitCode.OK
+
+
+@dataclass
+class BundleView(PlanView[BundlePlan, BundleCreated]):
+    ticker: Ticker
+    begun: float
+
+    def show_plan(self, plan: BundlePlan, *, dry_run: bool) -> None:
+        self.ticker.end()
+        for line in _plan(plan.maker):
+            echo(line)
+        if dry_run:
+            echo(f"{plan.file} would be written")
+
+    def show_outcome(self, plan: BundlePlan, outcome: BundleCreated) -> None:
+        self.ticker.end()
+        files, seconds = plural(len(outcome.bundle.manifest.files), "file"), time.monotonic() - self.begun
+        echo(f"\n{plan.file}: {outcome.bundle.size / 1e6:.0f} MB, {files}, in {seconds:.0f} s")
+        echo(f"SHA-256 {outcome.sha256}")
+        echo(f"\nNext: take it to the control machine, and run: mesosctl bootstrap --bundle {plan.file.name}")
 
 
 @bundle.command()
@@ -158,18 +144,16 @@ def create(
 @output_option
 def show(file: Path, files: bool, output: str) -> ExitCode:
     """Show what the bundle FILE contains."""
-    from mesosctl.distribution.offline import contents
+    render(contents.read(file), output, text=partial(_show, files=files), document=_document)
+    return ExitCode.OK
 
-    offline_bundle = contents.read(file)
-    if output != "text":
-        print_document(_document(offline_bundle), output)
-        return ExitCode.OK
+
+def _show(offline_bundle: OfflineBundle, *, files: bool) -> None:
     for line in _lines(offline_bundle):
-        click.echo(line)
+        echo(line)
     if files:
         for name, entry in sorted(offline_bundle.manifest.files.items()):
-            click.echo(f"{entry.sha256}  {entry.size:>11}  {name}")
-    return ExitCode.OK
+            echo(f"{entry.sha256}  {entry.size:>11}  {name}")
 
 
 @bundle.command()
@@ -179,11 +163,9 @@ def verify(file: Path) -> ExitCode:
 
     `bootstrap --bundle` does this, too. Exits with 4 if the file is damaged.
     """
-    from mesosctl.distribution.offline import contents
-
     offline_bundle = contents.read(file)
     offline_bundle.verify()
-    click.echo(
+    echo(
         f"{file} is complete: {plural(len(offline_bundle.manifest.files), 'file')}, {offline_bundle.size / 1e6:.0f} MB"
     )
     return ExitCode.OK
@@ -199,59 +181,22 @@ class Ticker:
     def __call__(self, what: str, arrived: int, total: int) -> None:
         if self._lively:
             size = f": {max(arrived, 0) / 1e6:.0f} of {total / 1e6:.0f} MB" if total else ""
-            click.echo(f"\r\033[K{what}{size} …", nl=False, err=True)
+            echo(f"\r\033[K{what}{size} …", nl=False, err=True)
         elif what != self._last:
-            click.echo(f"{what}{f' ({total / 1e6:.0f} MB)' if total else ''} …", err=True)
+            echo(f"{what}{f' ({total / 1e6:.0f} MB)' if total else ''} …", err=True)
         self._last = what
 
     def end(self) -> None:
         if self._lively and self._last:
-            click.echo("\r\033[K", nl=False, err=True)
+            echo("\r\033[K", nl=False, err=True)
         self._last = ""
 
 
 def _ask_hosts(inventory: Path) -> list[TargetSystem]:
     """The systems of the inventory's hosts. Raises MesosctlError if one does not answer."""
-    from mesosctl.cli.session import Session
-    from mesosctl.distribution.offline import requirements
-
     session = Session(inventory, RunOptions())
-    with session.run("bundle create") as run:
-        run.gather()
-    if run.report.interrupted:
-        raise KeyboardInterrupt
-    for host in run.report.hosts.values():
-        if host.failure:
-            raise MesosctlError(
-                f"its operating system is unknown: {host.failure.message}",
-                where=host.host,
-                fix="specify the hosts' system instead, for example: --os debian:12",
-            )
-    return [requirements.of_host(facts) for facts in run.facts.values()]
-
-
-def _images_of(sources: Sequence[str]) -> Iterator[str]:
-    """The Docker images in definitions of apps, groups and pods."""
-    from mesosctl.definitions.files import read
-
-    for source in sources:
-        for definition in read(source):
-            yield from _find_images(definition.body)
-
-
-def _find_images(value: Any) -> Iterator[str]:
-    """Images of apps (`container.docker.image`) and of pods (`containers[].image.id`), wherever they are."""
-    if isinstance(value, list):
-        for item in value:
-            yield from _find_images(item)
-    elif isinstance(value, dict):
-        docker, image = value.get("docker"), value.get("image")
-        if isinstance(docker, dict) and isinstance(docker.get("image"), str):
-            yield docker["image"]
-        if isinstance(image, dict) and image.get("kind") == "DOCKER":
-            yield str(image.get("id"))
-        for item in value.values():
-            yield from _find_images(item)
+    session.catch_up(only_if_behind=True)
+    return systems_of_hosts(session.context)
 
 
 def _plan(maker: BundleMaker) -> Iterator[str]:

@@ -11,24 +11,21 @@ import shutil
 import textwrap
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import click
 
-from mesosctl.cli.common import (
-    RunOptions,
-    bundle_option,
-    dry_run_option,
-    inventory_option,
-    print_document,
-    run_options,
-    yes_option,
-)
+from mesosctl.cli.common import RunOptions, bundle_option, dry_run_option, inventory_option, run_options, yes_option
+from mesosctl.cli.output import echo, render
+from mesosctl.cli.output.plan_view import ReportView
+from mesosctl.cli.questions import require_operator
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.facts import Facts
 from mesosctl.inspection.check import CHECKS, check_of, repair
-from mesosctl.operations.base import StepsOperation
+from mesosctl.operations.base import Outcome, Plan, StepsOperation
+from mesosctl.operations.runner import Performed
 from mesosctl.operations.setup.preflight import check_hosts
 from mesosctl.problems import Problem, Severity, merged
 from mesosctl.support.text import host_list, plural
@@ -51,24 +48,25 @@ def check(inventory: Path, bundle: Path | None, fix: bool, dry_run: bool, yes: b
     """
     session = Session(inventory, options, bundle=bundle)
     session.catch_up()
-    session.expect_question(answered=not fix or yes or dry_run)
+    if fix and not (yes or dry_run):
+        require_operator()
     findings, facts = _look(session)
     if fix and (step := repair.step(session.cluster, facts, findings)):
-        if not options.for_programs:
-            _show(session, findings)
+        _show(session, findings)
         question = f"Fix this on {len(_hosts(findings))} hosts?"
         operation = StepsOperation(action="check --fix", steps=[step], question=question)
-        report = session.perform(operation, yes=yes, dry_run=dry_run).report
-        if dry_run:
-            return session.finish(report)
-        if report and report.interrupted:
-            return ExitCode.INTERRUPTED
+        view: ReportView[Plan, Outcome] = ReportView(session) if dry_run else RepairView(session)
+        code = session.perform(operation, view, yes=yes, dry_run=dry_run)
+        if dry_run or code is ExitCode.INTERRUPTED:
+            return code
         findings, _ = _look(session)
-    if options.for_programs:
-        print_document(_document(session, findings), options.output)
-    else:
-        _show(session, findings)
+    render(findings, options.output, text=partial(_show, session), document=partial(_document, session))
     return ExitCode.OK if _passed(findings) else ExitCode.FAILED
+
+
+class RepairView(ReportView[Plan, Outcome]):
+    def show_result(self, done: Performed[Plan, Outcome]) -> None:
+        """Print nothing: the result is that of the second check."""
 
 
 def _look(session: Session) -> tuple[Sequence[Problem], Mapping[str, Facts]]:
@@ -107,15 +105,15 @@ def _as_finding(result: Problem) -> dict[str, str]:
 def _show(session: Session, findings: Sequence[Problem]) -> None:
     width = shutil.get_terminal_size((100, 40)).columns
     for line in _lines(findings, width, verbose=session.options.verbose):
-        click.echo(line)
+        echo(line)
     counts = {severity: sum(finding.severity is severity for finding in findings) for severity in Severity}
     if counts[Severity.OK] < len(findings):
-        click.echo("\nFor more about a check: mesosctl explain ID")
+        echo("\nFor more about a check: mesosctl explain ID")
     hosts = len(_hosts(findings))
     word, colour = ("passed", "green") if _passed(findings) else ("failed", "red")
     verdict = click.style(word, fg=colour, bold=True)
     told = f"{plural(counts[Severity.ERROR], 'error')}, {plural(counts[Severity.WARNING], 'warning')}"
-    click.echo(f"\ncheck {session.cluster.name}: {verdict}; {told} on {plural(hosts, 'host')}")
+    echo(f"\ncheck {session.cluster.name}: {verdict}; {told} on {plural(hosts, 'host')}")
 
 
 def _lines(findings: Sequence[Problem], width: int, *, verbose: bool) -> Iterator[str]:

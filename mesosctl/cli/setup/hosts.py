@@ -2,26 +2,21 @@
 
 from __future__ import annotations
 
-import sys
+from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
 
-from mesosctl.cli.common import (
-    dry_run_option,
-    inventory_option,
-    limit_option,
-    output_option,
-    print_document,
-    table,
-    yes_option,
-)
+from mesosctl.cli.common import dry_run_option, inventory_option, limit_option, output_option, table, yes_option
+from mesosctl.cli.output import echo, render, text_hidden_by
 from mesosctl.engine.limit import parse
-from mesosctl.errors import ExitCode, UsageError
+from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
 
 if TYPE_CHECKING:
+    from mesosctl.operations.access.host_trust import TrustPlan
     from mesosctl.transport.host_key_scan import HostKeyScan
 
 
@@ -44,9 +39,10 @@ def list_(inventory: Path, limit: tuple[str, ...], output: str) -> None:
 
     cluster = load_inventory(inventory, require_secrets=False)
     findings = listed(cluster, parse(limit, cluster).hosts)
-    if output != "text":
-        print_document([_document(finding) for finding in findings], output)
-        return
+    render(findings, output, text=_show_stored, document=lambda findings: list(map(_document, findings)))
+
+
+def _show_stored(findings: Sequence[HostKeyScan]) -> None:
     rows = []
     for finding in findings:
         place = (finding.host, f"{finding.address}:{finding.port}")
@@ -94,25 +90,25 @@ def trust(
 
     cluster = load_inventory(inventory, require_secrets=False)
     plan = plan_trust(cluster, parse(limit, cluster).hosts, replace=replace, expect=expect)
-    if output == "text":
+    with text_hidden_by(output):
         fingerprints.show(plan)
-    if dry_run:
-        if output != "text":
-            print_document([_document(decision.server) for decision in plan.decisions], output)
-        return ExitCode.CHANGES_PENDING if plan.to_store else ExitCode.OK
-    if plan.unconfirmed and not yes:
-        if output != "text" or not terminal():
-            raise UsageError(
-                "confirmation needed, but standard input is not a terminal", fix="compare them, then use --yes"
-            )
-        fingerprints.confirm(plan)
+        if dry_run:
+            render(plan, output, document=lambda plan: [_document(decision.server) for decision in plan.decisions])
+            return ExitCode.CHANGES_PENDING if plan.to_store else ExitCode.OK
+        if plan.unconfirmed and not yes:
+            fingerprints.confirm(plan)
     plan.apply()
-    if output != "text":
-        documents = [_document(decision.server) | {"trusted": decision.is_trusted} for decision in plan.decisions]
-        print_document(documents, output)
-    elif plan.added:
-        click.echo(f"stored {len(plan.added)} in {cluster.state_dir / 'known_hosts'}")
+    render(plan, output, text=partial(_show_added, cluster.state_dir / "known_hosts"), document=_trust_document)
     return ExitCode.OK if all(decision.is_trusted for decision in plan.decisions) else ExitCode.FAILED
+
+
+def _show_added(file: Path, plan: TrustPlan) -> None:
+    if plan.added:
+        echo(f"stored {len(plan.added)} in {file}")
+
+
+def _trust_document(plan: TrustPlan) -> list[dict[str, Any]]:
+    return [_document(decision.server) | {"trusted": decision.is_trusted} for decision in plan.decisions]
 
 
 def _document(finding: HostKeyScan) -> dict[str, Any]:
@@ -134,8 +130,3 @@ def _document(finding: HostKeyScan) -> dict[str, Any]:
             "fix": finding.problem.fix,
         }
     return document
-
-
-def terminal() -> bool:
-    """Whether the user can be prompted."""
-    return sys.stdin.isatty()

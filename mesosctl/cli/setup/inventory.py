@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -16,8 +17,8 @@ from mesosctl.cli.common import (
     dry_run_option,
     inventory_option,
     output_option,
-    print_document,
 )
+from mesosctl.cli.output import Fields, echo, render
 from mesosctl.errors import ExitCode, UsageError
 
 if TYPE_CHECKING:
@@ -118,10 +119,10 @@ def init(
     given_hosts, roles = with_roles(hosts, listed)
     text = initial(name, given_hosts, secure=not is_open, key_file=key_file, domains=domains, listed=roles)
     if output == "-":
-        click.echo(text, nl=False)
+        echo(text, nl=False)
         return done
     write_new(Path(output), text)
-    click.echo(f"{output} written; next: mesosctl bootstrap {output}")
+    echo(f"{output} written; next: mesosctl bootstrap {output}")
     return ExitCode.OK
 
 
@@ -152,15 +153,7 @@ def validate(inventory: Path, no_secrets: bool, effective: bool, output: str) ->
 
     loaded = read(inventory, require_secrets=not no_secrets, require_logins=not no_secrets)
     settings = _effective_settings(loaded) if effective else None
-    if output != "text":
-        _print_document(inventory, loaded, settings, output)
-    else:
-        for problem in loaded.problems:
-            click.echo(str(problem), err=True)
-        for note in _notes(loaded):
-            click.echo(f"note: {note}", err=True)
-        _print_settings(settings or ())
-        click.echo(_summary(inventory, loaded), err=bool(loaded.errors))
+    render(loaded, output, text=partial(_show, inventory, settings), document=partial(_document, inventory, settings))
     return ExitCode.INVALID_INVENTORY if loaded.errors else ExitCode.OK
 
 
@@ -173,7 +166,7 @@ def schema() -> None:
     """
     from mesosctl.inventory.schema import json_schema
 
-    print_document(json_schema(), "json")
+    render(json_schema(), "json", document=dict)
 
 
 @click.command(short_help="Print the inventory for Ansible.")
@@ -200,10 +193,10 @@ def inventory(inventory: Path, ansible: bool, name: str | None) -> None:
             host = cluster.host(name)
         except KeyError:
             raise UsageError(f"the inventory has no host {name}") from None
-        print_document(ansible_inventory.variables(host), "json")
+        render(host, "json", document=ansible_inventory.variables)
         return
     ansible_inventory.write_known_hosts()
-    print_document(ansible_inventory.document(), "json")
+    render(ansible_inventory, "json", document=AnsibleInventory.document)
 
 
 def _effective_settings(loaded: Loaded) -> list[EffectiveSetting]:
@@ -222,7 +215,7 @@ def _print_settings(settings: Sequence[EffectiveSetting]) -> None:
     key_width = max((len(setting.key) for setting in settings), default=0)
     for setting in settings:
         origin = click.style(f"# {setting.described_origin}", fg="bright_black")
-        click.echo(f"{setting.key + ':':<{key_width + 1}} {setting.text:<{_VALUE_WIDTH}}  {origin}")
+        echo(f"{setting.key + ':':<{key_width + 1}} {setting.text:<{_VALUE_WIDTH}}  {origin}")
 
 
 def _summary(inventory: Path, loaded: Loaded) -> str:
@@ -238,7 +231,16 @@ def _summary(inventory: Path, loaded: Loaded) -> str:
     return f"{valid}; {counts}" if counts else valid
 
 
-def _print_document(inventory: Path, loaded: Loaded, settings: Sequence[EffectiveSetting] | None, output: str) -> None:
+def _show(inventory: Path, settings: Sequence[EffectiveSetting] | None, loaded: Loaded) -> None:
+    for problem in loaded.problems:
+        echo(str(problem), err=True)
+    for note in _notes(loaded):
+        echo(f"note: {note}", err=True)
+    _print_settings(settings or ())
+    echo(_summary(inventory, loaded), err=bool(loaded.errors))
+
+
+def _document(inventory: Path, settings: Sequence[EffectiveSetting] | None, loaded: Loaded) -> Fields:
     cluster = loaded.cluster
     result: dict[str, object] = {
         "inventory": str(inventory),
@@ -250,4 +252,4 @@ def _print_document(inventory: Path, loaded: Loaded, settings: Sequence[Effectiv
     }
     if settings is not None:
         result["settings"] = [setting.as_dict() for setting in settings]
-    print_document(result, output)
+    return result

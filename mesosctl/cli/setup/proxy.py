@@ -12,8 +12,8 @@ import re
 import shutil
 from collections.abc import Iterator, Mapping, Sequence, Set
 from dataclasses import asdict
+from functools import partial
 from pathlib import Path
-from urllib.parse import urlsplit
 
 import click
 
@@ -23,17 +23,22 @@ from mesosctl.cli.common import (
     change_options,
     inventory_only_option,
     inventory_option,
-    print_document,
     remember_inventory,
     run_options,
 )
-from mesosctl.cli.session import Session, exit_code
+from mesosctl.cli.output import Fields, echo, render
+from mesosctl.cli.output.plan_view import ReportView
+from mesosctl.cli.output.summary import exit_code, failures_document
+from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
-from mesosctl.inspection import proxy_overrides, proxy_processes, proxy_routes, proxy_settings, proxy_trial
+from mesosctl.inspection import proxy_processes, proxy_routes
+from mesosctl.inspection.proxy_review import RoutesReview, SettingsReview, checked_url
 from mesosctl.inspection.proxy_routes import TOOLS, Route, Way
 from mesosctl.inspection.proxy_settings import ToolSetting
+from mesosctl.model import Cluster
 from mesosctl.model.report import Report
+from mesosctl.operations.base import Outcome, Plan
 from mesosctl.operations.setup.proxy import SetProxy, UnsetProxy, grouped
 from mesosctl.support.text import host_list
 
@@ -87,7 +92,7 @@ def set_(
             where=str(inventory),
             fix="give its URL, or set one under `proxy:`; or restore the previous settings with: mesosctl proxy unset",
         )
-    return session.finish(session.perform(SetProxy(url), yes=yes, dry_run=dry_run, diff=diff, accepted=accepted).report)
+    return session.perform(SetProxy(url), ProxyView(session, diff=diff), yes=yes, dry_run=dry_run, accepted=accepted)
 
 
 @proxy.command()
@@ -100,7 +105,11 @@ def unset(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: RunOpt
     Restarts agents and Docker in the same way as `proxy set`.
     """
     session = Session(inventory, options)
-    return session.finish(session.perform(UnsetProxy(), yes=yes, dry_run=dry_run, diff=diff).report)
+    return session.perform(UnsetProxy(), ProxyView(session, diff=diff), yes=yes, dry_run=dry_run)
+
+
+class ProxyView(ReportView[Plan, Outcome]):
+    needs_operator = False  # a script may run it without --yes as long as nothing changes
 
 
 @proxy.command()
@@ -112,29 +121,27 @@ def show(inventory: Path, options: RunOptions) -> ExitCode:
     Exits with 0 if they match, otherwise with 1. Credentials are not shown.
     """
     session = Session(inventory, options)
-    settings: dict[str, list[ToolSetting]] = {}
-    overrides: dict[str, list[ProxyOverride]] = {}
-    agents: dict[str, proxy_processes.AgentProxy] = {}
+    review = SettingsReview()
     with session.run("proxy show") as run:
-        agents = proxy_processes.gather(run, with_tasks=not options.for_programs)
-        settings = proxy_settings.gather(run, agents)
-        overrides = proxy_overrides.gather(run)
-    if options.for_programs:
-        _print_document(session, run.report, hosts=settings, overrides=overrides)
-    else:
-        width = shutil.get_terminal_size((100, 40)).columns
-        for line in _settings(settings, width):
-            click.echo(line)
-        if settings and not any(settings.values()):
-            click.echo("no proxy is declared or set")
-        if apps := proxy_processes.outdated_apps_of(session.cluster, agents.values()):
-            click.secho(proxy_processes.restart_advice(apps), fg="yellow")
-        _print_overrides(overrides)
-        _print_failures(run.report)
-    fine = all(setting.as_declared for of_host in settings.values() for setting in of_host) and not any(
-        overrides.values()
+        review.gather(run, with_tasks=options.output == "text")
+    render(
+        review,
+        options.output,
+        text=partial(_show_settings, session.cluster, run.report),
+        document=lambda review: _document(run.report, hosts=review.settings, overrides=review.overrides),
     )
-    return exit_code(run.report) or (ExitCode.OK if fine else ExitCode.FAILED)
+    return exit_code(run.report) or (ExitCode.OK if review.has_passed else ExitCode.FAILED)
+
+
+def _show_settings(cluster: Cluster, report: Report, review: SettingsReview) -> None:
+    for line in _settings(review.settings, shutil.get_terminal_size((100, 40)).columns):
+        echo(line)
+    if review.settings and not any(review.settings.values()):
+        echo("no proxy is declared or set")
+    if apps := proxy_processes.outdated_apps_of(cluster, review.agents.values()):
+        echo(click.style(proxy_processes.restart_advice(apps), fg="yellow"))
+    _print_overrides(review.overrides)
+    _print_failures(report)
 
 
 @proxy.command()
@@ -150,44 +157,37 @@ def test(urls: tuple[str, ...], inventory: Path, options: RunOptions) -> ExitCod
     settings, or a tool takes another route than declared although it could be configured to.
     """
     session = Session(inventory, options)
-    wanted = [_checked(url) for url in urls] or proxy_routes.addresses(session.cluster)
-    routes_by_host: dict[str, tuple[frozenset[str], list[Route]]] = {}
-    trials: dict[str, list[ProxyTrial]] = {}
-    overrides: dict[str, list[ProxyOverride]] = {}
+    wanted = [checked_url(url) for url in urls] or proxy_routes.addresses(session.cluster)
+    review = RoutesReview()
     with session.run("proxy test") as run:
-        routes_by_host = proxy_routes.gather(run, wanted)
-        trials, overrides = proxy_trial.gather(run), proxy_overrides.gather(run)
-    routes = {host: of_host for host, (_, of_host) in routes_by_host.items()}
-    if options.for_programs:
-        _print_document(session, run.report, hosts=routes, trials=trials, overrides=overrides)
-    else:
-        for line in _tables(routes_by_host):
-            click.echo(line)
-        for hosts, trial in grouped(trials):
-            _print_finding(hosts, trial, TRIAL_COLOURS.get(trial.result, "yellow"))
-        _print_overrides(overrides)
-        _print_failures(run.report)
-    wrong = any(route.wrong for of_host in routes.values() for route in of_host)
-    wrong = wrong or any(overrides.values()) or any(map(proxy_trial.has_failed, trials.values()))
-    return exit_code(run.report) or (ExitCode.FAILED if wrong else ExitCode.OK)
+        review.gather(run, wanted)
+    render(
+        review, options.output, text=partial(_show_routes, run.report), document=partial(_routes_document, run.report)
+    )
+    return exit_code(run.report) or (ExitCode.OK if review.has_passed else ExitCode.FAILED)
 
 
-def _checked(url: str) -> str:
-    parts = urlsplit(url if "://" in url else f"http://{url}/")
-    if parts.scheme not in proxy_routes.PORTS or not parts.hostname or any(character.isspace() for character in url):
-        raise UsageError(f"{url} cannot be tested", fix="use http://, https:// or git:// and a host")
-    return parts.geturl()
+def _show_routes(report: Report, review: RoutesReview) -> None:
+    for line in _tables(review.tools_and_routes):
+        echo(line)
+    for hosts, trial in grouped(review.trials):
+        _print_finding(hosts, trial, TRIAL_COLOURS.get(trial.result, "yellow"))
+    _print_overrides(review.overrides)
+    _print_failures(report)
 
 
-def _print_document(
-    session: Session, report: Report, **parts: Mapping[str, Sequence[ToolSetting | Route | ProxyTrial | ProxyOverride]]
-) -> None:
+def _routes_document(report: Report, review: RoutesReview) -> Fields:
+    return _document(report, hosts=review.routes, trials=review.trials, overrides=review.overrides)
+
+
+def _document(
+    report: Report, **parts: Mapping[str, Sequence[ToolSetting | Route | ProxyTrial | ProxyOverride]]
+) -> Fields:
     document = {
         key: {host: [asdict(item) for item in items] for host, items in by_host.items()}
         for key, by_host in parts.items()
     }
-    failures = {name: asdict(host.failure) for name, host in report.hosts.items() if host.failure}
-    print_document({"cluster": session.cluster.name, **document, "failures": failures}, session.options.output)
+    return {"cluster": report.cluster, **document, "failures": failures_document(report)}
 
 
 def _print_overrides(by_host: Mapping[str, Sequence[ProxyOverride]]) -> None:
@@ -196,17 +196,17 @@ def _print_overrides(by_host: Mapping[str, Sequence[ProxyOverride]]) -> None:
 
 
 def _print_finding(hosts: Sequence[str], finding: ProxyTrial | ProxyOverride, colour: str) -> None:
-    click.echo(click.style(f"{host_list(hosts, 60)}: {finding.message}", fg=colour))
+    echo(click.style(f"{host_list(hosts, 60)}: {finding.message}", fg=colour))
     if finding.fix:
-        click.echo(f"  → {finding.fix}")
+        echo(f"  → {finding.fix}")
 
 
 def _print_failures(report: Report) -> None:
     for name, host in report.hosts.items():
         if host.failure:
-            click.echo(click.style(f"{name}: {host.failure.cause}: {host.failure.message}", fg="red"), err=True)
+            echo(click.style(f"{name}: {host.failure.cause}: {host.failure.message}", fg="red"), err=True)
             if host.failure.fix:
-                click.echo(f"  → {host.failure.fix}", err=True)
+                echo(f"  → {host.failure.fix}", err=True)
 
 
 def _settings(by_host: Mapping[str, Sequence[ToolSetting]], width: int) -> Iterator[str]:

@@ -6,20 +6,17 @@ JSON documents: show {"cluster": name, "declared": mode, "hosts": {NAME: {"now":
 
 from __future__ import annotations
 
-from dataclasses import asdict, replace
+from dataclasses import replace
 from pathlib import Path
 
 import click
 
-from mesosctl.cli.common import (
-    RunOptions,
-    change_options,
-    inventory_only_option,
-    inventory_option,
-    print_document,
-    run_options,
-)
-from mesosctl.cli.session import Session, exit_code
+from mesosctl.cli.common import RunOptions, change_options, inventory_only_option, inventory_option, run_options
+from mesosctl.cli.output import Fields, echo, render
+from mesosctl.cli.output.plan_view import ReportView
+from mesosctl.cli.output.summary import exit_code, failures_document
+from mesosctl.cli.session import Session
+from mesosctl.engine.run import Run
 from mesosctl.engine.step import Step
 from mesosctl.errors import ExitCode
 from mesosctl.model import SelinuxMode
@@ -43,23 +40,33 @@ def show(inventory: Path, options: RunOptions) -> ExitCode:
     session = Session(inventory, options)
     with session.run("selinux show") as run:
         run.gather()
-    declared = session.cluster.selinux.value
-    modes = {name: (facts.selinux, facts.selinux_config or facts.selinux) for name, facts in run.facts.items()}
-    failures = {name: host.failure for name, host in run.report.hosts.items() if host.failure}
-    if options.for_programs:
-        document = {"cluster": session.cluster.name, "declared": declared}
-        hosts = {name: {"now": now, "after_reboot": later} for name, (now, later) in modes.items()}
-        failed = {name: asdict(failure) for name, failure in failures.items()}
-        print_document({**document, "hosts": hosts, "failures": failed}, options.output)
-        return exit_code(run.report)
-    width = max(4, *(len(host.name) for host in session.limit.hosts)) + 2
-    click.echo(f"{'HOST':<{width}}{'NOW':<12}AFTER A REBOOT")
-    for name in (host.name for host in session.limit.hosts):
+    render(run, options.output, text=_show_modes, document=_document)
+    return exit_code(run.report)
+
+
+def _modes(run: Run) -> dict[str, tuple[str, str]]:
+    """Each host's mode now, and after a reboot."""
+    return {name: (facts.selinux, facts.selinux_config or facts.selinux) for name, facts in run.facts.items()}
+
+
+def _document(run: Run) -> Fields:
+    return {
+        "cluster": run.cluster.name,
+        "declared": run.cluster.selinux.value,
+        "hosts": {name: {"now": now, "after_reboot": later} for name, (now, later) in _modes(run).items()},
+        "failures": failures_document(run.report),
+    }
+
+
+def _show_modes(run: Run) -> None:
+    modes, failures = _modes(run), run.report.failures
+    width = max(4, *(len(host.name) for host in run.hosts)) + 2
+    echo(f"{'HOST':<{width}}{'NOW':<12}AFTER A REBOOT")
+    for name in (host.name for host in run.hosts):
         now, later = modes.get(name, ("", ""))
         failure = failures.get(name)
-        click.echo(f"{name:<{width}}" + (f"{failure.cause}: {failure.message}" if failure else f"{now:<12}{later}"))
-    click.echo(f"\nThe inventory declares: {declared}")
-    return exit_code(run.report)
+        echo(f"{name:<{width}}" + (f"{failure.cause}: {failure.message}" if failure else f"{now:<12}{later}"))
+    echo(f"\nThe inventory declares: {run.cluster.selinux.value}")
 
 
 @selinux.command("set")
@@ -77,9 +84,9 @@ def set_(mode: str | None, inventory: Path, dry_run: bool, diff: bool, yes: bool
     session = Session(inventory, options)
     wanted = SelinuxMode(mode) if mode else session.cluster.selinux
     if wanted is not session.cluster.selinux:
-        click.echo(f"the inventory declares {session.cluster.selinux}: the next bootstrap will restore that", err=True)
+        echo(f"the inventory declares {session.cluster.selinux}: the next bootstrap will restore that", err=True)
         session.catch_up(only_if_behind=True)  # later it would read the inventory again, and lose this mode
         session.context = replace(session.context, cluster=replace(session.cluster, selinux=wanted))
     step = Step(Stage("selinux", "SELinux", ("selinux",)), component.resources)
     operation = StepsOperation(action="selinux set", steps=[step], question=f"Set SELinux to {wanted}?")
-    return session.apply(operation, yes=yes, dry_run=dry_run, diff=diff)
+    return session.perform(operation, ReportView(session, diff=diff), yes=yes, dry_run=dry_run)

@@ -11,18 +11,13 @@ from __future__ import annotations
 import sys
 from collections.abc import Sequence
 from dataclasses import asdict
+from functools import partial
 from pathlib import Path
 
 import click
 
-from mesosctl.cli.common import (
-    RunOptions,
-    inventory_option,
-    limit_option,
-    output_option,
-    parallel_option,
-    print_document,
-)
+from mesosctl.cli.common import RunOptions, inventory_option, limit_option, output_option, parallel_option
+from mesosctl.cli.output import echo, render
 from mesosctl.cli.output.display import lively
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
@@ -86,10 +81,8 @@ def verify(
         raise MesosctlError(
             "no check matches the selection", fix="widen --limit, --role or -k; mesosctl verify -v lists all"
         )
-    if options.for_programs:
-        print_document(_document(session.cluster.name, findings), options.output)
-    else:
-        _show(session.cluster.name, findings, verbose=options.verbose)
+    show = partial(_show, session.cluster.name, verbose=options.verbose)
+    render(findings, options.output, text=show, document=partial(_document, session.cluster.name))
     if junit:
         write_junit(junit, session.cluster.name, findings)
     return ExitCode.OK if _holds(findings) else ExitCode.FAILED
@@ -157,9 +150,9 @@ def _show(cluster: str, findings: Sequence[VerifyResult], *, verbose: bool) -> N
         counted += f", {unasked} not checked"
     if counts[FAILED]:
         verdict = click.style("failed", fg="red", bold=True)
-    click.echo(f"\nverify {cluster}: {verdict}; {counted}")
+    echo(f"\nverify {cluster}: {verdict}; {counted}")
     if counts[FAILED]:
-        click.echo("→ `mesosctl plan` shows what bootstrap would fix, `mesosctl status` what start-cluster would start")
+        echo("→ `mesosctl plan` shows what bootstrap would fix, `mesosctl status` what start-cluster would start")
 
 
 def _show_place(finding: VerifyResult, width: int, *, verbose: bool) -> None:
@@ -169,10 +162,10 @@ def _show_place(finding: VerifyResult, width: int, *, verbose: bool) -> None:
         said = click.style(f"not checked: {finding.failure.message}", fg="red")
     elif counts[FAILED]:
         said = click.style(said, fg="red")
-    click.echo(f"{finding.host:<{width}}  {said}")
+    echo(f"{finding.host:<{width}}  {said}")
     if finding.failure and finding.failure.fix:
-        click.echo(f"{'':<{width}}  → {finding.failure.fix}")
+        echo(f"{'':<{width}}  → {finding.failure.fix}")
     for check in finding.outcomes:
         if verbose or check.status == FAILED:
             tail = f": {check.message}" if check.message else ""
-            click.echo(f"{'':<{width}}  {MARKS[check.status]}  {check.chapter}: {check.promise}{tail}  [{check.test}]")
+            echo(f"{'':<{width}}  {MARKS[check.status]}  {check.chapter}: {check.promise}{tail}  [{check.test}]")

@@ -13,9 +13,10 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.common import dry_run_option, would
+from mesosctl.cli.common import dry_run_option
 from mesosctl.cli.connection import announce, connection_options
 from mesosctl.cli.layout import say
+from mesosctl.cli.output import echo, would
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.api_call import api_call, server_for
@@ -100,16 +101,16 @@ def _print(answer: http.client.HTTPResponse, pieces: Iterator[bytes]) -> None:
             sys.stdout.buffer.write(piece)
             sys.stdout.buffer.flush()
         if answer.status >= 300 and not piece.endswith(b"\n"):  # a CI log has the error right after the body
-            click.echo(err=True)
+            echo(err=True)
         return
     decoder, last = codecs.getincrementaldecoder("utf-8")("replace"), "\n"
     if answer.headers.get_content_subtype() == "json":
         pieces = _indented(pieces)
     for text in map(decoder.decode, pieces):
-        click.echo(printable(text), nl=False)
+        echo(printable(text), nl=False)
         last = text[-1:] or last
     if last != "\n":
-        click.echo()
+        echo()
 
 
 def _indented(pieces: Iterator[bytes]) -> Iterator[bytes]:

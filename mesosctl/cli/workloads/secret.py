@@ -8,12 +8,13 @@ import sys
 
 import click
 
-from mesosctl.cli import outcome
 from mesosctl.cli.common import dry_run_option, yes_option
 from mesosctl.cli.connection import connection_options
+from mesosctl.cli.envelope import conclude, documented
 from mesosctl.cli.layout import say
 from mesosctl.cli.output import secrets as views
 from mesosctl.cli.perform import perform
+from mesosctl.cli.questions import ask_secret
 from mesosctl.definitions.secret_values import checked_name, read_value
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -31,7 +32,7 @@ def secret() -> None:
 
 
 @secret.command("set", short_help="Store a secret from standard input.", context_settings={"allow_extra_args": True})
-@outcome.documented("secret set")
+@documented("secret set")
 @click.argument("name")
 @click.option("--raw", is_flag=True, help="Store the input byte for byte, even if it is empty.")
 @click.option("--force", is_flag=True, help="Replace a value that Marathon cannot decrypt.")
@@ -64,22 +65,22 @@ def _value(name: str, *, raw: bool) -> bytes:
 
 def _prompt(name: str) -> str:
     """Asks twice, because a typing error cannot be seen later."""
-    return str(click.prompt(f"Value of {name} (one line)", hide_input=True, confirmation_prompt=True, err=True))
+    return ask_secret(f"value of {name}", detail="(one line)", twice=True, fix="pipe it to this command")
 
 
 @secret.command("list", short_help="List the secrets, and the apps that use them.")
-@outcome.documented("secret list")
+@documented("secret list")
 @connection_options
 def list_(connection: ClusterConnection) -> ExitCode:
     """List the secrets, and the apps that use them. Exits with 1 if Marathon cannot decrypt one."""
     secrets = list_secrets(connection)
-    outcome.note(cluster=connection.name, secrets=[views.secret_document(secret) for secret in secrets])
     views.show_secrets(secrets, connection.name)
-    return ExitCode.FAILED if any(secret.problem for secret in secrets) else ExitCode.OK
+    code = ExitCode.FAILED if any(secret.problem for secret in secrets) else ExitCode.OK
+    return conclude(code, lambda: {"cluster": connection.name, "secrets": list(map(views.secret_document, secrets))})
 
 
 @secret.command(short_help="Return a secret to its previous value.")
-@outcome.documented("secret rollback")
+@documented("secret rollback")
 @click.argument("name")
 @dry_run_option
 @connection_options
@@ -90,7 +91,7 @@ def rollback(name: str, dry_run: bool, connection: ClusterConnection) -> ExitCod
 
 
 @secret.command(short_help="Remove a secret that nothing uses.")
-@outcome.documented("secret remove")
+@documented("secret remove")
 @click.argument("name")
 @click.option("--force", is_flag=True, help="Remove it although it is in use. New tasks will wait for it.")
 @dry_run_option

@@ -19,8 +19,9 @@ from mesosctl.model import Host, Secret
 from mesosctl.operations.backup import instances, previous, trees
 from mesosctl.operations.backup.contents import Contents, SavedVolume
 from mesosctl.operations.backup.instances import OwnedVolume
+from mesosctl.operations.backup.saving import BackupWritten, SavePlan, record_written
 from mesosctl.operations.backup.sealed import Streams, Writer
-from mesosctl.operations.base import Operation, Outcome, Plan
+from mesosctl.operations.base import Operation
 from mesosctl.operations.context import Context
 from mesosctl.operations.storage.volume_data import (
     Meter,
@@ -64,8 +65,7 @@ class InstanceToSave:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class BackupPlan(Plan):
-    contents: Contents
+class BackupPlan(SavePlan):
     instances: Sequence[InstanceToSave]
     """Their volumes are those of the contents, in the same order."""
     unowned: Sequence[StoredVolume]
@@ -75,11 +75,6 @@ class BackupPlan(Plan):
     def interrupted(self) -> list[str]:
         """The apps that will be stopped."""
         return sorted({saved.stopped.app for saved in self.instances if saved.stopped and not saved.stopped.stopped})
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class BackupWritten(Outcome):
-    kept: previous.KeptBackup | None
 
 
 @dataclass(kw_only=True)
@@ -120,6 +115,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         return BackupPlan(
             question="Write this backup?" if interrupts or self.replaces else "",
             contents=replace(self.contents, volumes=tuple(saved)),
+            replaces=self.replaces,
             instances=to_save,
             unowned=[volume for volume in on_agents.values() if volume.id not in owned_ids],
         )
@@ -145,7 +141,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
 
         kept = previous.write_over(self.file, plan.contents, self.ask_passphrase(), add_volumes)
         pauses.await_return(done=f"{self.file} is complete")
-        return BackupWritten(kept=kept)
+        return record_written(self.file, self.contents, kept)
 
 
 def _by_instance(volumes: Sequence[OwnedVolume]) -> list[list[OwnedVolume]]:

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 import mesosctl.cli
-from mesosctl.cli.common import about
+from mesosctl.cli.questions import about
 from mesosctl.clients import specs
 from mesosctl.clients.errors import MarathonError, NotFound
 from mesosctl.clients.marathon import MarathonClient

@@ -164,7 +164,7 @@ class TestEndings:
 
 class TestCompletion:
     def test_hosts_roles_and_stages_of_the_inventory(self, inventory: Path) -> None:
-        assert limit_words(str(inventory), "m") == [
+        assert limit_words(str(inventory), "m", with_stages=True) == [
             "m1",
             "m2",
             "m3",
@@ -174,10 +174,10 @@ class TestCompletion:
             "masters",
             "marathons",
         ]
-        assert limit_words(str(inventory), "m1,pre") == ["m1,prepare"]
+        assert limit_words(str(inventory), "m1,pre", with_stages=True) == ["m1,prepare"]
 
     def test_roles_without_an_inventory(self, tmp_path: Path) -> None:
-        assert limit_words(str(tmp_path / "none.yaml"), "ag") == ["agent", "agents"]
+        assert limit_words(str(tmp_path / "none.yaml"), "ag", with_stages=True) == ["agent", "agents"]
 
     def test_a_shell_asks(self, inventory: Path) -> None:
         words = f"mesosctl plan {inventory} --limit a"

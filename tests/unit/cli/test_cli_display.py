@@ -12,18 +12,18 @@ import pytest
 from rich.console import Console
 
 from mesosctl.cli.common import RunOptions
-from mesosctl.cli.output import changes, run_log, summary
+from mesosctl.cli.output import changes, run_log, summary, text_hidden_by
 from mesosctl.cli.output.display import watch
 from mesosctl.cli.output.live import Board, LiveView
 from mesosctl.cli.output.phrases import phrase
 from mesosctl.cli.output.run_log import StageLog, VerboseLog
-from mesosctl.cli.session import exit_code
+from mesosctl.cli.output.summary import exit_code
 from mesosctl.errors import ExitCode
 from mesosctl.model.report import HostFailure, HostReport, Report, Result, Silent, StageResult, Status
 from mesosctl.resources.effects import effects
 from mesosctl.resources.types import File, Packages, Resource, Service
 from mesosctl.support.text import host_list
-from mesosctl.tasks import STAGES
+from mesosctl.tasks import STAGES, Stage
 
 FULL = HostFailure(cause="no-space", message="cannot write /etc/hosts: 100% of the disk used", fix="free some space")
 
@@ -139,7 +139,7 @@ class TestDocument:
         assert document["counts"]["changed"] == 1
 
     def test_progress_stays_off_standard_output(self) -> None:
-        with watch("x", ["h1"], [], RunOptions(output="json"), quiet=False) as listener:
+        with text_hidden_by("json"), watch("x", ["h1"], [], RunOptions(output="json"), quiet=False) as listener:
             assert isinstance(listener, Silent)
 
 
@@ -178,6 +178,11 @@ class TestLines:
             "  created /b on h1",
         ]
 
+    def test_a_stage_that_bootstrap_lacks_has_its_title(self, capsys: pytest.CaptureFixture[str]) -> None:
+        with watch("remove", ["h1"], [Stage("data", "Data and logs", ())], RunOptions(), quiet=False) as log:
+            log.host_finished("h1", "data", FULL)
+        assert capsys.readouterr().out.startswith("Data and logs (data)\n")
+
     def test_verbose_adds_stages_and_what_is_up_to_date(self, capsys: pytest.CaptureFixture[str]) -> None:
         self.play(VerboseLog())
         assert capsys.readouterr().out.splitlines()[:4] == [
@@ -190,7 +195,7 @@ class TestLines:
     def test_a_slow_step_is_named_while_it_runs(self, monkeypatch: pytest.MonkeyPatch) -> None:
         printed = queue.Queue()
         monkeypatch.setattr(run_log, "SLOW_STEP", 0)
-        monkeypatch.setattr(run_log, "echo", printed.put)
+        monkeypatch.setattr(run_log, "log_line", printed.put)
         StageLog(["h1"]).resource_started("h1", "packages", "packages docker.io")
         assert [printed.get(timeout=60) for _ in range(2)][1] == "  in progress on h1: packages docker.io …"
 

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.cli.common import RunOptions
+from mesosctl.cli.output.plan_view import ClusterView
 from mesosctl.cli.session import Session
 from mesosctl.errors import RefusedError
 from mesosctl.inventory.load import load_inventory
@@ -153,7 +154,8 @@ def test_a_backup_takes_the_key_from_the_hosts_and_a_restore_brings_its_own(meso
     STORE.unlink()
     secret_keys.fetch(Session(INVENTORY, RunOptions()).context, BACKUP)
     assert stored() == (key,)
-    Session(INVENTORY, RunOptions()).perform(InstallKeys(), yes=True, dry_run=False, show=lambda plan: None)
+    session = Session(INVENTORY, RunOptions())
+    session.perform(InstallKeys(), ClusterView(session), yes=True, dry_run=False)
     assert {*keys_of(hosts).values(), stored()} == {(OLD_KEY, key)}
 
 

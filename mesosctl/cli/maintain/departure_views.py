@@ -1,0 +1,169 @@
+"""How `remove` and `replace` show a host that leaves."""
+
+from __future__ import annotations
+
+from dataclasses import asdict, dataclass
+from functools import partial
+
+from mesosctl.cli.layout import tell
+from mesosctl.cli.maintain.draining import moves_document, show_moves
+from mesosctl.cli.output import Fields, echo, versions
+from mesosctl.cli.output.plan_view import ClusterView
+from mesosctl.cli.output.summary import exit_code
+from mesosctl.cli.output.tasks_and_volumes import holdings_document, task_lines
+from mesosctl.cli.output.volume_moves import volume_lines, volumes_document
+from mesosctl.errors import ExitCode
+from mesosctl.model import Cluster, Role
+from mesosctl.operations.access.agent_logins import Revoked, revoked_with
+from mesosctl.operations.base import Outcome
+from mesosctl.operations.hosts.remove import Departure, Update
+from mesosctl.operations.hosts.replace import Succession
+from mesosctl.operations.runner import Performed
+
+
+@dataclass
+class RemoveView(ClusterView[Departure, Outcome]):
+    host: str
+
+    def show_plan(self, plan: Departure, *, dry_run: bool) -> None:
+        _show_departure(plan, self.cluster)
+
+    def show_outcome(self, plan: Departure, outcome: Outcome) -> None:
+        _show_departed(self.cluster, self.host, f"{self.host} has been removed")
+
+    def document(self, plan: Departure | None, outcome: Outcome | None) -> Fields:
+        return _document(plan, self.cluster) if plan else {"host": self.host}
+
+
+@dataclass
+class ReplaceView(ClusterView[Succession, Outcome]):
+    old: str
+
+    def show_plan(self, plan: Succession, *, dry_run: bool) -> None:
+        host = plan.new
+        echo(f"  {host.name} ({host.address}) will get the settings of {self.old}: {', '.join(sorted(host.roles))}")
+        for key in _fingerprints(plan):
+            echo(f"  {host.name} will be trusted by its SSH host key {key}")
+        if host.has(Role.ZOOKEEPER):
+            echo(f"  ZooKeeper: {host.name} will join as server {host.zookeeper_id}")
+        _show_departure(plan.departure, self.cluster)
+
+    def show_outcome(self, plan: Succession, outcome: Outcome) -> None:
+        _show_departed(self.cluster, self.old, f"{plan.new.name} has replaced {self.old}")
+
+    def document(self, plan: Succession | None, outcome: Outcome | None) -> Fields:
+        if not plan:
+            return {"host": self.old}
+        host, keys = plan.new, _fingerprints(plan)
+        new = {"host": host.name, "address": host.address, "zookeeper_id": host.zookeeper_id, "host_keys": keys}
+        return {"new": new, **_document(plan.departure, self.cluster)}
+
+
+@dataclass
+class FinishDepartureView(ClusterView[Update, Outcome]):
+    host: str
+
+    def show_plan(self, plan: Update, *, dry_run: bool) -> None:
+        self.show_changes(plan, diffs=dry_run)
+        _show_upgrade(plan, self.cluster)
+
+    def show_outcome(self, plan: Update, outcome: Outcome) -> None:
+        vault = self.cluster.vault
+        needs_rotation = vault is not None and self.host in vault.exposed_to
+        echo(f"\n{self.host} has been removed. Next: {_next(self.host, needs_rotation)}")
+
+    def exit_code(self, done: Performed[Update, Outcome]) -> ExitCode:
+        return exit_code(done.report) if done.report else ExitCode.OK
+
+    def document(self, plan: Update | None, outcome: Outcome | None) -> Fields:
+        return {"host": self.host}
+
+
+def _fingerprints(plan: Succession) -> list[str]:
+    return [scan.key.fingerprint for scan in plan.host_keys if scan.key]
+
+
+def _document(plan: Departure, cluster: Cluster) -> Fields:
+    revoked = revoked_with(cluster, plan.host)
+    return {
+        "host": plan.host.name,
+        "roles": sorted(plan.host.roles),
+        "force": plan.force,
+        "zookeeper_members": list(plan.zookeeper_members),
+        **moves_document(plan.moves),
+        **holdings_document(plan.holdings),
+        **volumes_document(plan.volumes),
+        "revoked": asdict(revoked) if revoked else None,
+    }
+
+
+def _show_departure(plan: Departure, cluster: Cluster) -> None:
+    """Print what will happen to a host that leaves."""
+    host, name = plan.host, plan.host.name
+    _show_workloads(plan)
+    if host.has(Role.ZOOKEEPER):
+        echo(f"  ZooKeeper: {name} will leave; the members will be {', '.join(plan.zookeeper_members)}")
+        if len(plan.zookeeper_members) == 2:
+            echo("    two servers lose their quorum if either fails; add a third soon")
+    if host.has(Role.INGRESS):
+        echo(f"  {name} will no longer serve apps: take {host.address} out of their DNS records first")
+    if plan.force:
+        echo(f"  {name} will not be contacted; its tasks will be replaced immediately")
+    else:
+        echo(f"  {name}: everything that mesosctl installed will be removed, with all data and logs")
+    _show_revocation(name, revoked_with(cluster, host))
+    lost = ", and its address added to lost_hosts, so that the other hosts ignore it" if plan.force else ""
+    echo(f"  {cluster.path.name}: {name} will be deleted{lost}")
+    _show_upgrade(plan, cluster)
+
+
+def _show_upgrade(plan: Update, cluster: Cluster) -> None:
+    if not (upgrade := plan.upgrade):
+        return
+    say = partial(tell, always=True)  # the document has no versions
+    say("\nThis also changes the version of the cluster, without a canary and without a rollback.")
+    for line in versions.forward(cluster, upgrade.dry_run, upgrade.before, {}):
+        say(line)
+    say("Services will restart one at a time. To have both, first run: mesosctl upgrade")
+
+
+def _show_workloads(plan: Departure) -> None:
+    host, name = plan.host, plan.host.name
+    if plan.moves:
+        show_moves(plan.moves, except_for=plan.volumes.moved_apps)
+    elif host.has(Role.AGENT) and not plan.force:
+        echo(f"  the agent of {name} is not registered: any tasks still running there will be killed")
+    elif host.has(Role.AGENT) and not plan.volumes.is_known:
+        echo(f"  persistent volumes on {name} will be given up: their apps will start with empty ones elsewhere")
+    for line in (*task_lines(plan.unplanned_tasks), *volume_lines(plan)):
+        echo(line)
+
+
+def _show_revocation(name: str, revoked: Revoked | None) -> None:
+    if not revoked:
+        return
+    if what := _revoked_items(revoked):
+        echo(f"  {name}: {what} will be revoked")
+    if revoked.needs_rotation:
+        echo(f"  {name} held secrets that other hosts also use; they will stay valid until `secure --rotate`")
+
+
+def _show_departed(cluster: Cluster, name: str, result: str) -> None:
+    """Print what ended with a host that `cluster` still had, the result, and what to do next."""
+    revoked = revoked_with(cluster, cluster.host(name))
+    if revoked and (what := _revoked_items(revoked)):
+        echo(f"\n{name}: revoked {what}")
+    echo(f"\n{result}. Next: {_next(name, revoked is not None and revoked.needs_rotation)}")
+
+
+def _next(name: str, needs_rotation: bool) -> str:
+    return (
+        f"mesosctl secure --rotate, to revoke the other secrets that {name} held"
+        if needs_rotation
+        else "mesosctl status"
+    )
+
+
+def _revoked_items(revoked: Revoked) -> str:
+    credential = [f"the credential {revoked.credential}"] if revoked.credential else []
+    return " and ".join([*credential, *(["its certificate"] if revoked.certificate else [])])

@@ -1,0 +1,147 @@
+"""How `volume export`, `import`, `restore` and `purge` show their plans and outcomes."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from mesosctl.cli.output import Fields, echo
+from mesosctl.cli.output.plan_view import ClusterView
+from mesosctl.cli.output.tasks_and_volumes import (
+    byte_size,
+    deleted,
+    described,
+    used,
+    volume_document,
+    volume_line,
+)
+from mesosctl.errors import ExitCode
+from mesosctl.operations.base import Outcome
+from mesosctl.operations.runner import Performed
+from mesosctl.operations.storage.volume_transfer import ExportPlan, ImportPlan, Transferred
+from mesosctl.operations.storage.volumes import (
+    PurgePlan,
+    VolumeRestoration,
+)
+from mesosctl.support.text import plural, printable
+
+
+@dataclass
+class VolumeExportView(ClusterView[ExportPlan, Transferred]):
+    file: str
+    """As it was given."""
+    target: str
+    """Its name in messages."""
+
+    def show_plan(self, plan: ExportPlan, *, dry_run: bool) -> None:
+        echo(f"  {described(plan.volume)} will be written to {self.target}")
+        if plan.replaces:
+            echo("  the existing file will be replaced")
+        if plan.instance and not plan.instance.stopped:
+            echo("  its instance will be stopped until that is done")
+        if plan.is_live:
+            echo("  its task will keep running, so the copy may be inconsistent")
+
+    def show_outcome(self, plan: ExportPlan, outcome: Transferred) -> None:
+        echo(f"Exported {_size_and_checksum(outcome)}")
+
+    def document(self, plan: ExportPlan | None, outcome: Transferred | None) -> Fields:
+        if not plan:
+            return {}
+        return {
+            "volumes": [volume_document(outcome.volume if outcome else plan.volume)],
+            "file": self.file,
+            "consistent": not plan.is_live,
+            **_file_document(outcome),
+        }
+
+
+@dataclass
+class VolumeImportView(ClusterView[ImportPlan, Transferred]):
+    source: str
+
+    def show_plan(self, plan: ImportPlan, *, dry_run: bool) -> None:
+        into = described(plan.volume) if plan.volume else f"{plan.app}: a new volume"
+        echo(f"  {into} will be filled from {self.source}")
+        if plan.previous:
+            echo(f"  its current contents will be set aside in\n    {printable(plan.previous)}")
+        elif plan.volume and not plan.volume.empty:
+            echo("  its current contents will go to the trash")
+        if plan.instance and not plan.instance.stopped:
+            echo("  its instance will be stopped until that is done")
+
+    def show_outcome(self, plan: ImportPlan, outcome: Transferred) -> None:
+        if not outcome.file.has_checksum:
+            echo("warning: the file has no checksum, because `volume export` did not write it", err=True)
+        if outcome.disarmed:
+            what = "devices are left out, and set-user-ID and set-group-ID bits are cleared"
+            echo(f"warning: {plural(outcome.disarmed, 'file')} changed: {what}", err=True)
+        is_suspended = plan.volume is None or (plan.instance is not None and plan.instance.suspended)
+        after = f". Next: mesosctl app scale {plan.app} N" if is_suspended else ""
+        echo(f"Imported {_size_and_checksum(outcome)}{after}")
+
+    def document(self, plan: ImportPlan | None, outcome: Transferred | None) -> Fields:
+        if not plan:
+            return {}
+        volume = outcome.volume if outcome else plan.volume
+        return {
+            "volumes": [volume_document(volume)] if volume else [],
+            "file": self.source,
+            **_file_document(outcome),
+            "verified": outcome.file.has_checksum if outcome else None,
+            "disarmed": outcome.disarmed if outcome else None,
+        }
+
+
+class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
+    def show_plan(self, plan: VolumeRestoration, *, dry_run: bool) -> None:
+        owner = plan.app or plan.claim
+        if plan.volume:
+            echo(f"  {described(plan.entry)} will be moved to\n    {plan.volume.path}")
+            if not plan.volume.empty:
+                echo(f"  the current contents of that volume ({used(plan.volume)}) will go to the trash")
+        elif plan.pending:
+            echo(f"  {described(plan.entry)} will become the next volume of {owner} on that disk")
+        for entry in plan.unclaimed:
+            echo(f"  {described(entry)} will no longer wait for it, and will stay in the trash")
+
+    def show_result(self, done: Performed[VolumeRestoration, Outcome]) -> None:
+        if self.exit_code(done) is ExitCode.CHANGES_PENDING:
+            return
+        plan = done.plan
+        if plan.volume:
+            after = f" Next: mesosctl app scale {plan.app} N" if plan.app else ""
+            echo(f"The data have been restored.{after}")
+        else:
+            where = f", with {plan.constraint} so that it starts there" if plan.constraint else ""
+            echo(f"The data are waiting on {plan.entry.host}. Next: run {plan.app or 'the framework'}{where}")
+
+    def document(self, plan: VolumeRestoration | None, outcome: Outcome | None) -> Fields:
+        if not plan:
+            return {}
+        into = plan.volume and volume_document(plan.volume)
+        return {"volumes": [volume_document(plan.entry)], "into": into, "claim": plan.claim or None}
+
+
+class PurgeView(ClusterView[PurgePlan, Outcome]):
+    def show_plan(self, plan: PurgePlan, *, dry_run: bool) -> None:
+        for entry in plan.entries:
+            echo(volume_line(entry, deleted()))
+
+    def show_outcome(self, plan: PurgePlan, outcome: Outcome) -> None:
+        echo(f"Purged {plural(len(plan.entries), 'volume')}")
+
+    def show_nothing_to_do(self, plan: PurgePlan) -> None:
+        echo("The trash is empty")
+
+    def document(self, plan: PurgePlan | None, outcome: Outcome | None) -> Fields:
+        return {"volumes": [volume_document(entry) for entry in plan.entries]} if plan else {}
+
+
+def _size_and_checksum(transferred: Transferred) -> str:
+    return f"{byte_size(transferred.file.size)} (SHA-256 {transferred.file.sha256})"
+
+
+def _file_document(transferred: Transferred | None) -> Fields:
+    if not transferred:
+        return {"bytes": None, "sha256": None}
+    return {"bytes": transferred.file.size, "sha256": transferred.file.sha256}

@@ -1,0 +1,66 @@
+"""What `proxy show` and `proxy test` find on the hosts, and whether that is as declared.
+
+Both results are filled in step by step, so that an interrupted run still has something to show.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from urllib.parse import urlsplit
+
+from mesosctl.engine.run import Run
+from mesosctl.errors import UsageError
+from mesosctl.facts.proxy import ProxyOverride, ProxyTrial
+from mesosctl.inspection import proxy_overrides, proxy_processes, proxy_routes, proxy_settings, proxy_trial
+from mesosctl.inspection.proxy_routes import Route
+
+
+@dataclass
+class SettingsReview:
+    """The settings that tools and running agents use, by host."""
+
+    agents: dict[str, proxy_processes.AgentProxy] = field(default_factory=dict)
+    settings: dict[str, list[proxy_settings.ToolSetting]] = field(default_factory=dict)
+    overrides: dict[str, list[ProxyOverride]] = field(default_factory=dict)
+
+    def gather(self, run: Run, *, with_tasks: bool) -> None:
+        self.agents = proxy_processes.gather(run, with_tasks=with_tasks)
+        self.settings = proxy_settings.gather(run, self.agents)
+        self.overrides = proxy_overrides.gather(run)
+
+    @property
+    def has_passed(self) -> bool:
+        as_declared = all(setting.as_declared for settings in self.settings.values() for setting in settings)
+        return as_declared and not any(self.overrides.values())
+
+
+@dataclass
+class RoutesReview:
+    """The routes that the installed tools take, and the proxy's answer to the login, by host."""
+
+    tools_and_routes: dict[str, tuple[frozenset[str], list[Route]]] = field(default_factory=dict)
+    trials: dict[str, list[ProxyTrial]] = field(default_factory=dict)
+    overrides: dict[str, list[ProxyOverride]] = field(default_factory=dict)
+
+    def gather(self, run: Run, urls: Sequence[str]) -> None:
+        self.tools_and_routes = proxy_routes.gather(run, urls)
+        self.trials = proxy_trial.gather(run)
+        self.overrides = proxy_overrides.gather(run)
+
+    @property
+    def routes(self) -> dict[str, list[Route]]:
+        return {host: routes for host, (_, routes) in self.tools_and_routes.items()}
+
+    @property
+    def has_passed(self) -> bool:
+        has_wrong_route = any(route.wrong for routes in self.routes.values() for route in routes)
+        has_failed_trial = any(map(proxy_trial.has_failed, self.trials.values()))
+        return not (has_wrong_route or has_failed_trial or any(self.overrides.values()))
+
+
+def checked_url(url: str) -> str:
+    parts = urlsplit(url if "://" in url else f"http://{url}/")
+    if parts.scheme not in proxy_routes.PORTS or not parts.hostname or any(character.isspace() for character in url):
+        raise UsageError(f"{url} cannot be tested", fix="use http://, https:// or git:// and a host")
+    return parts.geturl()

@@ -1,0 +1,118 @@
+"""`bundle create`: fetches what hosts without internet need, and writes it to one file."""
+
+from __future__ import annotations
+
+import hashlib
+import shutil
+import tempfile
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, nullcontext
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any
+
+from mesosctl.definitions.files import read
+from mesosctl.distribution.offline import requirements
+from mesosctl.distribution.offline.contents import OfflineBundle, TargetSystem
+from mesosctl.distribution.offline.create import BundleMaker, make
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.model import Cluster
+from mesosctl.operations.base import Outcome, Plan
+from mesosctl.operations.context import Context
+from mesosctl.operations.local import LocalOperation
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BundlePlan(Plan):
+    file: Path
+    maker: BundleMaker
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BundleCreated(Outcome):
+    bundle: OfflineBundle
+    sha256: str
+
+
+@dataclass(kw_only=True)
+class CreateBundle(LocalOperation[BundlePlan, BundleCreated]):
+    cluster: Cluster
+    file: Path
+    systems: Sequence[TargetSystem]
+    packages: Sequence[str]
+    images: Sequence[str]
+    apps: Sequence[str]
+    """Files with definitions whose images are added."""
+    repo_files: Sequence[Path]
+    tell: Callable[[str, int, int], None]
+    """Gets what is being fetched, the bytes that have arrived, and their total."""
+    _parts: Path = field(init=False)
+
+    @contextmanager
+    def scope(self, *, dry_run: bool) -> Iterator[None]:
+        """Choose the folder for the parts. That of a real run outlives a failure, so that the next run continues."""
+        lasting = f"{self.file}.parts"
+        try:
+            with tempfile.TemporaryDirectory() if dry_run else nullcontext(lasting) as folder:
+                self._parts = Path(folder)
+                yield
+        except OSError as error:
+            raise MesosctlError(f"cannot be used: {error.strerror}", where=str(error.filename or lasting)) from None
+
+    def plan(self) -> BundlePlan:
+        systems = list({system.name: system for system in self.systems}.values())
+        requirements.refuse(self.cluster, systems)
+        if not self.file.absolute().parent.is_dir():
+            fix = "create it, or choose another file"
+            raise RefusedError("the folder does not exist", where=str(self.file.parent), fix=fix)
+        maker = BundleMaker(
+            cluster=self.cluster,
+            systems=[requirements.complete(self.cluster, system, self.packages) for system in systems],
+            images=[*self.images, *_images_of(self.apps)],
+            folder=self._parts,
+            repo_files=self.repo_files,
+        )
+        maker.prepare(self.tell)
+        return BundlePlan(question=f"Fetch this and write {self.file}?", file=self.file, maker=maker)
+
+    def apply(self, plan: BundlePlan) -> BundleCreated:
+        bundle = make(plan.maker, self.file, self.tell)
+        shutil.rmtree(self._parts)
+        with self.file.open("rb") as content:
+            return BundleCreated(bundle=bundle, sha256=hashlib.file_digest(content, "sha256").hexdigest())
+
+
+def systems_of_hosts(context: Context) -> list[TargetSystem]:
+    """Ask the hosts for their operating systems. Raises MesosctlError if one does not answer."""
+    with replace(context, action="bundle create").run() as run:
+        run.gather()
+    for host in run.report.hosts.values():
+        if host.failure:
+            raise MesosctlError(
+                f"its operating system is unknown: {host.failure.message}",
+                where=host.host,
+                fix="specify the hosts' system instead, for example: --os debian:12",
+            )
+    return [requirements.of_host(facts) for facts in run.facts.values()]
+
+
+def _images_of(sources: Sequence[str]) -> Iterator[str]:
+    """The Docker images in definitions of apps, groups and pods."""
+    for source in sources:
+        for definition in read(source):
+            yield from _find_images(definition.body)
+
+
+def _find_images(value: Any) -> Iterator[str]:
+    """Images of apps (`container.docker.image`) and of pods (`containers[].image.id`), wherever they are."""
+    if isinstance(value, list):
+        for item in value:
+            yield from _find_images(item)
+    elif isinstance(value, dict):
+        docker, image = value.get("docker"), value.get("image")
+        if isinstance(docker, dict) and isinstance(docker.get("image"), str):
+            yield docker["image"]
+        if isinstance(image, dict) and image.get("kind") == "DOCKER":
+            yield str(image.get("id"))
+        for item in value.values():
+            yield from _find_images(item)

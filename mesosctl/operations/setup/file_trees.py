@@ -1,0 +1,141 @@
+"""Writes the files of all hosts into a folder of this machine, for `mesosctl render`."""
+
+from __future__ import annotations
+
+import functools
+import os
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from mesosctl.errors import RefusedError, UsageError
+from mesosctl.facts import assumed
+from mesosctl.model import Cluster
+from mesosctl.tasks import rendered
+
+COPIES = 100_000_000
+"""Characters that all hosts' copies of a file may have together. A larger file is written once."""
+SHARED = "_shared"
+"""The folder for files that are written once. No host can have this name."""
+
+
+@dataclass(frozen=True, slots=True)
+class FileTrees:
+    directory: Path
+    by_host: Mapping[str, Sequence[rendered.Rendered]]
+    shared: Mapping[str, rendered.Rendered]
+    """The files that are written once, by path."""
+
+    @property
+    def count(self) -> int:
+        return sum(len(files) for files in self.by_host.values())
+
+
+def write_files(cluster: Cluster, family: str, directory: Path, *, force: bool, dry_run: bool) -> FileTrees:
+    """Render the files for hosts of an OS family, and write them. Raises RefusedError and UsageError."""
+    trees = rendered.all_files(cluster, assumed(family))
+    shared = _too_large_to_copy(trees)
+    if not dry_run or os.path.exists(directory):
+        _prepare(directory, force)
+    if not dry_run:
+        _write_trees(directory, trees, shared)
+    return FileTrees(directory, trees, shared)
+
+
+def _write_trees(
+    directory: Path, trees: Mapping[str, Sequence[rendered.Rendered]], shared: Mapping[str, rendered.Rendered]
+) -> None:
+    for host, files in trees.items():
+        own = [file for file in files if shared.get(file.path) != file]
+        _write(f"{directory}/{host}", own, gone=shared.keys() - {file.path for file in own})
+    if shared or (directory / SHARED).is_dir():
+        paths = {file.path for files in trees.values() for file in files}
+        _write(f"{directory}/{SHARED}", shared.values(), gone=paths - shared.keys())
+
+
+def _prepare(directory: Path, force: bool) -> None:
+    """Create the folder. Raises RefusedError if it is not empty, UsageError if it cannot be created."""
+    try:
+        directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        occupied = any(directory.iterdir())
+    except OSError as error:
+        raise UsageError(f"cannot use {directory}: {error.strerror}", fix="use another folder") from error
+    if occupied and not force:
+        raise RefusedError(f"{directory} is not empty", fix="use another folder, or add --force")
+
+
+def _too_large_to_copy(trees: Mapping[str, Sequence[rendered.Rendered]]) -> dict[str, rendered.Rendered]:
+    """Files, by path, whose copies for all hosts would take more than COPIES.
+
+    Such a file names every host, and every host has it: the copies grow with the square of the number of hosts.
+    """
+    least = COPIES // (len(trees) or 1)
+    counts = Counter(file for files in trees.values() for file in files if len(file.content) > least)
+    shared: dict[str, rendered.Rendered] = {}
+    for file, count in counts.items():
+        if count > 1 and len(file.content) * count > COPIES:
+            shared.setdefault(file.path, file)
+    return shared
+
+
+def _write(root: str, files: Iterable[rendered.Rendered], gone: Iterable[str] = ()) -> None:
+    """Write files into a folder, each whole. `gone` are paths that an earlier run may have left there."""
+    path = root
+    try:
+        new = _make(root)
+        made: set[str] = set()
+        for file in files:
+            path = f"{root}{file.path}"
+            for folder in _above(file.path):
+                if folder not in made:
+                    _make(f"{root}{folder}")
+                    made.add(folder)
+            if new:
+                _create(path, file)
+            else:
+                folder, _, name = path.rpartition("/")
+                temporary = f"{folder}/.{name}.new"
+                with suppress(FileNotFoundError):
+                    os.unlink(temporary)
+                _create(temporary, file)
+                os.replace(temporary, path)
+        for obsolete in () if new else gone:
+            path = f"{root}{obsolete}"
+            with suppress(FileNotFoundError, NotADirectoryError):
+                os.unlink(path)
+    except OSError as error:
+        fix = "free some space, or use another folder"
+        raise UsageError(f"cannot write {path}: {error.strerror}", fix=fix) from error
+
+
+def _make(folder: str) -> bool:
+    """Create a folder. Returns whether it is new."""
+    try:
+        os.mkdir(folder)
+    except FileExistsError:
+        return False
+    return True
+
+
+@functools.cache
+def _above(path: str) -> tuple[str, ...]:
+    """The parent folders of a path, the outermost first."""
+    names = path.split("/")
+    return tuple("/".join(names[:end]) for end in range(2, len(names)))
+
+
+def _create(path: str, file: rendered.Rendered) -> None:
+    """Make a file with its final mode from the beginning; nothing is left of one that cannot be written whole."""
+    descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+    try:
+        os.fchmod(descriptor, int(file.mode, 8))
+        left = memoryview(file.content.encode())
+        while left:
+            left = left[os.write(descriptor, left) :]
+    except BaseException:
+        os.unlink(path)
+        raise
+    finally:
+        os.close(descriptor)

@@ -1,0 +1,52 @@
+"""Reaches the hosts of a cluster that has no inventory yet."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from pathlib import Path
+
+from mesosctl.engine.run import Run
+from mesosctl.errors import RefusedError
+from mesosctl.inventory.initial import GivenHost, initial
+from mesosctl.inventory.load import read_bytes
+from mesosctl.model import Cluster
+from mesosctl.model.report import HostFailure, Report, ReportListener
+from mesosctl.takeover.survey import Survey, survey
+from mesosctl.transport.host_key_scan import State, listed, scan, store
+from mesosctl.transport.ssh import SshTransport
+
+
+def store_keys(cluster: Cluster, unread: Collection[str]) -> list[str]:
+    """Store the host keys that this user or machine knows, as `hosts trust` does: they are installed on the hosts.
+
+    Returns the names of the hosts whose keys are not known. Those that were not read are not contacted.
+    """
+    findings = scan(cluster, [host for host in cluster.hosts if host.name not in unread])
+    store(cluster, [finding for finding in findings if finding.state is State.KNOWN and not finding.pinned])
+    others = listed(cluster, [host for host in cluster.hosts if host.name in unread])
+    unknown = [finding.host for finding in findings if finding.state is not State.KNOWN]
+    return [*unknown, *(finding.host for finding in others if not finding.stored)]
+
+
+def provisional_cluster(name: str, given: Sequence[GivenHost], key_file: Path | None, path: Path) -> Cluster:
+    """The cluster of the new inventory, to connect to its hosts."""
+    loaded = read_bytes(initial(name, given, key_file=key_file).encode(), path, require_secrets=False)
+    if loaded.cluster is None:
+        raise RefusedError("; ".join(problem.message for problem in loaded.errors))
+    return loaded.cluster
+
+
+def survey_hosts(cluster: Cluster, listener: ReportListener) -> tuple[Mapping[str, Survey], Report]:
+    """Read the hosts. Returns the report, also after Ctrl-C."""
+    surveys: dict[str, Survey] = {}
+    run = Run(cluster, SshTransport(cluster), action="init", listener=listener)
+    try:
+        with run:
+            surveys = survey(run)
+    except KeyboardInterrupt:
+        run.report.interrupted = True
+    for host in run.report.hosts.values():
+        if host.failure and host.failure.cause == "host-key-unknown":
+            fix = "log in once with ssh, and compare the fingerprint that it shows; then run this again"
+            host.failure = HostFailure(cause=host.failure.cause, message=host.failure.message, fix=fix)
+    return surveys, run.report

@@ -1,0 +1,68 @@
+"""Commands print, ask and perform operations in one way each. New modules are covered as they appear."""
+
+import ast
+import re
+from pathlib import Path
+
+import pytest
+
+import mesosctl.cli
+
+HOME = Path(mesosctl.cli.__file__).parent
+TREES = {str(path.relative_to(HOME)): ast.parse(path.read_text()) for path in sorted(HOME.rglob("*.py"))}
+
+
+def calls(tree):
+    return {ast.unparse(node.func) for node in ast.walk(tree) if isinstance(node, ast.Call)}
+
+
+CALLS = {name: calls(tree) for name, tree in TREES.items()}
+
+
+@pytest.mark.parametrize(
+    ("call", "modules"),
+    [
+        pytest.param(r"click\.s?echo|print|sys\.stdout\.write", {"__init__.py", "output/__init__.py"}, id="use echo"),
+        pytest.param(r"click\.(confirm|prompt)|input|redirect_stdout", {"questions.py"}, id="use questions"),
+        pytest.param(
+            r"(questions\.)?confirm", {"perform.py", "session.py", "output/fingerprints.py"}, id="set Plan.question"
+        ),
+        pytest.param(
+            r"runner\.perform|operation\.(plan|apply|perform)",
+            {"perform.py", "present.py", "session.py"},
+            id="pass a view",
+        ),
+    ],
+)
+def test_only_these_modules_make_the_call(call, modules):
+    assert {name for name, made in CALLS.items() if any(re.fullmatch(call, function) for function in made)} == modules
+
+
+def test_no_command_branches_on_the_format():
+    """`render` does. A command may only skip gathering what its format does not show."""
+    branching = {
+        name
+        for name, tree in TREES.items()
+        for node in ast.walk(tree)
+        if isinstance(node, ast.If | ast.IfExp) and re.search(r"output [!=]= '\w|hidden_by", ast.unparse(node.test))
+    }
+    assert branching == {"common.py", "envelope.py", "questions.py", "output/__init__.py", "output/plan_view.py"}
+
+
+def test_views_only_print_and_their_documents_do_not():
+    classes = [node for tree in TREES.values() for node in tree.body if isinstance(node, ast.ClassDef)]
+    views = [view for view in classes if view.name.endswith("View")]
+    assert {"DrainView", "DestroyView"} <= {view.name for view in views}
+    for view in views:
+        assert {call for call in calls(view) if call.startswith("self.session.")} <= {"self.session.warn"}, view.name
+        for method in view.body:
+            if isinstance(method, ast.FunctionDef) and method.name in ("document", "exit_code"):
+                assert not calls(method) & {"echo", "say", "tell", "render", "summary.show"}, view.name
+
+
+@pytest.mark.parametrize(
+    ("command", "takes_stages"),
+    [("plan", True), ("bootstrap", True), ("reset", True), ("secure", True), ("status", False), ("verify", False)],
+)
+def test_help_offers_stages_only_where_limit_takes_them(command, takes_stages, cli):
+    assert ("roles or stages" in " ".join(cli(f"{command} --help").out.split())) == takes_stages
