@@ -5,9 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
+from mesosctl.clients import requirements
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.master import Agent
-from mesosctl.clients.workloads import Workload
+from mesosctl.clients.state import AppState
 from mesosctl.shared.marathon_model import Constraint, allows
 
 RESOURCE_WORDS = {"cpus": "CPUs", "mem": "memory", "disk": "disk", "gpus": "GPUs"}
@@ -16,11 +17,11 @@ ROUNDING = 0.0005
 
 
 def allowed_agents(
-    workload: Workload, candidates: Sequence[Agent], placed: Sequence[Agent]
+    app: AppState, candidates: Sequence[Agent], placed: Sequence[Agent]
 ) -> tuple[Sequence[Agent], list[str]]:
     """The candidates that may run one more instance, and the constraints that rule out the others."""
     allowed, rules = candidates, []
-    for constraint in workload.constraints:
+    for constraint in requirements.constraints(app.spec):
         values = [agent.value_of(constraint.fieldName) for agent in placed]
         left = [agent for agent in allowed if _allows(constraint, agent.value_of(constraint.fieldName), values)]
         if len(left) < len(allowed):
@@ -44,34 +45,28 @@ def allowed_hostnames(definition: Spec, hostnames: Iterable[str]) -> list[str]:
 
 def matches(definition: Spec, agent: Agent) -> bool:
     """Whether the constraints allow a first instance on this agent."""
-    return all(_allows(constraint, agent.value_of(constraint.fieldName), []) for constraint in _constraints(definition))
+    return all(
+        _allows(constraint, agent.value_of(constraint.fieldName), [])
+        for constraint in requirements.constraints(definition)
+    )
 
 
 def constraints_on_hostname(definition: Spec) -> Iterator[Constraint]:
-    return (constraint for constraint in _constraints(definition) if constraint.fieldName in ("hostname", "@hostname"))
-
-
-def _constraints(definition: Spec) -> Iterator[Constraint]:
-    """Apps, pods and jobs each have their own form."""
-    placement = (definition.get("scheduling") or {}).get("placement") or {}
-    of_pod = placement.get("constraints") or ()
-    of_job = definition.get("placement", {}).get("constraints", ())
-    written = (
-        *(definition.get("constraints") or ()),
-        *((rule["fieldName"], rule["operator"], rule.get("value")) for rule in of_pod),
-        *((rule["attribute"], rule["operator"].replace("EQ", "IS"), rule.get("value")) for rule in of_job),
+    return (
+        constraint
+        for constraint in requirements.constraints(definition)
+        if constraint.fieldName in ("hostname", "@hostname")
     )
-    return (Constraint(*words) for words in written)
 
 
 def lacking(needs: Mapping[str, float], free: Mapping[str, float]) -> list[str]:
     return [RESOURCE_WORDS[name] for name, amount in needs.items() if amount > free.get(name, 0) + ROUNDING]
 
 
-def is_crowded_out(workload: Workload, agents: Sequence[Agent]) -> bool:
+def is_crowded_out(app: AppState, agents: Sequence[Agent]) -> bool:
     """Whether a further instance would fit on an agent that it may run on, if it were not for the tasks there."""
-    running = [replica for replica in workload.replicas if not replica.ending]
-    placed = [agent for replica in running for agent in agents if replica.is_on(agent)]
-    allowed, _ = allowed_agents(workload, [agent for agent in agents if agent.connected], placed)
-    large_enough = [agent for agent in allowed if not lacking(workload.reserves, agent.total)]
-    return bool(large_enough) and all(lacking(workload.reserves, agent.free) for agent in large_enough)
+    needs = requirements.reservation(app)
+    placed = [agent for instance in app.active for agent in agents if instance.is_on(agent)]
+    allowed, _ = allowed_agents(app, [agent for agent in agents if agent.connected], placed)
+    large_enough = [agent for agent in allowed if not lacking(needs, agent.total)]
+    return bool(large_enough) and all(lacking(needs, agent.free) for agent in large_enough)

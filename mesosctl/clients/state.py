@@ -7,11 +7,12 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterable, Sequence
-from dataclasses import replace
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import field, replace
 from datetime import UTC, datetime
+from typing import TYPE_CHECKING
 
-from mesosctl.clients.answers import DeclinedOffers, DeploymentAnswer, QueueAnswer, ShownSpec
+from mesosctl.clients.answers import DeclinedOffers, DeploymentAnswer, QueueAnswer, ShownSpec, Spec
 from mesosctl.errors import UsageError
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
@@ -26,6 +27,11 @@ from mesosctl.shared.marathon_model.answers.status import (
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import bracketed, plural
 
+if TYPE_CHECKING:
+    from mesosctl.clients.master import Agent
+
+_ENDING = ("TASK_KILLING", "TASK_UNREACHABLE", "TASK_LOST", "TASK_GONE", "TASK_UNKNOWN", "TERMINAL")
+"""States of tasks, and of a pod's instances, that no longer serve."""
 WORDS = {
     "UnfulfilledRole": "the offers are for other roles",
     "UnfulfilledConstraint": "the constraints are not met",
@@ -77,6 +83,8 @@ class Waiting:
 
 @frozen()
 class Instance:
+    """A task of an app, or an instance of a pod."""
+
     task: str
     state: str
     host: str
@@ -91,6 +99,14 @@ class Instance:
     version: str = ""
     containers: tuple[str, ...] = ()
     """The ids of a pod's tasks; `task` is then the id of the instance."""
+    ready: bool = False
+    """Whether it runs, and passes its health and readiness checks, as far as Marathon last heard."""
+    ending: bool = False
+    """Whether it is being killed, is lost, or is suspended."""
+
+    def is_on(self, agent: Agent) -> bool:
+        # Older Marathons name only the host of a pod's instance.
+        return self.agent == agent.id if self.agent else self.host == agent.hostname
 
     @property
     def tasks(self) -> tuple[str, ...]:
@@ -147,7 +163,7 @@ class TaskFailure:
 
 @frozen()
 class CrashLoop:
-    """The crashes that Marathon has counted for instances which have not recovered."""
+    """The crashes of instances that have not recovered. Marathon alone decides that."""
 
     in_a_row: int
     """The most crashes of a single instance."""
@@ -159,18 +175,61 @@ class AppState:
     """The state of an app or a pod."""
 
     id: str
+    spec: Spec = field(compare=False, repr=False)
+    """Its definition, as `ShownSpec.spec`."""
     wanted: int
     instances: tuple[Instance, ...]
+    """Those that have been launched."""
+    reserved: tuple[Instance, ...]
+    """Those that have volumes on an agent, but no task."""
     checked: bool
     """Whether the app has health checks."""
     version: str
     deployments: tuple[str, ...]
+    actions: tuple[str, ...]
+    """What deployments do to it at the moment, such as `ScaleApplication`; `Wait` if a later step concerns it."""
     waiting: Waiting | None
     failure: TaskFailure | None
     diagnosis: Diagnosis | None = None
     crash_loop: CrashLoop | None = None
     warming_up: bool = False
     """Whether an instance has yet to pass its readiness check."""
+
+    @property
+    def volumes(self) -> Sequence[Spec]:
+        """The volumes in its definition."""
+        return (self.spec.get("container") or self.spec).get("volumes") or ()
+
+    @property
+    def is_resident(self) -> bool:
+        """Whether persistent volumes bind each instance to its agent."""
+        return bool(self.spec.get("residency")) or any(volume.get("persistent") for volume in self.volumes)
+
+    @property
+    def placed(self) -> list[Instance]:
+        """The instances that have a task or volumes on an agent."""
+        return [instance for instance in (*self.instances, *self.reserved) if instance.host or instance.agent]
+
+    @property
+    def active(self) -> list[Instance]:
+        """The placed instances that are not ending."""
+        return [instance for instance in self.placed if not instance.ending]
+
+    def on(self, agent: Agent) -> list[Instance]:
+        return [instance for instance in self.active if instance.is_on(agent)]
+
+    def outside(self, agent: Agent) -> list[Instance]:
+        return [instance for instance in self.active if not instance.is_on(agent)]
+
+    @property
+    def ready_count(self) -> int:
+        """How many instances are ready, of any configuration."""
+        return sum(instance.ready for instance in self.placed)
+
+    @property
+    def is_scaling(self) -> bool:
+        """Whether a deployment changes its number of instances, and nothing else."""
+        return bool(self.actions) and all(action.startswith("Scale") for action in self.actions)
 
     @property
     def waits_for(self) -> str:
@@ -182,10 +241,13 @@ class AppState:
         """The same for people."""
         return self.diagnosis.deploying.reason if self.diagnosis and self.diagnosis.deploying else ""
 
+    @property
+    def urls(self) -> tuple[AppUrl, ...]:
+        return self.diagnosis.urls if self.diagnosis else ()
+
     def required_urls(self, state: UrlState) -> list[AppUrl]:
-        """Those in this state that its labels ask for."""
-        urls = self.diagnosis.urls if self.diagnosis else ()
-        return [url for url in urls if url.required and url.state == state]
+        """The URLs in this state that its labels ask for."""
+        return [url for url in self.urls if url.required and url.state == state]
 
     def instance(self, name: str) -> Instance:
         """The one instance on this host, or whose id contains this text. Raises UsageError."""
@@ -272,12 +334,13 @@ class AppState:
 def states(
     shown: Iterable[ShownSpec], queue: Iterable[QueueAnswer] = (), deployments: Sequence[DeploymentAnswer] = ()
 ) -> dict[str, AppState]:
-    """The state of apps and pods, by id. Only pods need the `deployments`."""
+    """The state of apps and pods, by id. Without `deployments`, none has `actions` and no pod is deploying."""
     queued = {item.id: _waiting(item) for item in queue}
+    actions = _actions(deployments)
     return {
-        spec.id: _pod_state(spec, spec.answer, queued.get(spec.id), deployments)
+        spec.id: _pod_state(spec, spec.answer, queued.get(spec.id), actions.get(spec.id, {}))
         if isinstance(spec.answer, PodAnswer)
-        else _app_state(spec.answer, queued.get(spec.id))
+        else _app_state(spec, spec.answer, queued.get(spec.id), actions.get(spec.id, {}))
         for spec in shown
     }
 
@@ -287,48 +350,66 @@ def waiting(queue: Iterable[QueueAnswer], id: str) -> Waiting | None:
     return next((_waiting(item) for item in queue if item.id == id), None)
 
 
-def _app_state(app: AppAnswer, queued: Waiting | None) -> AppState:
-    configured_at = app.version_info.last_config_change_at if app.version_info else ""
+def _actions(deployments: Iterable[DeploymentAnswer]) -> dict[str, dict[str, str]]:
+    """For each app and pod, what its deployments do to it at the moment, by their ids."""
+    actions: dict[str, dict[str, str]] = {}
+    for deployment in deployments:
+        current = {action.target: action.action for action in deployment.current_actions}
+        for id in deployment.affected:
+            actions.setdefault(id, {})[deployment.id] = current.get(id, "Wait")
+    return actions
+
+
+def _app_state(shown: ShownSpec, app: AppAnswer, queued: Waiting | None, actions: Mapping[str, str]) -> AppState:
+    unready = {result.task_id for result in app.readiness_check_results if not result.ready}
     tasks = sorted((task for task in app.tasks if not _is_only_reserved(task)), key=lambda task: task.staged_at or "")
+    reserved = [_app_instance(task, app, unready) for task in app.tasks if _is_only_reserved(task)]
+    if len(tasks) >= app.instances:  # the app lacks no task, so none of these will start
+        reserved = [replace(instance, ending=True) for instance in reserved]
     crash_loop = _crash_loop(app.diagnosis)
     failure = _failure(app.last_task_failure) if app.last_task_failure else None
     if crash_loop and (not failure or (failure.task != crash_loop.last.task and failure.at < crash_loop.last.at)):
         failure = crash_loop.last  # a task that exits with 0 is not a `lastTaskFailure`
     return AppState(
         id=app.id,
+        spec=shown.spec,
         wanted=app.instances,
-        instances=tuple(_unless_absent(_app_instance(task, configured_at), app.diagnosis) for task in tasks),
+        instances=tuple(_unless_absent(_app_instance(task, app, unready), app.diagnosis) for task in tasks),
+        reserved=tuple(reserved),
         checked=bool(app.health_checks),
         version=app.version,
         deployments=tuple(deployment.id for deployment in app.deployments),
+        actions=tuple(actions.values()),
         waiting=queued,
         failure=failure,
         diagnosis=app.diagnosis,
         crash_loop=crash_loop,
-        warming_up=not all(result.ready for result in app.readiness_check_results),
+        warming_up=bool(unready),
     )
 
 
-def _pod_state(
-    shown: ShownSpec, pod: PodAnswer, queued: Waiting | None, deployments: Sequence[DeploymentAnswer]
-) -> AppState:
+def _pod_state(shown: ShownSpec, pod: PodAnswer, queued: Waiting | None, actions: Mapping[str, str]) -> AppState:
     spec = shown.spec
     checked = any(container.get("healthCheck") for container in spec.get("containers") or ())
     # A pod does not say which of its versions only scaled it, so the oldest instances are taken for the outdated ones.
     launched = [instance for instance in pod.instances if instance.containers]
     launched.sort(key=lambda instance: (instance.spec_reference, instance.status_since))
+    reserved = [instance for instance in pod.instances if instance.agent_hostname and not instance.containers]
     old = pod.diagnosis.instances.old if pod.diagnosis else 0
     crash_loop = _crash_loop(pod.diagnosis)
     return AppState(
         id=pod.id,
+        spec=spec,
         wanted=int((spec.get("scaling") or {}).get("instances", 1)),
         instances=tuple(
             _unless_absent(_pod_instance(instance, checked=checked, outdated=number < old), pod.diagnosis)
             for number, instance in enumerate(launched)
         ),
+        reserved=tuple(_pod_instance(instance, checked=checked, outdated=False) for instance in reserved),
         checked=checked,
         version=str(spec.get("version", "")),
-        deployments=tuple(deployment.id for deployment in deployments if pod.id in deployment.affected_pods),
+        deployments=tuple(actions),
+        actions=tuple(actions.values()),
         waiting=queued,
         failure=crash_loop.last if crash_loop else _termination(pod.termination_history),
         diagnosis=pod.diagnosis,
@@ -337,7 +418,10 @@ def _pod_state(
 
 
 def _unless_absent(instance: Instance, diagnosis: Diagnosis | None) -> Instance:
-    """Marathon keeps the last known state for load balancers. People must not take it for the present one."""
+    """Mark an instance as unreachable if its agent has not come back since the masters' failover.
+
+    Marathon keeps the last known state for load balancers. People must not take it for the present one.
+    """
     if diagnosis and instance.host in diagnosis.absent_hosts:
         return replace(instance, state="TASK_UNREACHABLE", healthy=None)
     return instance
@@ -348,8 +432,10 @@ def _is_only_reserved(task: AppTask) -> bool:
     return bool(task.local_volumes) and not task.staged_at and not task.started_at
 
 
-def _app_instance(task: AppTask, configured_at: str) -> Instance:
+def _app_instance(task: AppTask, app: AppAnswer, unready: Collection[str]) -> Instance:
+    configured_at = app.version_info.last_config_change_at if app.version_info else ""
     results = task.health_check_results
+    passed = sum(bool(result and result.alive) for result in results)
     return Instance(
         task=task.id,
         state=task.state,
@@ -360,6 +446,8 @@ def _app_instance(task: AppTask, configured_at: str) -> Instance:
         outdated=bool(task.version) and task.version < configured_at,
         since=task.started_at or task.staged_at or "",
         version=task.version,
+        ready=task.state == "TASK_RUNNING" and passed >= len(app.health_checks) and task.id not in unready,
+        ending=task.state in _ENDING,
     )
 
 
@@ -378,6 +466,8 @@ def _pod_instance(instance: PodInstanceState, *, checked: bool, outdated: bool) 
         since=instance.status_since,
         version=instance.spec_reference.rpartition("/")[2],
         containers=tuple(container.task_id for container in instance.containers),
+        ready=instance.status == "STABLE",
+        ending=instance.status in _ENDING,
     )
 
 

@@ -10,7 +10,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
-from mesosctl.app_diagnosis import AppDiagnosis
 from mesosctl.engine.deep_facts import data_folders
 from mesosctl.engine.failure_causes import NO_SPACE, why_exiting
 from mesosctl.engine.probe import ask
@@ -22,6 +21,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.problems.documents import as_cause, as_failure
 from mesosctl.resources.program import without_comments
+from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.support.polling import wait_until
 from mesosctl.tasks import certificate_expiry, components
 from mesosctl.tasks.components import COMPONENTS
@@ -65,7 +65,7 @@ class ClusterStatus:
         )
 
     @property
-    def troubled(self) -> tuple[AppDiagnosis, ...]:
+    def troubled(self) -> tuple[Diagnosis, ...]:
         """The apps and pods that are failing, waiting or unhealthy."""
         marathons = self.healths.get("marathon")
         return marathons.troubled if isinstance(marathons, Marathons) else ()
@@ -80,11 +80,12 @@ class ClusterStatus:
 
     def document(self) -> dict[str, Any]:
         """As JSON: `hosts`, and the health of each component."""
+        probes = {component.probe.summary_key: component.probe for component in COMPONENTS}
         return {
             "hosts": [_document(host) for host in self.hosts],
             "disasters": [as_cause(disaster) for disaster in self.disasters],
             "unlisted": [as_cause(problem) for problem in self.unlisted],
-            **{key: asdict(health) if health else None for key, health in self.healths.items()},
+            **{key: probes[key].summary_document(health) if health else None for key, health in self.healths.items()},
             "out_of_date": {"id": self.out_of_date.id, "what": self.out_of_date.text, "fix": self.out_of_date.fix}
             if self.out_of_date
             else None,

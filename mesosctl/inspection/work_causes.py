@@ -8,13 +8,12 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from mesosctl.app_diagnosis import AppDiagnosis
 from mesosctl.facts import Facts
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem, Severity
-from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus
+from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus, Diagnosis
 from mesosctl.shared.marathon_model.answers.serving import UrlReason
 from mesosctl.support.text import SHOWN
 from mesosctl.tasks import set_aside
@@ -94,7 +93,7 @@ def of_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collecti
 
     `crowded_out` are the ids of those that lack resources only because other tasks have them.
     """
-    by_cause: dict[str, list[AppDiagnosis]] = {}
+    by_cause: dict[str, list[Diagnosis]] = {}
     for app in status.troubled:
         lacks_secrets = app.cause == "secret" and not secret_keys.are_used(cluster)
         is_blameless = app.status in (AppStatus.WAITING, AppStatus.UNSERVED) and app.cause not in _OWN_FAULTS
@@ -126,7 +125,7 @@ def of_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collecti
                 yield _of_apps("apps-stuck", "correct apps cannot work", hosts, apps, fix)
 
 
-def _give_up(app: AppDiagnosis) -> str:
+def _give_up(app: Diagnosis) -> str:
     if app.kind == "pod" or not app.hosts:
         return f"or destroy {app.id} and run it again, with empty volumes"
     request = f"/v2/apps{app.id}/tasks?wipe=true&host={app.hosts[0]}"
@@ -201,7 +200,7 @@ def of_set_aside(status: ClusterStatus) -> Iterator[Problem]:
     return (problem for host in status.hosts for problem in host.problems if problem.id == set_aside.CAUSE)
 
 
-def _of_apps(id: str, title: str, hosts: tuple[str, ...], apps: Sequence[AppDiagnosis], fix: str) -> Problem:
+def _of_apps(id: str, title: str, hosts: tuple[str, ...], apps: Sequence[Diagnosis], fix: str) -> Problem:
     """A cause whose evidence is what Marathon says of some apps."""
     more = [f"and {len(apps) - SHOWN} more"] if len(apps) > SHOWN else []
     evidence = "\n".join([*(f"{app.id} is {app.status}: {app.message}" for app in apps[:SHOWN]), *more])

@@ -144,6 +144,8 @@ class Probe:
     """What a `Standing` shows to be wrong with a running service. The caller fills in the host."""
     document: Callable[[Any], Any] = asdict
     """A `Standing` as JSON."""
+    summary_document: Callable[[Any], Any] = asdict
+    """A `Health` as JSON."""
 
 
 def asked(cluster: Cluster, role: Role, hosts: Sequence[HostStatus]) -> dict[str, HostStatus]:

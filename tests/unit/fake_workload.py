@@ -51,6 +51,7 @@ APPS = (
         "/web",
         urls=[url("https://shop.apps.example/", "shop.apps.example"), url("http://192.0.2.1:10000")],
         labels={"HAPROXY_GROUP": "external", "HAPROXY_0_VHOST": "shop.apps.example"},
+        portDefinitions=[{"port": 10000}],
     ),
     app(
         "/db",
@@ -62,6 +63,9 @@ APPS = (
     app("/files", container={"type": "MESOS", "volumes": [{"containerPath": "f", "hostPath": "/srv", "mode": "RW"}]}),
 )
 DUMP = {
+    "cpus": 0.1,
+    "mem": 32,
+    "disk": 0,
     "cmd": "pg_dump -h db.marathon.mesos",
     "secrets": {"pw": {"source": "pw"}},
     "placement": {"constraints": [{"attribute": "hostname", "operator": "LIKE", "value": "a1|192.0.2.4"}]},

@@ -19,7 +19,6 @@ from mesosctl.clients.errors import Exists, NotFound, Unavailable
 from mesosctl.clients.master import Agent
 from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.clients.volumes import app_of_volume
-from mesosctl.clients.workloads import LOCAL_VOLUMES, Workload
 from mesosctl.errors import MesosctlError
 from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.storage import volume_moves
@@ -32,6 +31,7 @@ from mesosctl.shared.marathon_model import parse_pod, put
 from mesosctl.shared.marathon_model.volume_changes import persistent_volumes
 from mesosctl.support import polling
 from tests.unit.marathon.residents import FRAMEWORK, Site, next_leader
+from tests.unit.operations.agents import app as app_state
 
 WORK_DIR = "/var/lib/mesos/agent"
 ROOM = {"cpus": 8, "mem": 8192, "disk": 10000}
@@ -235,14 +235,12 @@ class MovingCluster:
 
     def _workloads(self):
         return {
-            spec.id: Workload(
+            spec.id: app_state(
                 id=spec.id,
                 instances=spec.instances,
-                replicas=(),
+                places=(),
                 constraints=tuple(spec.constraints),
-                needs={"cpus": 1, "mem": 128},
-                pinned=LOCAL_VOLUMES,
-                actions=(),
+                mem=128,
                 volume_sizes=tuple(volume.size for _, volume in persistent_volumes(spec)),
             )
             for spec in self.site.marathon.specs.values()

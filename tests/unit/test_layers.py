@@ -9,7 +9,7 @@ from tests.unit.imports import SHARED, imports_of, modules_imported
 LAYERS = (
     {"errors", "support", "__version__"},
     {"problems"},
-    {"app_diagnosis", "model", "templates"},
+    {"model", "templates"},
     {"settings"},
     {"facts", "resources", "security"},
     {"tasks", "transport"},

@@ -1,6 +1,6 @@
 """`mesosctl doctor`: why the cluster is not healthy.
 
-The JSON document: {"cluster": name, "healthy": bool, "causes": [cause], "effects": [text], "apps": [AppDiagnosis],
+The JSON document: {"cluster": name, "healthy": bool, "causes": [cause], "effects": [text], "apps": [diagnosis],
 "probes": [AgentProbe], "clients": ClientWays} with the fields of those classes, and of `as_cause`.
 """
 
@@ -29,6 +29,7 @@ from mesosctl.model import Cluster
 from mesosctl.problems import Problem
 from mesosctl.problems.documents import as_cause
 from mesosctl.support.text import host_list, plural
+from mesosctl.tasks.marathon import diagnoses
 
 
 @click.command(short_help="Find out why the cluster is not healthy.")
@@ -60,7 +61,7 @@ def _document(cluster: Cluster, result: Examination) -> Fields:
         "healthy": result.healthy,
         "causes": [as_cause(cause) for cause in result.causes],
         "effects": effects(result.status),
-        "apps": [asdict(app) for app in result.status.troubled],
+        "apps": diagnoses.documents(result.status.troubled),
         "probes": [asdict(probe) for probe in result.probes],
         "clients": asdict(result.ways),
     }

@@ -24,7 +24,8 @@ def app_lines(status: ClusterStatus) -> Iterator[str]:
     for app in apps[:MOST_APPS]:
         word = click.style(app.status, fg="yellow" if app.status == "waiting" else "red")
         name = f"{app.id} (pod)" if app.kind == "pod" else app.id
-        yield f"  {name} is {word}, {app.running} of {app.desired} running: {app.message}"
+        running = f"{app.instances.running_or_old} of {app.instances.desired} running"
+        yield f"  {name} is {word}, {running}: {app.message}"
     if len(apps) > MOST_APPS:
         yield f"  and {len(apps) - MOST_APPS} more; --output json lists all"
 

@@ -18,8 +18,7 @@ from mesosctl.clients.errors import Locked, Unavailable
 from mesosctl.clients.jobs import ActiveRun, runs_by_host
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.master import Agent, Master, is_of
-from mesosctl.clients.state import waiting
-from mesosctl.clients.workloads import Workload
+from mesosctl.clients.state import AppState, waiting
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inspection.apps.waiting import EVERY, DeploymentError
 from mesosctl.model import Cluster, Host, Role
@@ -31,7 +30,7 @@ from mesosctl.support.polling import wait_until
 from mesosctl.support.text import plural
 from mesosctl.transport import TransportError
 
-Workloads = Mapping[str, Workload]
+Workloads = Mapping[str, AppState]
 
 
 class Drain:
@@ -158,12 +157,12 @@ class Drain:
         moving = [move for move in plan.moves if move.replaced]
         original = self._original_counts(current) | {move.app: move.instances for move in moving}
         targets = {move.app: move.instances + len(move.replaced) for move in moving}
-        counts = {id: (instances, max(current[id].instances, targets.get(id, 0))) for id, instances in original.items()}
+        counts = {id: (instances, max(current[id].wanted, targets.get(id, 0))) for id, instances in original.items()}
         with state_folder(self._state):
             self._refuse_concurrent(plan)  # two drains may have begun at the same moment
             write_private(self._counts_file, json.dumps(counts))
         for id, instances in targets.items():
-            if current[id].instances != instances:
+            if current[id].wanted != instances:
                 workloads.scale(marathon, current[id], instances)
         for move in moving:
             self._replace(marathon, plan.agent, move)
@@ -180,7 +179,7 @@ class Drain:
                 fix=f"make room on other agents or repair the app, then {self._again}",
             )
         left = current[move.app].on(agent) if move.app in self._original_counts(current) else []
-        if old := [replica.id for replica in left if replica.id in move.replaced]:
+        if old := [instance.task for instance in left if instance.task in move.replaced]:
             workloads.retire(marathon, current[move.app], old)
 
     def _scale_back(self, marathon: MarathonClient) -> None:
@@ -213,7 +212,7 @@ class Drain:
     def _original_counts(self, current: Workloads) -> dict[str, int]:
         """The original instance counts of apps that a drain has scaled up, unless somebody has scaled them since."""
         counts = _saved_counts(self._counts_file).items()
-        return {id: count for id, (count, most) in counts if id in current and count < current[id].instances <= most}
+        return {id: count for id, (count, most) in counts if id in current and count < current[id].wanted <= most}
 
     def _until(self, holds: Callable[[Workloads], bool]) -> Workloads | None:
         """The apps and pods as soon as something holds for them, or None after the timeout."""
@@ -249,4 +248,4 @@ def _is_replaced(agent: Agent, move: Move, current: Workloads) -> bool:
     """Tasks on the agent do not count: they may be unhealthy, and the reason for the drain."""
     if (workload := current.get(move.app)) is None:
         return True
-    return sum(replica.ready for replica in workload.outside(agent)) >= min(move.elsewhere, workload.instances)
+    return sum(instance.ready for instance in workload.outside(agent)) >= min(move.elsewhere, workload.wanted)

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
+from mesosctl.clients import requirements
 from mesosctl.clients.jobs import ActiveRun
 from mesosctl.clients.master import Agent
 from mesosctl.clients.placement import allowed_agents, lacking
-from mesosctl.clients.workloads import Workload
+from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
 from mesosctl.support.text import host_list
 
@@ -61,7 +62,7 @@ class Moves:
 def moves(
     agent: Agent,
     agents: Sequence[Agent],
-    workloads: Mapping[str, Workload],
+    workloads: Mapping[str, AppState],
     original: Mapping[str, int],
     *,
     waits_for_room: bool = True,
@@ -79,19 +80,20 @@ def moves(
     free = {node.id: dict(node.free) for node in candidates}
     planned = []
     for workload in workloads.values():
-        if not (here := [replica for node in leaving.values() for replica in workload.on(node)]):
+        if not (here := [instance for node in leaving.values() for instance in workload.on(node)]):
             continue
-        instances = original.get(workload.id, workload.instances)
-        outside = sum(not replica.ending for replica in workload.replicas) - len(here)
+        instances = original.get(workload.id, workload.wanted)
+        outside = len(workload.active) - len(here)
         # No instance with a volume is surplus: each has its own data, so none can stand in for another.
         needed = len(here) if workload.is_resident else max(0, min(len(here), instances - outside))
-        placed = [node for replica in workload.replicas if not replica.ending for node in agents if replica.is_on(node)]
+        placed = [node for instance in workload.active for node in agents if instance.is_on(node)]
         count, reason, waits = _place(workload, needed, candidates, placed, free, waits_for_room)
-        if needed and silent and waits_for_room and not candidates and not workload.pinned:
+        pinned = requirements.why_pinned(workload)
+        if needed and silent and waits_for_room and not candidates and not pinned:
             count, reason, waits = needed, "", f"no other agent is responding ({host_list(silent, 60)})"
         if workload.actions and workload.id not in original:
             waits = "its deployment has to finish first"
-        tasks = tuple(replica.id for replica in here)
+        tasks = tuple(instance.task for instance in here)
         elsewhere = min(instances, outside + count)
         planned.append(
             Move(
@@ -102,14 +104,14 @@ def moves(
                 reason=reason,
                 waits=waits,
                 elsewhere=elsewhere,
-                is_pinned=bool(workload.pinned),
+                is_pinned=bool(pinned),
             )
         )
     return tuple(planned)
 
 
 def _place(
-    workload: Workload,
+    workload: AppState,
     needed: int,
     candidates: Sequence[Agent],
     placed: list[Agent],
@@ -121,20 +123,21 @@ def _place(
     `placed` has the agent of each instance; those on the drained agent count, because they still run. The replacements
     are added to it, and their resources are taken from `free`.
     """
-    if needed and (workload.pinned or not candidates):
-        return 0, workload.pinned or "no other agent is available", ""
-    waits = ""
+    pinned = requirements.why_pinned(workload)
+    if needed and (pinned or not candidates):
+        return 0, pinned or "no other agent is available", ""
+    needs, waits = requirements.resources(workload), ""
     for count in range(needed):
         allowed, rules = allowed_agents(workload, candidates, placed)
         if not allowed:
             return count, f"no other agent meets its constraints while it is running here: {', '.join(rules)}", waits
-        chosen = min(allowed, key=lambda agent: len(lacking(workload.needs, free[agent.id])))
-        if short_of := lacking(workload.needs, free[chosen.id]):
+        chosen = min(allowed, key=lambda agent: len(lacking(needs, free[agent.id])))
+        if short_of := lacking(needs, free[chosen.id]):
             waits = waits or f"no other agent has enough free {' and '.join(short_of)}"
             if not waits_for_room:
                 return count, waits, ""
         else:
-            for name, amount in workload.needs.items():
+            for name, amount in needs.items():
                 free[chosen.id][name] = free[chosen.id].get(name, 0) - amount
         placed.append(chosen)
     return needed, "", waits

@@ -11,9 +11,10 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
+from mesosctl.clients import requirements
 from mesosctl.clients.master import Agent
-from mesosctl.clients.placement import allowed_agents, lacking
-from mesosctl.clients.workloads import Workload
+from mesosctl.clients.placement import allowed_agents, allowed_hostnames, lacking
+from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.marathon_model.answers.residents import MoveStage, Resident, VolumeSite
 from mesosctl.support.text import host_list
@@ -120,13 +121,13 @@ def giving_up(residents: Sequence[Resident], hostnames: Collection[str]) -> Volu
     return VolumePlan(losses=tuple(losses))
 
 
-def without_support(workloads: Mapping[str, Workload], hostnames: Collection[str], reason: str) -> VolumePlan:
+def without_support(workloads: Mapping[str, AppState], hostnames: Collection[str], reason: str) -> VolumePlan:
     """The plan for a Marathon that cannot move volumes. It lists stopped instances among the tasks."""
     losses = (
-        VolumeLoss(app=workload.id, instance=replica.id, cause=LossCause.UNSUPPORTED, reason=reason)
+        VolumeLoss(app=workload.id, instance=instance.task, cause=LossCause.UNSUPPORTED, reason=reason)
         for workload in workloads.values()
-        for replica in workload.replicas
-        if workload.is_resident and replica.hostname in hostnames
+        for instance in workload.placed
+        if workload.is_resident and instance.host in hostnames
     )
     return VolumePlan(losses=tuple(losses))
 
@@ -141,7 +142,7 @@ class VolumePlanner:
     def __init__(
         self,
         residents: Sequence[Resident],
-        workloads: Mapping[str, Workload],
+        workloads: Mapping[str, AppState],
         agents: Sequence[Agent],
         hostnames: Collection[str],
         preferred: str = "",
@@ -186,7 +187,7 @@ class VolumePlanner:
         if has_usable_spare and resident.spare and resident.spare.host in self._free:
             return _move(resident, site, resident.spare.host)
         workload = self._workloads[resident.app]
-        needs = workload.reserves
+        needs = requirements.reservation(workload)
         with_room = [name for name in self._allowed_now(workload) if not lacking(needs, self._free[name])]
         if not with_room:
             return self._loss(resident) or self._hindrance(workload)
@@ -194,17 +195,19 @@ class VolumePlanner:
         self._take(resident.app, chosen, needs)
         return replace(_move(resident, site, chosen), alternatives=tuple(alternatives))
 
-    def _allowed_now(self, workload: Workload) -> list[str]:
+    def _allowed_now(self, workload: AppState) -> list[str]:
         usable = [self._agents[hostname] for hostname in self._free]
         allowed, _ = allowed_agents(workload, usable, self._placed.get(workload.id, ()))
         return [agent.hostname for agent in allowed]
 
-    def _suitable(self, workload: Workload) -> list[Agent]:
+    def _suitable(self, workload: AppState) -> list[Agent]:
         """The agents that might take an instance if they were up and empty. Of an absent one only the name is known."""
         registered, _ = allowed_agents(workload, list(self._agents.values()), ())
-        on_hostname = tuple(rule for rule in workload.constraints if rule.fieldName in ("hostname", "@hostname"))
-        absent, _ = allowed_agents(replace(workload, constraints=on_hostname), self._absent, ())
-        return [*(agent for agent in registered if not lacking(workload.reserves, agent.total)), *absent]
+        absent = [agent for agent in self._absent if allowed_hostnames(workload.spec, [agent.hostname])]
+        return [
+            *(agent for agent in registered if not lacking(requirements.reservation(workload), agent.total)),
+            *absent,
+        ]
 
     def _loss(self, resident: Resident) -> VolumeLoss | None:
         """Why it could never move; None if it might."""
@@ -218,11 +221,11 @@ class VolumePlanner:
         elif not allowed:
             cause, reason = LossCause.PINNED, f"no other agent meets its constraints: {', '.join(rules)}"
         else:
-            short_of = min((lacking(workload.reserves, agent.total) for agent in allowed), key=len)
+            short_of = min((lacking(requirements.reservation(workload), agent.total) for agent in allowed), key=len)
             cause, reason = LossCause.NO_ROOM, f"no other agent has enough {' and '.join(short_of)}, even when empty"
         return VolumeLoss(app=resident.app, instance=resident.id, cause=cause, reason=reason)
 
-    def _hindrance(self, workload: Workload) -> Hindrance:
+    def _hindrance(self, workload: AppState) -> Hindrance:
         unusable = [agent for agent in self._suitable(workload) if agent.hostname not in self._free]
         if drained := next((agent.hostname for agent in unusable if agent.deactivated), None):
             reason, fix = f"{drained}, which could take it, is drained", f"mesosctl undrain {drained}"
@@ -231,7 +234,7 @@ class VolumePlanner:
             reason = f"no agent that could take it is responding ({names})"
             fix = f"bring {names} back (`mesosctl doctor` says what is wrong), or add an agent"
         elif allowed := self._allowed_now(workload):
-            short_of = min((lacking(workload.reserves, self._free[name]) for name in allowed), key=len)
+            short_of = min((lacking(requirements.reservation(workload), self._free[name]) for name in allowed), key=len)
             reason = f"no other agent has enough free {' and '.join(short_of)}"
             fix = "make room (`mesosctl nodes` shows what is in use), or add an agent"
         else:
@@ -245,7 +248,7 @@ class VolumePlanner:
     def _count(self, app: str, site: VolumeSite | None, *, is_idle: bool) -> None:
         """The master counts what is reserved as free while no task uses it."""
         if site and site.host in self._agents:
-            self._take(app, site.host, self._workloads[app].reserves if is_idle else {})
+            self._take(app, site.host, requirements.reservation(self._workloads[app]) if is_idle else {})
 
     def _take(self, app: str, hostname: str, needs: Mapping[str, float]) -> None:
         self._placed.setdefault(app, []).append(self._agents[hostname])

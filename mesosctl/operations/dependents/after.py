@@ -7,18 +7,18 @@ from __future__ import annotations
 
 import time
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass
 from typing import NamedTuple
 
-from mesosctl.clients import workloads
 from mesosctl.clients.answers import ShownSpec, decoded
+from mesosctl.clients.specs import definition_of, is_pod
+from mesosctl.clients.state import AppState, states
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Host, Role
 from mesosctl.operations.context import Context
 from mesosctl.operations.dependents import listing
 from mesosctl.operations.dependents.listing import Listing
-from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus, Diagnosis
-from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
+from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus
+from mesosctl.shared.marathon_model.answers.serving import UrlState
 from mesosctl.shared.marathon_model.answers.status import AppAnswer, PodAnswer
 from mesosctl.support.text import SHOWN, plural, some
 from mesosctl.tasks.mesos.service import AGENT
@@ -30,35 +30,11 @@ REPORT_SECONDS = 20.0
 QUIET_SECONDS = 5.0
 """A shorter wait is not worth a line on the screen."""
 POLL_SECONDS = 0.5
-CRASH_LOOP = 2
-"""A task that has crashed this often does not count as running, even between two crashes."""
 
 END_TASKS = frozenset({"agent-removed", "agent-work-dir", "agent-tls", "agent-authentication", "agent-containers"})
 """Refusals that say that the tasks on their hosts will end."""
 GIVE_UP_APPS = frozenset({"marathon-zk-path", "marathon-principal", "marathon-removed"})
 """Refusals that say that Marathon will lose all its apps."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class AppCondition:
-    """An app or a pod at one moment."""
-
-    definition: object
-    """Differs once somebody has changed or scaled it. A drain, which scales it up and back, leaves it as it was."""
-    instances: int
-    ready: int
-    hosts: frozenset[str]
-    is_deploying: bool
-    diagnosis: Diagnosis | None
-
-    @property
-    def works(self) -> bool:
-        is_sound = self.diagnosis is None or self.diagnosis.status == AppStatus.RUNNING
-        return 0 < self.instances <= self.ready and is_sound and not self.is_deploying
-
-    @property
-    def urls(self) -> tuple[AppUrl, ...]:
-        return self.diagnosis.urls if self.diagnosis else ()
 
 
 class Shortfall(NamedTuple):
@@ -68,17 +44,15 @@ class Shortfall(NamedTuple):
     is_certain: bool = True
 
 
-def working(
-    context: Context, before: Listing, *, named: Collection[str], lost: Collection[str]
-) -> dict[str, AppCondition]:
+def working(context: Context, before: Listing, *, named: Collection[str], lost: Collection[str]) -> dict[str, AppState]:
     """The apps and pods that must work afterwards. The plan has `named` others, and does not contact `lost` hosts."""
     accepted = context.accepted.problems
     if any(problem.id in GIVE_UP_APPS for problem in accepted):
         return {}
     named = {*named, *(app for problem in accepted for app in problem.apps)}
-    conditions = {id: condition for id, condition in _conditions(before).items() if condition.works}
+    apps = [app for app in _states(before).values() if _works(app) and app.id not in named]
     doomed = _doomed_agents(context, lost)
-    return {id: condition for id, condition in conditions.items() if id not in named and not condition.hosts & doomed}
+    return {app.id: app for app in apps if doomed.isdisjoint(instance.host for instance in app.placed)}
 
 
 def _doomed_agents(context: Context, lost: Collection[str]) -> set[str]:
@@ -97,7 +71,7 @@ def _doomed_agents(context: Context, lost: Collection[str]) -> set[str]:
     return listed | hostnames([*silent, *stopped, *(host for host in context.cluster.hosts if host.name in listed)])
 
 
-def await_working(context: Context, expected: Mapping[str, AppCondition], *, without: Collection[str]) -> None:
+def await_working(context: Context, expected: Mapping[str, AppState], *, without: Collection[str]) -> None:
     """Return as soon as each app has been seen working. Raises MesosctlError if some do not in time."""
     hosts = listing.marathon_hosts(context, without=without)
     if not (hosts and expected):
@@ -106,7 +80,7 @@ def await_working(context: Context, expected: Mapping[str, AppCondition], *, wit
     pending = dict.fromkeys(expected, Shortfall("Marathon does not answer"))
     while True:
         if current := listing.ask(context, hosts):
-            pending = _shortfalls(context, {id: expected[id] for id in pending}, _conditions(current))
+            pending = _shortfalls(context, {id: expected[id] for id in pending}, _states(current))
         else:
             pending = dict.fromkeys(pending, Shortfall("Marathon does not answer"))
         if not pending:
@@ -126,21 +100,20 @@ def await_working(context: Context, expected: Mapping[str, AppCondition], *, wit
 
 
 def _shortfalls(
-    context: Context, expected: Mapping[str, AppCondition], current: Mapping[str, AppCondition]
+    context: Context, expected: Mapping[str, AppState], current: Mapping[str, AppState]
 ) -> dict[str, Shortfall]:
     if destroyed := [id for id in expected if id not in current]:
         context.events.warn(f"note: Marathon no longer has {some(destroyed, 'apps')}")
-    unchanged = (id for id in expected if id in current and current[id].definition == expected[id].definition)
+    unchanged = (id for id in expected if id in current and _revision(current[id]) == _revision(expected[id]))
     return {id: shortfall for id in unchanged if (shortfall := _shortfall(expected[id], current[id]))}
 
 
-def _shortfall(before: AppCondition, now: AppCondition) -> Shortfall | None:
-    diagnosis = now.diagnosis
-    if diagnosis and diagnosis.failing and diagnosis.failing.crashes >= CRASH_LOOP * diagnosis.failing.instances:
-        return Shortfall(diagnosis.message)
-    if now.ready < before.instances:
-        counts = f"{now.ready} of {plural(before.instances, 'instance')} ready"
-        return Shortfall(f"{counts}: {diagnosis.message}" if diagnosis and diagnosis.message else counts)
+def _shortfall(before: AppState, now: AppState) -> Shortfall | None:
+    if now.crash_loop:  # between two crashes it may look ready
+        return Shortfall(now.cause)
+    if now.ready_count < before.wanted:
+        counts = f"{now.ready_count} of {plural(before.wanted, 'instance')} ready"
+        return Shortfall(f"{counts}: {now.cause}" if now.cause else counts)
     served = {(url.port_index, url.host_name) for url in before.urls if url.state == UrlState.SERVED}
     # An ingress host that did not serve a service port before need not do so now.
     unserved = {url.url for url in before.urls if url.state != UrlState.SERVED}
@@ -155,29 +128,26 @@ def _shortfall(before: AppCondition, now: AppCondition) -> Shortfall | None:
     return Shortfall(f"{worst.url or 'its port'}: {worst.message}", is_certain=worst.state != UrlState.UNKNOWN)
 
 
-def _conditions(listed: Listing) -> dict[str, AppCondition]:
+def _states(listed: Listing) -> dict[str, AppState]:
     apps = (ShownSpec(decoded(app, AppAnswer, "Marathon"), app) for app in listed.apps)
     pods = (ShownSpec(decoded(pod, PodAnswer, "Marathon"), pod) for pod in listed.pods)
-    return {shown.id: _condition(shown) for shown in (*apps, *pods)}
+    return states([*apps, *pods])
 
 
-def _condition(shown: ShownSpec) -> AppCondition:
-    answer, workload = shown.answer, workloads.of(shown)
-    definition: object
-    if isinstance(answer, AppAnswer):
-        configured_at = answer.version_info.last_config_change_at if answer.version_info else answer.version
-        definition, is_deploying = (configured_at, answer.instances), bool(answer.deployments)
-    else:
-        definition = {field: value for field, value in answer.spec.items() if field != "version"}
-        is_deploying = answer.status != "STABLE"
-    return AppCondition(
-        definition=definition,
-        instances=workload.instances,
-        ready=workload.ready,
-        hosts=frozenset(replica.hostname for replica in workload.replicas),
-        is_deploying=is_deploying,
-        diagnosis=answer.diagnosis,
-    )
+def _works(app: AppState) -> bool:
+    """Whether an app or a pod has all its instances ready, and is not being deployed."""
+    if app.deployments or (app.diagnosis and app.diagnosis.status != AppStatus.RUNNING):
+        return False
+    if is_pod(app.spec) and not all(instance.ready for instance in app.active):
+        return False  # the only sign of a pod's deployment on Apache's Marathon
+    return 0 < app.wanted <= app.ready_count
+
+
+def _revision(app: AppState) -> object:
+    """A value that differs once somebody has changed or scaled the app. A drain scales it up and back, and keeps it."""
+    if is_pod(app.spec):
+        return definition_of(app.spec)
+    return (app.spec.get("versionInfo") or {}).get("lastConfigChangeAt", app.version), app.wanted
 
 
 def _lines(pending: Mapping[str, Shortfall]) -> Iterator[str]:

@@ -7,12 +7,12 @@ that end them name their apps themselves, in `Impact.interrupted`.
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import NamedTuple
-from urllib.parse import urlsplit
+from typing import TYPE_CHECKING, NamedTuple
+
+import msgspec
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
@@ -21,7 +21,7 @@ from mesosctl.operations.context import Context
 from mesosctl.operations.dependents.listing import Json, Listing
 from mesosctl.operations.hooks import CONFIGURE
 from mesosctl.problems import Problem
-from mesosctl.shared.marathon_model.answers.serving import UrlState
+from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
 from mesosctl.support.text import host_list
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.ingress.component import COMPONENT as INGRESS
@@ -32,13 +32,12 @@ from mesosctl.tasks.mesos.service import AGENT
 from mesosctl.tasks.names.component import COMPONENT as NAMES
 from mesosctl.tasks.sections.ingress import Ingress
 
+if TYPE_CHECKING:
+    from mesosctl.operations.dependents.uses import Uses
+
 LOST_SECRETS, LOST_NAMES, LOST_URLS = "lost-secrets", "lost-names", "lost-urls"
 LOST_HOST, LOST_OWNER, LOST_AUTHORITY = "lost-host", "lost-owner", "lost-authority"
 
-_NAME_IN_USE = re.compile(r'\.mesos(?![\w-]|\.\w)|\.thisdcos\.directory|"VIP_?\d+":')
-_UNRELATED = ("id", "tasks", "diagnosis", "constraints")
-"""Fields in which ids and the names of hosts may look like our names."""
-_HOST_NAMES = re.compile(r"HAPROXY_\d+_VHOST")
 _SHOWN = 20
 
 
@@ -49,8 +48,13 @@ class Dependent(NamedTuple):
     name: str
     """For people: the id of a job does not show what it is."""
     definition: Json
-    urls: Sequence[Json] = ()
-    """Those that the ingress serves, as `AppUrl`s."""
+    urls: Sequence[AppUrl] = ()
+    """Those that the ingress serves."""
+
+    def uses(self) -> Uses:
+        from mesosctl.operations.dependents.uses import Uses  # most runs do not need Marathon's model
+
+        return Uses(self.id, self.definition)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -83,14 +87,12 @@ class Loss(NamedTuple):
 
 
 def uses_names(dependent: Dependent) -> bool:
-    written = {field: value for field, value in dependent.definition.items() if field not in _UNRELATED}
-    return bool(_NAME_IN_USE.search(json.dumps(written)))
+    return dependent.uses().names()
 
 
 def has_urls(dependent: Dependent) -> bool:
-    """Before 0.4, only the labels tell."""
-    labels = dependent.definition.get("labels") or {}
-    return bool(dependent.urls) or any(name.startswith("HAPROXY_") for name in labels)
+    """Whether it uses the ingress. Before 0.4 Marathon lists no URLs, and only the labels tell."""
+    return bool(dependent.urls) or dependent.uses().ingress_labels()
 
 
 _NO_NAMES = Withdrawal(
@@ -135,8 +137,8 @@ def losses(taken: Sequence[Withdrawal], listing: Listing) -> list[Loss]:
 
 def _dependents(listing: Listing) -> Iterator[Dependent]:
     for app in listing.apps:
-        urls = (app.get("diagnosis") or {}).get("urls", ())
-        yield Dependent(app["id"], app["id"], app, [url for url in urls if url["state"] == UrlState.SERVED])
+        urls = msgspec.convert((app.get("diagnosis") or {}).get("urls", ()), list[AppUrl])
+        yield Dependent(app["id"], app["id"], app, [url for url in urls if url.state == UrlState.SERVED])
     for pod in listing.pods:
         yield Dependent(pod["id"], pod["id"], pod["spec"])
     for job in listing.jobs:
@@ -285,21 +287,9 @@ def _ingress(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
         id=LOST_URLS,
         what="the ingress will no longer have the group or the service port of these",
         fix="keep it in ingress.groups or ingress.service_ports, or change these definitions first",
-        concerns=lambda dependent: not all(_stays(url, dependent.definition, settings) for url in dependent.urls),
+        concerns=lambda dependent: bool(dependent.urls) and dependent.uses().url_outside(settings, dependent.urls),
         is_certain=False,
     )
-
-
-def _stays(url: Json, app: Json, settings: Ingress) -> bool:
-    """Whether an ingress with these settings still serves a URL of an app."""
-    labels = app.get("labels") or {}
-    groups = labels.get(f"HAPROXY_{url['portIndex']}_GROUP") or labels.get("HAPROXY_GROUP") or "internal"
-    if {*settings.groups, "internal"}.isdisjoint(_words(groups)):
-        return False
-    if url.get("hostName"):
-        return True
-    port = urlsplit(url["url"]).port
-    return port is None or any(first <= port <= last for first, last in settings.ranges)
 
 
 def _announced(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
@@ -315,18 +305,9 @@ def _authority(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
     if not (impact.replaces_authority and domains and cluster.with_role(Role.INGRESS)):
         return
 
-    def has_our_certificate(dependent: Dependent) -> bool:
-        labels = dependent.definition.get("labels") or {}
-        names = (name for label, value in labels.items() if _HOST_NAMES.fullmatch(label) for name in _words(value))
-        return any(name.lower() in domains or f"*.{name.lower().partition('.')[2]}" in domains for name in names)
-
     yield Withdrawal(
         id=LOST_AUTHORITY,
         what="HTTPS clients that trust only the present authority will reject the new certificates of these",
         fix="add --pause, which stops while both authorities are valid, so that you can hand out the new ca.pem",
-        concerns=has_our_certificate,
+        concerns=lambda dependent: dependent.uses().host_name_in(domains),
     )
-
-
-def _words(text: str) -> list[str]:
-    return text.replace(",", " ").split()

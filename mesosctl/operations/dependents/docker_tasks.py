@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 
-from mesosctl.clients import workloads
 from mesosctl.clients.answers import ShownSpec, decoded
-from mesosctl.clients.workloads import Workload
+from mesosctl.clients.state import AppState, states
 from mesosctl.engine.run import Run
 from mesosctl.model import Host
 from mesosctl.model.report import HostFailure
@@ -30,10 +29,10 @@ def restart_and_wait(
     hostnames = {host.name, host.address, agent.flags.get("hostname") if agent else None}
     before = _docker_apps(listed)
     ended = {
-        replica.id
+        instance.task
         for app in before.values()
-        for replica in app.replicas
-        if replica.ready and replica.hostname in hostnames
+        for instance in app.instances
+        if instance.ready and instance.host in hostnames
     }
     restart()
     if not (ended and run.is_alive(host.name)):
@@ -53,18 +52,18 @@ def restart_and_wait(
     )
 
 
-def _docker_apps(listed: Listing) -> dict[str, Workload]:
+def _docker_apps(listed: Listing) -> dict[str, AppState]:
     apps = (app for app in listed.apps if (app.get("container") or {}).get("type") == "DOCKER")
-    return {app["id"]: workloads.of(ShownSpec(decoded(app, AppAnswer, "Marathon"), app)) for app in apps}
+    return states(ShownSpec(decoded(app, AppAnswer, "Marathon"), app) for app in apps)
 
 
-def _behind(before: Mapping[str, Workload], now: Mapping[str, Workload], ended: Collection[str]) -> list[str]:
+def _behind(before: Mapping[str, AppState], now: Mapping[str, AppState], ended: Collection[str]) -> list[str]:
     """The apps that have yet to replace their `ended` tasks, which Marathon lists as running until it is told."""
     behind = []
     for id, app in before.items():
-        if id in now and any(replica.id in ended for replica in app.replicas):
-            ready = sum(replica.ready and replica.id not in ended for replica in now[id].replicas)
-            if ready < min(app.ready, now[id].instances):
+        if id in now and any(instance.task in ended for instance in app.instances):
+            ready = sum(instance.ready and instance.task not in ended for instance in now[id].instances)
+            if ready < min(app.ready_count, now[id].wanted):
                 behind.append(id)
     return sorted(behind)
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 
 from mesosctl.clients.jobs import ActiveRun
 from mesosctl.clients.master import Agent, agent_of
-from mesosctl.clients.workloads import Workload
+from mesosctl.clients.state import AppState
 from mesosctl.engine.rolling import BATCHES
 from mesosctl.model import Host, Role
 from mesosctl.operations.apps import drain_plan
@@ -20,7 +20,7 @@ class Occupancy:
     """What runs where at one moment."""
 
     agents: Sequence[Agent] = ()
-    workloads: Mapping[str, Workload] = field(default_factory=dict)
+    workloads: Mapping[str, AppState] = field(default_factory=dict)
     others: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """The names of other frameworks than Marathon, by the id of an agent."""
     runs: Mapping[str, tuple[ActiveRun, ...]] = field(default_factory=dict)

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from mesosctl import tasks
 from mesosctl.clients import workloads
 from mesosctl.clients.master import agent_of
+from mesosctl.clients.state import AppState
 from mesosctl.engine.step import Step
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection import status
@@ -154,9 +155,9 @@ class Batch:
 
     def _ready_instances(self) -> dict[str, int]:
         """By app and pod, how many of the instances that it asks for are ready."""
-        return {id: min(app.instances, app.ready) for id, app in self._workloads().items()}
+        return {id: min(app.wanted, app.ready_count) for id, app in self._workloads().items()}
 
-    def _workloads(self) -> dict[str, workloads.Workload]:
+    def _workloads(self) -> dict[str, AppState]:
         if not (any(turn.moves for turn in self.turns) and self.context.cluster.with_role(Role.MARATHON)):
             return {}
         with self.context.apis() as apis:
@@ -168,7 +169,9 @@ class Batch:
 
         def have_recovered() -> bool:
             now = self._workloads()
-            behind[:] = [id for id in behind if id in now and now[id].ready < min(before.get(id, 0), now[id].instances)]
+            behind[:] = [
+                id for id in behind if id in now and now[id].ready_count < min(before.get(id, 0), now[id].wanted)
+            ]
             return not behind
 
         self._until(

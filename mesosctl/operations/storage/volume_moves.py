@@ -9,11 +9,12 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 
+from mesosctl.clients import requirements
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.master import Agent, is_of
 from mesosctl.clients.residents import Residents, ResidentsUnsupported, ResidentTimeout
+from mesosctl.clients.state import AppState
 from mesosctl.clients.trash import Holdings, StoredVolume
-from mesosctl.clients.workloads import Workload
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
@@ -232,7 +233,7 @@ class _Mover:
             raise MesosctlError(what, where=self._host.name, fix="`mesosctl doctor` says why; then run this again")
         workload = _resident_workloads(self._context, self._host).get(reserved.app)
         # Images come first, because they may take space on the same disk.
-        for image in workload.images if workload and not reserved.suspended else ():
+        for image in requirements.images(workload) if workload and not reserved.suspended else ():
             self._context.events.say(f"{reserved.app}: getting {printable(image.name)} onto {destination.name}")
             provide_image(self._context, destination, reserved.app, image)
         copies = [
@@ -323,7 +324,7 @@ class _Mover:
         return next((_host_of(self._context.cluster, agent) for agent in agents), None)
 
 
-def _resident_workloads(context: Context, host: Host) -> Mapping[str, Workload]:
+def _resident_workloads(context: Context, host: Host) -> Mapping[str, AppState]:
     with draining(context, host) as drain:
         return {id: workload for id, workload in drain.workloads().items() if workload.is_resident}
 

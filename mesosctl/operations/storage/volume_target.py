@@ -7,8 +7,8 @@ from collections import Counter
 from collections.abc import Sequence
 from contextlib import closing
 
+from mesosctl.clients.requirements import Image
 from mesosctl.clients.volumes import Volume
-from mesosctl.clients.workloads import Image
 from mesosctl.engine.command import PATH
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Host

@@ -25,6 +25,8 @@ from mesosctl.shared.marathon_model.pod import PodEndpoint
 DOMAIN = "marathon.mesos"
 VIP_DOMAIN = "marathon.l4lb.thisdcos.directory"
 
+_MENTION = re.compile(r"\.mesos(?![\w-]|\.\w)|\.thisdcos\.directory")
+"""The end of a name in one of the cluster's zones. `org.apache.mesos.Main` has none."""
 _LABEL = r"[a-z0-9](?:[a-z0-9_-]{0,61}[a-z0-9])?"
 _LONGEST = 150
 """Leaves room for a port's name and the domain in the 253 characters of a name."""
@@ -195,6 +197,23 @@ def vip_labels(spec: RunSpec) -> tuple[list[VipLabel], list[str]]:
     """The VIPs of an app or a pod, and the reasons why other labels give none."""
     read = list(_read_vips(spec))
     return [vip for vip in read if isinstance(vip, VipLabel)], [str(vip) for vip in read if isinstance(vip, VipFault)]
+
+
+def uses_names(spec: RunSpec) -> bool:
+    """Whether an app or a pod has a VIP, or mentions one of the cluster's names, as in its command or environment."""
+    vips, _ = vip_labels(spec)
+    fields = msgspec.to_builtins(spec)
+    for unrelated in ("id", "dependencies", "constraints", "scheduling"):  # ids and hosts may look like our names
+        fields.pop(unrelated, None)
+    return bool(vips) or _mentions_a_name(fields)
+
+
+def _mentions_a_name(value: object) -> bool:
+    if isinstance(value, dict):
+        return any(map(_mentions_a_name, value.values()))
+    if isinstance(value, list | tuple):
+        return any(map(_mentions_a_name, value))
+    return isinstance(value, str) and bool(_MENTION.search(value))
 
 
 def vip_faults(spec: RunSpec) -> Iterator[VipFault]:

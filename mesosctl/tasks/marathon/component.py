@@ -3,22 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import asdict, replace
 from urllib.parse import quote
 
-from mesosctl.app_diagnosis import AppDiagnosis, app_diagnosis
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Resource
+from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.shared.marathon_model.answers.set_aside import SetAside
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural
 from mesosctl.tasks import runtime_programs, set_aside
 from mesosctl.tasks.component import Component, Entries, Folders
-from mesosctl.tasks.local_http import packed, unpacked
-from mesosctl.tasks.marathon import configuration, service
+from mesosctl.tasks.local_http import packed
+from mesosctl.tasks.marathon import configuration, diagnoses, service
 from mesosctl.tasks.mesos import package
 from mesosctl.tasks.mesos.configuration import LOG_ENTRIES
 from mesosctl.tasks.mesos.master import MasterState
@@ -40,7 +40,7 @@ class MarathonState:
     """Only the leader knows this and the following numbers."""
     tasks: int = 0
     """Tasks that are running."""
-    troubled: tuple[AppDiagnosis, ...] = ()
+    troubled: tuple[Diagnosis, ...] = ()
     """Apps and pods that are failing, waiting or unhealthy."""
     set_aside: tuple[Problem, ...] = ()
     """Stored items that it cannot act on."""
@@ -66,7 +66,7 @@ class Marathons:
     subscribed: bool | None = None
     """Whether Marathon's framework is subscribed to the leading master, without which no task starts; None if
     unknown."""
-    troubled: tuple[AppDiagnosis, ...] = ()
+    troubled: tuple[Diagnosis, ...] = ()
     """Apps and pods that are failing, waiting or unhealthy. They do not make Marathon unhealthy."""
 
     @property
@@ -103,12 +103,11 @@ fi
 def read(answer: PrintedValues) -> MarathonState:
     metrics = answer.metrics()
     apps, tasks = (int(max(metrics.get(name, 0) for name in names)) for names in (_APPS, _TASKS))
-    troubled = tuple(filter(None, map(app_diagnosis, unpacked(answer.first("diagnoses")).get("diagnoses") or ())))
     return MarathonState(
         standing=answer.first("marathon"),
         apps=apps,
         tasks=tasks,
-        troubled=troubled,
+        troubled=diagnoses.read(answer.first("diagnoses")),
         set_aside=tuple(set_aside.problems(set_aside.read(answer.first("marathon_set_aside")), _repair)),
     )
 
@@ -187,6 +186,7 @@ COMPONENT = Component(
         read=read,
         judge=judge,
         problems=lambda state: state.set_aside,
-        document=set_aside.document,
+        document=lambda state: set_aside.document(state) | {"troubled": diagnoses.documents(state.troubled)},
+        summary_document=lambda health: asdict(health) | {"troubled": diagnoses.documents(health.troubled)},
     ),
 )

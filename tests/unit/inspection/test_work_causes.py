@@ -14,7 +14,6 @@ from pathlib import Path
 import click
 import pytest
 
-from mesosctl.app_diagnosis import AppDiagnosis
 from mesosctl.cli.output.health_lines import app_lines, certificate_lines
 from mesosctl.engine.scripts import TELL
 from mesosctl.facts import assumed
@@ -27,6 +26,7 @@ from mesosctl.model import Cluster, Host, Mesos, Role, Tls
 from mesosctl.model.expiry import Expiry
 from mesosctl.problems import Problem
 from mesosctl.security import certificates
+from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, InstanceCounts, WaitingInstances
 from mesosctl.tasks import certificate_expiry
 from mesosctl.tasks import monitoring_service as monitoring
 from mesosctl.tasks.marathon import component as marathon
@@ -55,11 +55,25 @@ def status_with(*apps, drained=()):
     return ClusterStatus(hosts=(), healths={"masters": masters, "marathon": marathons})
 
 
-def waits(cause, *hosts):
-    return AppDiagnosis(id="/db", status="waiting", cause=cause, message="why", hosts=hosts, desired=1)
+def waits(cause, *hosts, status="waiting"):
+    return Diagnosis("/db", "app", status, InstanceCounts(1), cause, "why", waiting=WaitingInstances(hosts=hosts))
 
 
-CRASHES = AppDiagnosis(id="/web", status="failing", cause="crash", message="crashed once", running=1, desired=2)
+CRASHES = Diagnosis("/web", "app", "failing", InstanceCounts(desired=2, running=1), "crash", "crashed once")
+
+
+def test_the_document_has_a_summary_of_each_diagnosis_even_if_its_details_are_unreadable():
+    summary = {"id": "/web", "kind": "app", "status": "failing", "cause": "crash", "message": "why"}
+    known = summary | {"instances": {"desired": 3, "running": 1, "old": 1}, "failing": {"host": "a1"}}
+    word = base64.b64encode(gzip.compress(json.dumps({"diagnoses": [known, known | {"failing": 1}]}).encode())).decode()
+    state = marathon.read(answer("marathon leader", f"diagnoses {word}"))
+    status = replace(status_with(*state.troubled), hosts=(HostStatus(host="m1", standings={Role.MARATHON: state}),))
+    document = json.loads(json.dumps(status.document()))
+    assert document["marathon"]["troubled"] == [
+        summary | {"running": 2, "desired": 3, "hosts": ["a1"]},
+        summary | {"running": 0, "desired": 0, "hosts": []},
+    ]
+    assert document["hosts"][0]["marathon"]["troubled"] == document["marathon"]["troubled"]
 
 
 def test_apps_in_trouble_are_listed_and_the_cluster_stays_green():
@@ -97,8 +111,8 @@ def test_an_app_is_a_cause_only_if_the_cluster_is_at_fault(app, drained, causes)
         (waits("held"), "held"),
         (waits("no-offers"), "full"),
         (waits("a cause of a later release"), "apps-stuck"),
-        (replace(waits("refused"), status="unserved"), "apps-stuck"),
-        (replace(waits("bad-label"), status="unserved"), None),
+        (waits("refused", status="unserved"), "apps-stuck"),
+        (waits("bad-label", status="unserved"), None),
         (waits("constraint"), None),
         (CRASHES, None),
     ],

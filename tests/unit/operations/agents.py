@@ -1,9 +1,15 @@
 """Agents as the master reports them, and the apps on them."""
 
+from dataclasses import replace
+
+import msgspec
+
+from mesosctl.clients.answers import ShownSpec
 from mesosctl.clients.master import Agent
-from mesosctl.clients.workloads import Replica, Workload
+from mesosctl.clients.state import states
 from mesosctl.model import Host, Role
 from mesosctl.operations.patch.batches import Occupancy
+from mesosctl.shared.marathon_model.answers.status import AppAnswer
 
 
 def agent(name, rack="a", **more):
@@ -21,9 +27,18 @@ def host(name, *roles):
     return Host(name=name, address=name, roles=frozenset({Role.AGENT, *roles}))
 
 
-def app(id, places, *, pinned="", constraints=(), actions=()):
-    replicas = tuple(Replica(f"{id}.{name}", name, name, ready=True) for name in places)
-    return Workload(id, len(replicas), replicas, constraints, {"cpus": 1}, pinned, actions)
+def app(id, places, *, volume_sizes=(), constraints=(), actions=(), **fields):
+    """The state of an app with a running task on each of these agents."""
+    definition = {
+        "id": id,
+        "cpus": 1,
+        "instances": len(places),
+        "constraints": msgspec.to_builtins(constraints),
+        "container": {"volumes": [{"persistent": {"size": size}} for size in volume_sizes]},
+        "tasks": [{"id": f"{id}.{name}", "slaveId": name, "host": name, "state": "TASK_RUNNING"} for name in places],
+        **fields,
+    }
+    return replace(states([ShownSpec(msgspec.convert(definition, AppAnswer), definition)])[id], actions=actions)
 
 
 def occupancy(*apps, free=None, **more):

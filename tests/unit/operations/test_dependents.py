@@ -16,10 +16,12 @@ from mesosctl.operations.access import secure
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan
 from mesosctl.operations.context import Context
 from mesosctl.operations.dependents import after
+from mesosctl.operations.dependents.uses import Uses
 from mesosctl.operations.runner import perform
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.problems.accepted import Accepted
 from mesosctl.security import vault
+from mesosctl.shared.marathon_model import app_json, parse_app
 from mesosctl.shared.marathon_model.answers.residents import Resident
 from tests.unit.fake_workload import APPS, FakeWorkload
 
@@ -145,6 +147,25 @@ def test_an_app_on_an_agent_that_is_gone_may_stop(agent, workload):
         host.facts = dataclasses.replace(host.facts, running=frozenset())
     operation = Change(lambda: workload.stop("/db"), lost=["a1"] if agent == "lost" else [])
     assert run(operation) == []
+
+
+@pytest.mark.parametrize(
+    ("fields", "uses_names"),
+    [
+        ({"cmd": "psql -h db.marathon.mesos\necho"}, True),
+        ({"portDefinitions": [{"labels": {"vip": "/db:5432"}}]}, True),
+        ({"labels": {"VIP_0": "/db:5432"}}, False),
+        ({"cmd": "java org.apache.mesos.Main", "labels": {"org.apache.mesos": "x"}}, False),
+        ({"constraints": [["hostname", "IS", "a1.mesos"]], "dependencies": ["/db.mesos"]}, False),
+        ({"container": {"docker": {"image": "web", "network": "BRIDGE", "portMappings": [{"hostPort": 0}]}}}, False),
+    ],
+)
+def test_the_model_decides_whether_an_app_uses_names(fields, uses_names):
+    assert Uses("/a.mesos", app_json(parse_app({"id": "/a.mesos", **fields}))).names() is uses_names
+
+
+def test_an_unreadable_definition_counts_as_a_user_of_names():
+    assert Uses("/a", {"cpus": "of a later Marathon"}).names()
 
 
 def test_a_rollback_names_what_the_previous_release_lacks(workload, cli, monkeypatch):

@@ -172,7 +172,7 @@ def test_a_replacement_is_ready_once_all_its_checks_pass(results, readiness, rea
     checks = [{"taskId": "t0", "ready": bool(each)} for each in readiness]
     definition = app("h2", healthChecks=[{}], readinessCheckResults=checks)
     definition["tasks"][0]["healthCheckResults"] = results
-    assert workloads.read(marathon(definition))["/web"].replicas[0].ready is ready
+    assert workloads.read(marathon(definition))["/web"].instances[0].ready is ready
 
 
 @pytest.mark.parametrize(

@@ -49,7 +49,7 @@ def test_ingress_hosts_go_alone():
 
 
 def test_a_batch_has_one_host_that_may_hold_data():
-    replicas = [app(f"/db-{name}", [name], pinned="it has local volumes") for name in ("a1", "a2")]
+    replicas = [app(f"/db-{name}", [name], volume_sizes=[16]) for name in ("a1", "a2")]
     assert batch(occupancy(*replicas, others={"a3": ("cassandra",)})) == ["a1", "a4", "a5", "a6"]
 
 
@@ -74,7 +74,7 @@ def test_an_update_of_docker_drains_no_host_that_lacks_it():
 
 
 def test_the_plan_names_volumes_runs_of_jobs_the_only_ingress_and_the_size_of_batches():
-    placed = occupancy(app("/db", ["a3"], pinned="it has local volumes"), runs={"a3": (ActiveRun("dump", "7"),)})
+    placed = occupancy(app("/db", ["a3"], volume_sizes=[16]), runs={"a3": (ActiveRun("dump", "7"),)})
     turns = [turn("a1"), turn("a2", Role.INGRESS), turn("a3"), turn("a4")]
     turns = [replace(each, moves=placed.moves(each.host)) for each in turns]
     cluster = SimpleNamespace(with_role=lambda role: [each.host for each in turns if each.host.has(role)])

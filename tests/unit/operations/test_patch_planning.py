@@ -5,7 +5,6 @@ from types import SimpleNamespace
 import pytest
 
 from mesosctl.clients.master import Agent
-from mesosctl.clients.workloads import Replica, Workload
 from mesosctl.model import Role
 from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain_plan import Moves
@@ -13,6 +12,7 @@ from mesosctl.operations.patch.needs import Needs
 from mesosctl.operations.patch.planning import Turn, in_order
 from mesosctl.tasks.mesos.master import MasterState
 from mesosctl.tasks.status import HostStatus
+from tests.unit.operations.agents import app as running_app
 
 SERVER = frozenset({Role.ZOOKEEPER, Role.MASTER})
 
@@ -27,9 +27,9 @@ def order(*turns, leads="m1"):
     return [each.host.name for each in in_order(turns, statuses)]
 
 
-def draining(*, pinned="", free=1.0):
+def draining(*, volume_sizes=(), free=1.0):
     here, other = Agent("S1", "a1", "", False, ""), Agent("S2", "a2", "", False, "", free={"cpus": free})
-    app = Workload("/app", 1, (Replica("app.1", "S1", "a1", ready=True),), (), {"cpus": 1}, pinned, ())
+    app = running_app("/app", ["S1"], volume_sizes=volume_sizes)
     return Moves(here, drain_plan.moves(here, [here, other], {"/app": app}, {}, waits_for_room=False), ())
 
 
@@ -42,7 +42,7 @@ def test_without_agents_a_follower_is_the_canary():
 
 
 def test_the_canary_gets_updates_and_holds_no_volume():
-    with_volume = turn("a2", draining(pinned="it has local volumes"))
+    with_volume = turn("a2", draining(volume_sizes=[16]))
     assert order(turn("a1", updates=(), reboot="requested"), with_volume, turn("a3"))[0] == "a3"
 
 
@@ -51,7 +51,7 @@ def test_an_interrupted_turn_is_finished_first():
 
 
 def test_an_app_with_a_volume_is_announced_but_not_refused():
-    planned = turn("a1", draining(pinned="it has local volumes"))
+    planned = turn("a1", draining(volume_sizes=[16]))
     assert (planned.down, list(planned.refusals())) == (["/app"], [])
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.clients.errors import NotFound
-from mesosctl.clients.workloads import Replica
+from mesosctl.clients.state import Instance
 from mesosctl.engine.limit import Limit
 from mesosctl.errors import MesosctlError
 from mesosctl.operations.apps.drain import Drain
@@ -281,8 +281,8 @@ def test_only_a_marathon_that_could_never_move_a_volume_loses_it(mesosctl, world
         raise NotFound("URI not found")
 
     world.deploy(database())
-    replicas = (Replica("db.1", "agent-a1", "a1", ready=True), Replica("db.2", "agent-a2", "a2", ready=True))
-    workload = dataclasses.replace(Drain._read(None)["/db"], replicas=replicas)
+    instances = (Instance("db.1", "TASK_RUNNING", "a1"), Instance("db.2", "TASK_RUNNING", "a2"))
+    workload = dataclasses.replace(Drain._read(None)["/db"], instances=instances)
     monkeypatch.setattr(Drain, "_read", lambda drain: {"/db": workload})
     world.marathon.request = unknown_route
     assert "mesosctl upgrade" in mesosctl("remove a1 -y", 4).err

@@ -53,6 +53,10 @@ class InstanceCounts(msgspec.Struct, frozen=True):
     """None without health checks."""
     old: int = 0
 
+    @property
+    def running_or_old(self) -> int:
+        return self.running + self.old
+
 
 class FailingInstances(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     instances: int = 1

@@ -9,7 +9,7 @@ import msgspec
 from mesosctl.shared.marathon_model.answers.diagnosis import Symptom, SymptomKind
 
 CRASHES = 3
-"""So many crashes of one instance in a row are a crash loop."""
+"""A release stops waiting for a crash loop to end once one instance has crashed this often in a row."""
 PATIENCE = 15.0
 """Seconds that any other symptom may last, beyond the time that instances need to start."""
 

@@ -1,0 +1,84 @@
+"""What an instance of an app or a pod requires of an agent, read from its definition.
+
+The definition is read as JSON, not by Marathon's model: a drain must also move apps that only Apache's Marathon
+accepts.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from mesosctl.clients.answers import Spec
+from mesosctl.clients.master import SCALARS
+from mesosctl.clients.specs import is_pod, labels_of
+from mesosctl.clients.state import AppState
+from mesosctl.shared.marathon_model import SINGLE_INSTANCE, Constraint
+
+
+@dataclass(frozen=True, slots=True)
+class Image:
+    """A Docker image that an instance needs."""
+
+    name: str
+    is_always_pulled: bool = False
+    may_have_login: bool = False
+    """Whether its task may bring a login for the registry: as a secret, or among the files that it fetches."""
+
+
+def resources(app: AppState) -> dict[str, float]:
+    """The scalar resources of one instance, without its persistent volumes."""
+    parts = [app.spec]
+    if is_pod(app.spec):
+        parts = [app.spec.get("executorResources", {}), *(member["resources"] for member in app.spec["containers"])]
+    return {name: sum(part.get(name) or 0 for part in parts) for name in SCALARS}
+
+
+def reservation(app: AppState) -> dict[str, float]:
+    """The scalar resources of one instance, including its persistent volumes."""
+    needed = resources(app)
+    needed["disk"] += sum(volume["persistent"].get("size", 0) for volume in app.volumes if volume.get("persistent"))
+    return needed
+
+
+def why_pinned(app: AppState) -> str:
+    """Why a replacement cannot start while the old instance is running; "" if it can."""
+    if app.is_resident:
+        return "it has local volumes"
+    if is_pod(app.spec):
+        return ""
+    if any(volume.get("external") for volume in app.volumes):
+        return "only one instance can use its external volume"
+    if labels_of(app.spec).get(SINGLE_INSTANCE) == "true":
+        return "it may have only a single instance"
+    return ""
+
+
+def constraints(definition: Spec) -> list[Constraint]:
+    """The constraints of an app, a pod or a job's `run`, each of which has its own form for them."""
+    placement = (definition.get("scheduling") or {}).get("placement") or {}
+    of_pod = placement.get("constraints") or ()
+    of_job = definition.get("placement", {}).get("constraints", ())
+    written = (
+        *(definition.get("constraints") or ()),
+        *((rule["fieldName"], rule["operator"], rule.get("value")) for rule in of_pod),
+        *((rule["attribute"], rule["operator"].replace("EQ", "IS"), rule.get("value")) for rule in of_job),
+    )
+    return [Constraint(*words) for words in written]
+
+
+def images(app: AppState) -> list[Image]:
+    return list(_pod_images(app.spec) if is_pod(app.spec) else _app_images(app.spec))
+
+
+def _app_images(app: Spec) -> Iterator[Image]:
+    if docker := (app.get("container") or {}).get("docker"):
+        login = docker.get("pullConfig") or docker.get("credential") or app.get("fetch") or app.get("uris")
+        yield Image(docker["image"], is_always_pulled=bool(docker.get("forcePullImage")), may_have_login=bool(login))
+
+
+def _pod_images(pod: Spec) -> Iterator[Image]:
+    for container in pod["containers"]:
+        if image := container.get("image"):
+            login = image.get("pullConfig") or container.get("artifacts")
+            yield Image(image["id"], is_always_pulled=bool(image.get("forcePull")), may_have_login=bool(login))

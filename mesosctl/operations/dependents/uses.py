@@ -1,0 +1,67 @@
+"""What an app, a pod or a job uses of the names and the ingress, according to Marathon's model.
+
+The model cannot read every definition of another Marathon. If a whole service ends, such a definition counts as one of
+its users, so that the operator decides.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+
+from mesosctl.definitions.added_fields import ADDED_FIELDS
+from mesosctl.operations.dependents.listing import Json
+from mesosctl.shared.marathon_model import App, ModelError, RunSpec, parse_app, parse_pod
+from mesosctl.shared.marathon_model.answers.serving import AppUrl
+from mesosctl.shared.marathon_model.ingress import IngressFacts, IngressRoute, exposure, has_labels
+from mesosctl.shared.marathon_model.job import JobSpec, job_app
+from mesosctl.shared.marathon_model.json_reader import read
+from mesosctl.shared.marathon_model.names import uses_names
+from mesosctl.tasks.sections.ingress import Ingress
+
+
+class Uses:
+    """The uses of one definition: that of an app or a pod, or a job's `run`."""
+
+    def __init__(self, id: str, definition: Json) -> None:
+        self._spec = _parsed(id, definition)
+
+    def names(self) -> bool:
+        return self._spec is None or uses_names(self._spec)
+
+    def ingress_labels(self) -> bool:
+        return self._spec is None or (isinstance(self._spec, App) and has_labels(self._spec))
+
+    def host_name_in(self, domains: Collection[str]) -> bool:
+        """Whether one of its host names is among these, which may have wildcards."""
+        names = (name for route in self._routes() for name in route.hosts)
+        return self._spec is None or any(name in domains or f"*.{name.partition('.')[2]}" in domains for name in names)
+
+    def url_outside(self, settings: Ingress, served: Iterable[AppUrl]) -> bool:
+        """Whether an ingress with these settings would stop serving one of these URLs.
+
+        Every `bootstrap` asks this, so an unreadable definition is left to the check after the operation.
+        """
+        ingress = IngressFacts(public_groups=frozenset(settings.groups), service_ports=tuple(settings.ranges))
+        routes = {route.index: route for route in self._routes()}
+        for url in served:
+            if route := routes.get(url.port_index):
+                loses_port = not url.host_name and route.port and not ingress.allows(route.port)
+                if loses_port or not ingress.serves(route):
+                    return True
+        return False
+
+    def _routes(self) -> tuple[IngressRoute, ...]:
+        if not isinstance(self._spec, App):
+            return ()
+        exposed = exposure(self._spec)
+        return exposed.routes + exposed.refused
+
+
+def _parsed(id: str, definition: Json) -> RunSpec | None:
+    try:
+        if not id.startswith("/"):  # only a job's id is not a path
+            return job_app(read({"id": id, "run": definition}, JobSpec))
+        written = {name: value for name, value in definition.items() if name not in ADDED_FIELDS} | {"id": id}
+        return parse_pod(written) if "containers" in written else parse_app(written)
+    except ModelError:
+        return None
