@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable, Iterator
+from operator import attrgetter
 from typing import TypeAlias, TypeVar
 
 import msgspec
@@ -169,17 +170,16 @@ def put_all(root: Group, specs: Iterable[RunSpec]) -> Group:
 def touched(old: Group, new: Group) -> dict[str, tuple[RunSpec | None, RunSpec | None]]:
     """The apps and pods that two trees do not share, by id, before and after. They may still be equal."""
     before, after = dict(_unshared(old, new)), dict(_unshared(new, old))
-    ids = sorted(id for id in before.keys() | after.keys() if before.get(id) is not after.get(id))
-    return {id: (before.get(id), after.get(id)) for id in ids}
+    return {id: (before.get(id), after.get(id)) for id in sorted(before.keys() | after.keys())}
 
 
-def _unshared(group: Group, other: Group | None) -> Iterator[tuple[str, RunSpec]]:
-    """The apps and pods of a tree, except those in groups that it shares with another tree."""
+def _unshared(group: Group, other: Group) -> Iterator[tuple[str, RunSpec]]:
+    """The apps and pods of a tree that are not the same objects in another tree."""
     if group is not other:
-        yield from group.apps.items()
-        yield from group.pods.items()
+        yield from ((id, app) for id, app in group.apps.items() if id not in other.apps or other.apps[id] is not app)
+        yield from ((id, pod) for id, pod in group.pods.items() if id not in other.pods or other.pods[id] is not pod)
         for id, child in group.groups.items():
-            yield from _unshared(child, other.groups.get(id) if other else None)
+            yield from _unshared(child, other.groups.get(id) or Group(id))
 
 
 def remove(root: Group, id: str) -> Group:
@@ -229,19 +229,27 @@ def dependency_order(root: Group) -> list[tuple[str, ...]]:
 
     Apps in a cycle are left out; `cycle` finds them.
     """
+    if not _has_dependencies(root):
+        ids = tuple(run_specs(root))
+        return [ids] if ids else []
     return _order(dependencies(root))
 
 
 def cycle(root: Group) -> list[str]:
     """The ids of apps that wait for each other, sorted; empty if all can be started."""
-    waits_for = dependencies(root)
-    if not any(waits_for.values()):
+    if not _has_dependencies(root):
         return []
+    waits_for = dependencies(root)
     done = {id for together in _order(waits_for) for id in together}
     stuck = {id: waits_for[id] - done for id in waits_for.keys() - done}
     while free := stuck.keys() - {other for others in stuck.values() for other in others}:
         stuck = {id: others for id, others in stuck.items() if id not in free}
     return sorted(stuck)
+
+
+def _has_dependencies(root: Group) -> bool:
+    declared = attrgetter("dependencies")
+    return any(group.dependencies or any(map(declared, group.apps.values())) for group in walk(root))
 
 
 def _order(waits_for: dict[str, frozenset[str]]) -> list[tuple[str, ...]]:

@@ -265,13 +265,15 @@ def _total_violation(limit: InputLimit, total: int, limits: ServerLimits) -> Vio
 def _totals(root: Group, limits: ServerLimits) -> dict[InputLimit, int]:
     specs, groups = run_specs(root), list(walk(root))
     most_instances = limits.of(field_table.INSTANCES)
+    # An app has patterns only in its own constraints, and in those of its container's volumes.
+    constrained = [spec for spec in specs.values() if type(spec) is not App or spec.constraints or spec.container]
     return {
         field_table.TOTAL_APPS: len(specs),
         field_table.TOTAL_GROUPS: len(groups) - 1,
         # One stored app with a million instances must not leave the others without room.
         field_table.TOTAL_INSTANCES: sum(min(spec.instances, most_instances) for spec in specs.values()),
         field_table.TOTAL_DEPENDENCIES: _dependency_pairs(groups),
-        field_table.TOTAL_PATTERNS: _pattern_total(specs.values()),
+        field_table.TOTAL_PATTERNS: _pattern_total(constrained),
     }
 
 

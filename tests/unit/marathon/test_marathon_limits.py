@@ -12,8 +12,10 @@ import pytest
 from yarl import URL
 
 from mesosctl.runtime.marathon import event_bus
+from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.conventions import MAX_BODY_BYTES
 from mesosctl.shared.marathon_model import admission, validate
+from tests.calls import calls
 from tests.unit.marathon.samples import CHANGES
 from tests.unit.marathon_api import Api, api_test, serving
 
@@ -103,6 +105,36 @@ def test_many_apps_are_validated_outside_the_event_loop(monkeypatch: pytest.Monk
         assert len(api.context.marathon.apps) == 401
 
     api_test(check)()
+
+
+def test_a_quick_change_is_admitted_in_one_turn_and_with_few_calls(monkeypatch: pytest.MonkeyPatch) -> None:
+    """These two decide how many apps Marathon accepts in a second."""
+    prepare, counts, turns = TreeAdmission._prepared_from, [], []
+    monkeypatch.setattr("mesosctl.runtime.marathon.api.admission.TURN_SECONDS", 60.0)  # however slow this machine is
+
+    def app(name: object) -> dict[str, Any]:
+        return {"id": f"/many/{name}", "cmd": "x", "instances": 0, "portDefinitions": []}
+
+    async def check(api: Api) -> None:
+        loop = asyncio.get_running_loop()
+
+        def counted(*arguments: Any) -> Any:
+            loop.call_soon_threadsafe(lambda: turns.append(len(api.context.marathon.apps)))
+            prepared = prepare(*arguments)  # this also fills the caches
+            counts.append(calls(lambda: prepare(*arguments)))
+            return prepared
+
+        monkeypatch.setattr(TreeAdmission, "_prepared_from", counted)
+        await api("POST", "/v2/apps", app("first"))
+        await api("PUT", "/v2/apps", [app(number) for number in range(99)])
+        await api("POST", "/v2/apps", app("last"))
+
+    api_test(check)()
+    assert turns == [1, 100, 101], "the event loop's next turn finds each change made"
+    alone, _, beside_100 = counts
+    print("COUNTS", counts)
+    assert alone < 1500
+    assert beside_100 - alone < 100 * 10
 
 
 def test_a_reader_of_events_that_stalls_is_disconnected(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Collection, Sequence
+from concurrent import futures
 from contextlib import asynccontextmanager
 from functools import partial
 from typing import NamedTuple
@@ -17,6 +18,7 @@ from typing import NamedTuple
 from aiohttp import web
 from msgspec.structs import replace
 
+from mesosctl.runtime.clock import TURN_SECONDS
 from mesosctl.runtime.http.audit import log_now
 from mesosctl.runtime.marathon.api.context import Context, caller, flag
 from mesosctl.runtime.marathon.api.errors import TOO_MANY_DEPLOYMENTS
@@ -52,6 +54,7 @@ from mesosctl.shared.marathon_model.validation_limits import change_excess, tree
 
 _Check = Callable[[], None]
 """Raises ModelError."""
+_PLANNER = futures.ThreadPoolExecutor(1, "admission")
 
 
 class Deployed(NamedTuple):
@@ -148,7 +151,7 @@ class TreeAdmission:
         self._require_own(edits)
         root = self._context.marathon.root
         try:
-            prepared = await asyncio.to_thread(self._prepared_from, root, edits)
+            prepared = await _in_thread(partial(self._prepared_from, root, edits))
         except Exception:
             if self._context.marathon.root is root:
                 raise
@@ -274,6 +277,17 @@ class TreeAdmission:
                 yield
         finally:
             self._context.updates -= 1
+
+
+async def _in_thread(prepare: Callable[[], _Prepared]) -> _Prepared:
+    """Prepare a change in another thread, and hold the event loop for at most one turn while it works.
+
+    Most changes need less than that. A running loop would compete with the thread for the interpreter's lock, and
+    would come back to the request only after all its other work.
+    """
+    future = _PLANNER.submit(prepare)
+    futures.wait([future], TURN_SECONDS)
+    return future.result() if future.done() else await asyncio.wrap_future(future)
 
 
 def _restarts(edits: Sequence[Edit]) -> set[str]:

@@ -31,7 +31,7 @@ from mesosctl.shared.marathon_model import (
     seconds,
     walk,
 )
-from mesosctl.shared.marathon_model.group import find_spec
+from mesosctl.shared.marathon_model.group import find_spec, touched
 from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, with_kept_volumes
 
 _MAX_NAMED = 3
@@ -74,9 +74,9 @@ def plan(
         [_on("StopApplication", spec) for id, spec in before.items() if id not in after],
         [_on("StartApplication", spec) for id, spec in after.items() if id not in before],
     ]
+    changes = {id: _action(old, new, stale) for id, (old, new) in touched(original, target).items() if new}
     for together in dependency_order(target):
-        changes = (_action(before.get(id), after[id], stale) for id in together)
-        steps.append([_on(name, after[id]) for id, name in zip(together, changes, strict=True) if name])
+        steps.append([_on(name, after[id]) for id in together if id in changes and (name := changes[id])])
     return Deployment(
         id=id,
         version=version,
