@@ -1,8 +1,24 @@
 """Changes a running ZooKeeper ensemble one server at a time, without losing the quorum: its members, and its TLS.
 
-A new server starts first and copies the data, without a vote. Then the others are restarted one after the other, with
-the new list of members, the leader last. A server that leaves serves until the others do without it; if it leads, it
-first hands that over, because the others would not follow a leader that their list does not have.
+A new server starts first and copies the data, without a vote. Then the others are restarted one at a time, with the new
+list of members, the leader last. A server that leaves serves until the others do without it; if it leads, it first
+hands that over, because the others would not follow a leader that their list does not have.
+
+A server reads its list of members only when it starts. Each change therefore passes through three states:
+
+    before    all servers run with the old list
+    mixed     some have been restarted with the new one
+    after     all run with the new list, and each has shown that it serves
+
+Invariants:
+
+- In the mixed state, any majority of one list overlaps any majority of the other (see `tasks.zookeeper.members`). So
+  there cannot be two leaders that both commit.
+- A change begins only when the previous one is complete. With a third list in use, majorities might not overlap.
+- No progress is recorded here. After an interruption, the next run plans from what it finds on the servers.
+
+TLS changes in phases for a similar reason: a restarted server must still be able to talk to those in the previous
+phase.
 """
 
 from __future__ import annotations
@@ -46,6 +62,8 @@ def change_members(run: Run, cluster: Cluster, changes: Sequence[MemberChange], 
     """
     for change in changes:
         if not _Turn(run, change, mode).take():
+            # The server in question may not serve, whether it was joining or leaving. The rest of the run gets the
+            # members without it.
             reached = change.before if change.joins else change.after
             _tell(run, change.host, reached)
             return reached
@@ -99,8 +117,11 @@ class _Servers:
                 for name, host in here.items()
             },
         )
-        if len(names) == len(_members(cluster)):  # of two servers the first has to wait for the second
+        # Membership is checked only once all have the list: the first of two servers has no quorum without the second,
+        # and a new one has no vote until the others know it.
+        if len(names) == len(_members(cluster)):
             self._stage(cluster, {name: [_takes_part(cluster)] for name in here})
+        # Restarts may have moved the leadership, and the next step decides by these facts.
         self._look_again(cluster, here)
         return bool(here) and all(map(self._run.is_alive, here))
 
@@ -116,6 +137,7 @@ class _Servers:
 
     @contextmanager
     def _running_on(self, cluster: Cluster) -> Iterator[None]:
+        """Let the run see an intermediate ensemble in place of the declared one."""
         declared, self._run.cluster = self._run.cluster, cluster
         try:
             yield
@@ -134,20 +156,26 @@ class _Turn(_Servers):
         """Make the change."""
         before, after, host = self._change.before, self._change.after, self._change.host
         members = _members(before)
+        # The old members need a quorum first: a new server can copy the data only from a leader.
         if not self._have_quorum(members) and not self.bring_about(before, members):
             return False
         if self._change.joins:
+            # The new server starts first. The longer list may need a larger majority, which the others alone would lack
+            # while one of them restarts.
             return self.bring_about(after, [host]) and self.bring_about(after, _members(after))
         stay = [name for name in members if name != host]
+        # A lost server can neither hand over nor be stopped. The others only drop it from their lists.
         if not self._run.is_alive(host):
             return self.bring_about(after, stay)
         if len(stay) == 2:
             # With a list of two, a server cannot follow a leader of three. It would miss what is written meanwhile, and
             # the other one could not serve without it.
             return self._retire(host) and self.bring_about(after, stay)
+        # A restarted server would not follow a leader that its new list lacks, and would stay out of the quorum.
         if len(stay) > 1 and self._run.facts[host].zookeeper.mode == "leader":
             server = service.resources(before, before.host(host), self._run.facts[host])
             self._stage(before, {host: [_handed_over(), *server]})
+        # It is stopped last, because servers with the old list may need its vote while another one restarts.
         return self.bring_about(after, stay) and self._retire(host)
 
     def _have_quorum(self, members: Sequence[str]) -> bool:
@@ -155,6 +183,7 @@ class _Turn(_Servers):
         return len(serving) >= majority(len(members))
 
     def _retire(self, name: str) -> bool:
+        """Configure a host as one without a server. Returns whether that has succeeded."""
         after = self._change.after
         self._stage(after, {name: configuration.resources(after, after.host(name), self._run.facts[name])})
         self._look_again(after, [name])

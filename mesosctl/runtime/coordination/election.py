@@ -4,6 +4,13 @@ The result is checked again several times within the session timeout. A leader w
 server that is cut off from the others still answers reads. The session lasts for nearly the timeout after the last
 successful check was sent. Until then (`valid`) no unknown candidate can lead, even if the connection breaks or the
 whole process stands still. Only the end of the process frees its place earlier (see `release`).
+
+    uncertain    no check has succeeded recently enough: no leader is known
+    following    another candidate's node is the lowest
+    leading      this session's node is the lowest, and a quorum has accepted a write to it
+
+The invariant is that `valid` ends before ZooKeeper can expire the session. A leader that is cut off therefore steps
+down by its own clock before a successor is elected.
 """
 
 from __future__ import annotations
@@ -79,6 +86,7 @@ class Election:
         self.session.start()
         try:
             while True:
+                # Cleared before the check, so that a change during it causes another one.
                 self._due.clear()
                 pause = self._timeout / CHECKS_PER_TIMEOUT
                 if key := self.session.key:
@@ -90,6 +98,7 @@ class Election:
                         log.warning("ZooKeeper is not responding")
                         pause = min(pause, RETRY_SECONDS)
                     except (NoAuthError, AuthFailedError) as error:
+                        # Trying again cannot help, and would leave a master that runs but never joins.
                         raise PermissionError(
                             f"ZooKeeper refuses access to {self.url.path} ({error!r}): specify the user and password "
                             "that it was created with, as zk://user:password@host:port/path"
@@ -97,8 +106,11 @@ class Election:
                     except KazooException as error:
                         log.warning("Cannot take part in the election: %r", error)
                         pause = min(pause, RETRY_SECONDS)
+                # One failed check does not depose a leader, or each restart of a ZooKeeper server could cause a
+                # failover.
                 if not self.valid:
                     self._know(None, leads=False)
+                # Wake up no later than the end of `valid`, to step down in time.
                 await self._wait(min(pause, max(0.0, self._valid_until - monotonic()) or pause))
         finally:
             self._valid_until = 0.0  # another one leads as soon as the session is closed
@@ -108,10 +120,13 @@ class Election:
                 self._releaser.dismiss()
 
     async def _check(self) -> None:
+        """Make sure that this master is a candidate, find the leader, and extend `valid`."""
+        # The session's timeout may already be running while an answer is on its way, so `valid` counts from here.
         asked = monotonic()
         if self._node is None:
             await self.session.ensure(self.url.path)
         names = await self._candidates()
+        # The name alone proves nothing: if the path was created anew, another candidate may have the same number.
         if not await self._is_own(names):
             self._node = await self._enter(names)
             names = await self._candidates()
@@ -139,6 +154,7 @@ class Election:
 
     async def _enter(self, names: list[str]) -> str:
         """Return the name of this session's node: one whose creation was not confirmed, or a new one."""
+        # A second node would leave the first without a master that knows it. Once that is the lowest, nobody leads.
         for name in names:
             state = await self.session.exists(f"{self.url.path}/{name}")
             if state is not None and state.owner_session_id == self.session.id:

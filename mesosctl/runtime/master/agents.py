@@ -1,4 +1,23 @@
-"""Manages agents: registration, pings, unreachable agents, removal."""
+"""The master's agents: registration, pings, unreachable agents, removal.
+
+An agent that the master knows is in one of four collections of `State`:
+
+    recovered      in the registry, but not yet back since this master began to lead
+    agents         registered; while its stream is broken it keeps its tasks, but is not offered
+    unreachable    it missed its pings, or did not come back in time; it may return with its tasks
+    gone           an operator has given it up, and its id is refused
+
+Invariants:
+
+- An admission or a departure is in the registry before frameworks hear of it, so the next leader does not contradict
+  this one.
+- Anything can happen during that write: the stream breaks, the agent registers again, an operator excludes it.
+  `_arriving`, `_returning` and `_departing` track the writes under way, and `_admit` checks again what may have
+  changed.
+- At most one registered agent has a given address and port.
+- A refusal ends all tasks of an agent. If the obstacle will pass, the master only closes the stream, and the agent
+  tries again.
+"""
 
 from __future__ import annotations
 
@@ -65,6 +84,8 @@ class Agents:
     def _give_up_recovered(self, expected: int) -> None:
         missing = [*self._state.recovered.values()]
         limit = self._state.options.recovery_agent_removal_limit
+        # If so many are missing, the fault is probably with this master or its network. Marking them unreachable would
+        # make frameworks replace tasks that still run.
         if len(missing) > limit * expected:
             self._state.emit(
                 Abort(
@@ -113,6 +134,8 @@ class Agents:
             return
         self._arriving.add(stream)
         self._returning.add(agent.id)
+        # A drained host may return as a new agent. It inherits that before its admission is written, so a failover in
+        # between cannot leave it open to tasks.
         if not agent_id:
             for prepare in self._state.arriving:
                 prepare(agent)
@@ -121,7 +144,10 @@ class Agents:
     def _new_record(
         self, message: agent_protocol.Register, agent_id: str, ip: str, total: Resources, before: RegisteredAgent | None
     ) -> RegisteredAgent:
-        """`agent_id` is empty at the first registration. `before`: what is known from earlier ones."""
+        """Build the record of a registering agent.
+
+        `agent_id` is empty at the first registration. `before`: what is known from earlier ones.
+        """
         assigned_id = agent_id or self._state.new_agent_id()
         agent = RegisteredAgent(
             id=assigned_id,
@@ -140,6 +166,7 @@ class Agents:
         return agent
 
     def _admit(self, stream: str, agent: RegisteredAgent, message: agent_protocol.Register) -> None:
+        """Complete a registration, now that it is in the registry."""
         self._returning.discard(agent.id)
         is_open = stream in self._arriving
         self._arriving.discard(stream)
@@ -150,6 +177,7 @@ class Agents:
                 self._state.emit(CloseAgent(stream))
             return
         other = self._state.agents_by_pid.get(agent.pid)
+        # Two agents cannot listen on one port, so the other has ended. Its tasks need not wait for the pings' timeout.
         if other is not None and other.id != agent.id:
             self.remove(other, "a new agent registered at the same address", "registered")
         self._state.unreachable.pop(agent.id, None)
@@ -177,9 +205,11 @@ class Agents:
             ),
         )
         if known is not None:
+            # The last change of its reservations may have been lost with the previous stream.
             self._state.tell(agent, agent_protocol.Checkpoint(agent.checkpointed))
         if agent.reregistered:
             self._describe(agent)
+        # Its tasks are counted before the allocator gets the agent, or their resources would be offered again.
         self._reconciler.reconcile(agent, message)
         self._state.allocator.add_agent(agent.id, agent.info, agent.total, dict(agent.used))
         self._state.allocator.withhold(agent.id, message.withheld)
@@ -188,6 +218,7 @@ class Agents:
         self._offers.allocate_soon(agent.id)
         agent.missed_pings, agent.ponged = 0, True
         self._ping(agent)
+        # The stream broke during the write, when `disconnected` had no agent to deactivate.
         if not is_open:
             self.disconnected(stream)
 
@@ -290,6 +321,7 @@ class Agents:
 
     def _give_up(self, agent: RegisteredAgent) -> None:
         """Mark an agent unreachable that did not reregister after a failover."""
+        # It may have come back while its removal waited for the rate limit.
         if self._state.recovered.get(agent.id) is not agent or agent.id in self._departing:
             return
         since = self._state.clock.now()
@@ -307,12 +339,15 @@ class Agents:
 
     def forget(self, agent_id: str) -> None:
         """Forget an unreachable agent, unless it is reregistering."""
+        # The deletion would follow the write of its admission, and leave a registered agent without a record.
         if agent_id not in self._returning:
             self._records.drop(agent_id, lambda: self._state.unreachable.pop(agent_id, None))
 
     def _ping(self, agent: RegisteredAgent) -> None:
+        """Count the last ping as missed unless it was answered, and send the next."""
         if not agent.ponged:
             agent.missed_pings += 1
+            # The removal is queued once. Pings continue while it waits, so that an answer can still cancel it.
             if agent.missed_pings == self._state.options.max_agent_ping_timeouts:
                 self._state.counters["slave_unreachable_scheduled"] += 1
                 self._removals.acquire(partial(self._timed_out, agent))
@@ -371,6 +406,7 @@ class Agents:
     def _lose(
         self, framework: Framework, task: MasterTask, state: TaskState, message: str, since: TimeInfo | None = None
     ) -> None:
+        """Tell a framework that it has lost a task along with its agent."""
         if task.told_state in TERMINAL:
             return  # the framework knows of the end, even if it has not acknowledged it
         by_operator = state is TaskState.TASK_GONE_BY_OPERATOR

@@ -1,4 +1,15 @@
-"""Reads the checkpoints of the previous agent (see `agent/checkpoint.py`) and restores the task registry from them."""
+"""Reads the checkpoints of the previous agent (see `agent/checkpoint.py`) and restores the task registry from them.
+
+That agent may have been killed at any moment, but did nothing visible before it was in its journal. So each run of an
+executor is found in one of three states:
+
+    without a pid    its launch was decided, and its process may or may not exist
+    with a pid       it was started, and may have ended since
+    completed        it has a sentinel, and is only read for the list of completed tasks
+
+A task's state follows from its updates. Those without an acknowledgement are sent again, so a framework may get an
+update twice, but misses none.
+"""
 
 from __future__ import annotations
 
@@ -103,6 +114,7 @@ def find(work_dir: str, *, strict: bool, boot_id: str | None = None, completed: 
     """
     meta = Path(work_dir, META)
     reader = _CheckpointReader(meta, strict, completed)
+    # This file also has the format. It is read first, so that a later release's data are refused untouched.
     starts = reader.starts()
     boot_id = boot_id or _BOOT_ID.read_text().strip()
     file = meta / BOOT_ID
@@ -110,6 +122,7 @@ def find(work_dir: str, *, strict: bool, boot_id: str | None = None, completed: 
     rebooted = before != boot_id
     write_durably(meta / STARTS, b"%d" % (starts + 1))
     folder = meta / LATEST
+    # The files lag behind the journal. Without a replay, the newest tasks would be unknown, and be killed.
     if folder.exists():
         try:
             replay(folder.resolve())
@@ -180,6 +193,7 @@ def _add_task(executor: ExecutorRecord, recovered: RecoveredTask) -> None:
     elif last.uuid in recovered.acknowledged or executor.state is ExecutorState.TERMINATED:
         executor.completed.append(task)
     else:
+        # The framework may not know of the end yet, so the task is kept until it acknowledges that.
         executor.terminated[task.id] = task
 
 
@@ -195,6 +209,7 @@ class _CheckpointReader:
         self.errors = 0
 
     def complain(self, problem: str) -> None:
+        """Report an unreadable checkpoint. Skipping one can cost running tasks, so the operator must ask for that."""
         if self._strict:
             raise RecoveryError(
                 f"Cannot read a checkpoint: {problem}\nStart with --no-strict to skip unreadable checkpoints; "
@@ -300,6 +315,7 @@ def _lines(path: Path) -> list[Update | Acknowledgement]:
         return []
     content = path.read_bytes()
     whole = content.rfind(b"\n") + 1
+    # The next record would be appended to the fragment, and make the file unreadable.
     if whole < len(content):
         log.warning("%s: the last record is truncated", path)
         with path.open("r+b") as file:

@@ -1,4 +1,17 @@
-"""Decides whether a starting agent may go on as the previous one, by its flags and the checkpoints."""
+"""Decides whether a starting agent may continue as the previous one, by its flags and the checkpoints.
+
+    no previous agent                   it registers as a new one
+    the flags fit                       it keeps the id, and the tasks unless the host was rebooted
+    they do not fit, after a reboot     it registers as a new one
+    they do not fit, without a reboot   it refuses to start
+
+`--reconfiguration_policy` says what fits (see `compatibility`). Invariants:
+
+- A change of flags that the tasks cannot survive is refused here, before any process is killed. The operator can still
+  start the agent with the previous flags.
+- Reservations and volumes belong to the work directory, not to the id. A new agent inherits them, so they are checked
+  against its flags too.
+"""
 
 from __future__ import annotations
 
@@ -51,18 +64,24 @@ def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
     if recovered.info is None:
         return recovered
     problem = incompatible(flags.reconfiguration_policy, recovered.info, info)
+    # The reboot has ended all tasks, so a refusal would protect nothing, and keep the host out of the cluster.
     if problem and recovered.rebooted:
         log.warning("Falling back to recover as a new agent due to error: %s", problem)
         forget(flags.work_dir)
         return replace(recovered, info=None, frameworks=[])
     if problem:
+        # A new agent would kill the running tasks as orphans.
         raise RecoveryError(f"{problem}\n{_WAYS_OUT}")
+    # An executor whose pid was not yet written down would otherwise count as never started, and be killed.
     find_pids(recovered)
     return replace(recovered, info=msgspec.structs.replace(info, id=recovered.info.id))
 
 
 def _require_disks(info: AgentInfo, recovered: RecoveredState) -> None:
-    """A data disk that has left the flags may be unmounted, and a database would then find its volume empty."""
+    """Raise RecoveryError if a persistent volume is on a disk that the flags no longer have.
+
+    That disk may be unmounted, and a database would then find its volume empty.
+    """
     disks = {kind.disk for kind, _ in Resources.of(info.resources).items()}
     volumes = unclaimed(Resources.of(recovered.resources).persistent_volumes())
     if lost := volumes.filter(lambda kind: kind.disk is not None and kind.disk not in disks):
@@ -72,7 +91,7 @@ def _require_disks(info: AgentInfo, recovered: RecoveredState) -> None:
 
 
 def _require_port(info: AgentInfo, recovered: RecoveredState) -> None:
-    """Executors look for their agent at the port that they were started with."""
+    """Raise RecoveryError if the port changes under running executors, which know only the previous one."""
     if recovered.info is None or recovered.rebooted or recovered.info.port == info.port:
         return
     if any(not run.completed for framework in recovered.frameworks for run in framework.runs):

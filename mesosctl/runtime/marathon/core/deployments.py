@@ -4,6 +4,20 @@
 and restart, dependencies first. `Deployments` walks through the steps. The actions of a step begin together, and the
 next step begins when all of them are done. After a failover all steps are repeated; those that were done are found
 done.
+
+    added      its apps are locked while it is being stored
+    step n     the step's apps are busy until the reconciler reports each of them `done`
+    ended      it has finished or was cancelled; its apps are unlocked, and follow the tree again
+
+Invariants:
+
+- An app is locked by at most one deployment. A forced change cancels the others first.
+- The tree is the target from the start. The lock is what keeps an app from changing before its dependencies: while it
+  lasts, `desired_state` takes the tree's place.
+- A deployment launches and kills nothing itself. It only states what each app should have, so a step can be repeated,
+  and its progress need not be stored.
+- The first step begins once the deployment is stored. Otherwise tasks could be killed for a change that the next leader
+  has never heard of.
 """
 
 from __future__ import annotations
@@ -92,10 +106,12 @@ def _on(name: str, spec: RunSpec) -> Action:
 
 
 def _action(before: RunSpec | None, after: RunSpec, stale: Callable[[RunSpec], bool]) -> str | None:
+    """The action that starts or replaces the instances of an app in the target; None if it needs none."""
     if before is None:
         return "ScaleApplication"
     if before == after:
         return None
+    # A cancelled upgrade can leave instances of another configuration. Mere scaling would keep them.
     if config_version(before) != config_version(after) or stale(after):
         return "RestartApplication"
     return "ScaleApplication" if before.instances != after.instances else None
@@ -110,8 +126,10 @@ def reverted(root: Group, deployment: Deployment, existing: Callable[[RunSpec], 
     for group in walk(deployment.original):
         if find_group(deployment.target, group.id) is None and find_group(root, group.id) is None:
             root = put(root, Group(group.id, dependencies=group.dependencies, version=group.version))
+    # Only this deployment's apps go back. Restoring its whole original tree would undo later changes to others.
     for app_id in deployment.affected:
         earlier, present = before.get(app_id), find_spec(root, app_id)
+        # Volumes cannot shrink or be dropped, so the earlier definition alone could be refused.
         if earlier and present and present.resident:
             earlier = with_kept_volumes(earlier, present, existing(present))
         root = put(root, earlier) if earlier else remove(root, app_id)
@@ -247,11 +265,14 @@ class Deployments:
                 return _before_its_turn(before, after)
             case "StopApplication" if before:
                 return DesiredState(before, 0, remove=True)
+        # A new app gets no instance before its dependencies are up. After a failover it may already have some, and
+        # repeating the first steps must not kill them.
         return DesiredState(_either(before, after), 0, keep=True)
 
     def done(self, app_id: str) -> None:
         """The app has reached its desired state. Begins the next step once all apps of this one have."""
         run = self._lock.get(app_id)
+        # An app that awaits its turn also reaches its desired state. That must not advance the deployment.
         if run is None or app_id not in run.busy:
             return
         run.busy.discard(app_id)
@@ -262,6 +283,7 @@ class Deployments:
             self._next(run)
 
     def _next(self, run: _Run) -> None:
+        """Begin the next step, or finish the deployment after its last one."""
         deployment = run.deployment
         if run.step == len(deployment.steps):
             self._end(run)
@@ -281,6 +303,7 @@ class Deployments:
         for app_id in run.affected:
             if self._lock.get(app_id) is run:
                 del self._lock[app_id]
+                # After a cancellation the app may differ from the tree, and would stay so until the periodic check.
                 self._changed(app_id)
         self._effects.persist((DeploymentRemoved(run.deployment.id),), lambda: None)
 
@@ -289,7 +312,9 @@ class Deployments:
 
 
 def _before_its_turn(before: RunSpec, after: RunSpec | None) -> DesiredState:
-    """An app keeps its instances, but gets none that the deployment would only take away again.
+    """The desired state of an existing app whose step has not begun.
+
+    An app keeps its instances, but gets none that the deployment would only take away again.
 
     This matters in a rollback: `before` is then the failed release, which may never have reached this app.
     """

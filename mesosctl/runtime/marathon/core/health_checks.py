@@ -1,8 +1,24 @@
 """Health checks and readiness checks of instances.
 
-Health checks run by Marathon are probes; those run by agents arrive with task status updates. While a task has never
-been healthy, failures in its grace period do not count. An instance is killed after `maxConsecutiveFailures`; 0 means
-never. Readiness checks are asked while a deployment waits for new instances.
+Marathon runs the health checks HTTP, HTTPS and TCP itself, as probes. Agents run the others, report them in status
+updates, and kill their unhealthy tasks themselves. Each of Marathon's own checks of a task is in one of these states:
+
+    unheard    no probe has come back to this leader yet
+    excused    it has only failed, within its grace period; clients see that, but it has no result
+    alive      its last probe passed; the first one that does ends the grace period
+    failing    its last probe failed; `maxConsecutiveFailures` in a row kill the task, unless that is 0
+
+An instance is unhealthy if one check is failing, and healthy if all are alive. Otherwise its health is unknown.
+
+Invariants:
+
+- A health check has either one timer or one probe under way. A task that hangs cannot make probes pile up.
+- Results belong to a task, so an instance's next task inherits neither health nor failures.
+- Results are not stored. Under a new leader each check is unheard again, and a rolling upgrade does not count on an old
+  instance until it is `heard`.
+
+A readiness check starts when `ready` is first asked about a task, and is repeated until it has passed once. It never
+kills a task.
 """
 
 from __future__ import annotations
@@ -76,7 +92,7 @@ class HealthChecks:
         return tuple(result or watch.excused.get(number) for number, result in enumerate(watch.results))
 
     def healthy(self, instance: Instance) -> bool | None:
-        """None while it is unknown, or without checks."""
+        """Whether the instance passes all its checks; None while that is unknown, or without checks."""
         if isinstance(instance.app, Pod):
             return _pod_healthy(instance)
         results = self.results(instance)
@@ -103,6 +119,7 @@ class HealthChecks:
         """Start the checks of an instance that runs, unless they were started before."""
         if not instance.app.healthChecks or instance.task_id in self._watched:
             return
+        # Times count from the task's start. A new leader probes an old task at once, and grants no new grace period.
         age = self._age(instance)
         started = self._clock.monotonic() - age
         watch = self._watched[instance.task_id] = _Watch(len(instance.app.healthChecks), started)
@@ -110,14 +127,15 @@ class HealthChecks:
             if not run_by_agent(check):
                 watch.unheard.add(number)
                 first = min(check.intervalSeconds, _FIRST_AFTER_SECONDS)  # delaySeconds is for agents, as in Marathon
-                self._later(watch, instance.task_id, number, max(0.0, first - age))
+                self._schedule_probe(watch, instance.task_id, number, max(0.0, first - age))
 
     def status(self, instance: Instance, status: TaskStatus) -> None:
         """Note the result of the check that the agent runs."""
         watch = self._watched.get(instance.task_id)
         number = next((n for n, check in enumerate(instance.app.healthChecks) if run_by_agent(check)), None)
         if watch and number is not None and status.healthy is not None:
-            self._note(instance, watch, number, status.healthy, status.message or "")
+            # The agent applies the grace period and the limit of failures, so neither is applied again here.
+            self._record_result(instance, watch, number, status.healthy, status.message or "")
 
     def forget(self, task_id: str) -> None:
         """The task has ended."""
@@ -129,23 +147,26 @@ class HealthChecks:
         """The result of a health check that Marathon has sent."""
         instance = self._instances.of_task(probe.task_id)
         watch = self._watched.get(probe.task_id)
+        # The task may have ended while the probe was under way.
         if instance is None or instance.task is None or watch is None:
             return
         check = instance.app.healthChecks[probe.number]
-        self._later(watch, probe.task_id, probe.number, check.intervalSeconds)
-        self._hear(instance, watch, probe.number)
+        # These come first: an ignored or excused answer must neither end the checks nor leave an upgrade waiting.
+        self._schedule_probe(watch, probe.task_id, probe.number, check.intervalSeconds)
+        self._mark_heard(instance, watch, probe.number)
         alive = _alive(check, result)
         if alive is None:
             return
         cause = _cause(result)
+        # Counting these failures would kill a slow starter every time, before it could become healthy.
         if not alive and self._in_grace(watch, check, watch.results[probe.number]):
             now = self._clock.now()
             watch.excused[probe.number] = HealthResult(alive=False, last_failure=now, last_failure_cause=cause)
             return
-        self._note(instance, watch, probe.number, alive, cause)
+        self._record_result(instance, watch, probe.number, alive, cause)
         if not alive:
             self._publish(events.failed_health_check(instance, check))
-            self._judge(instance, watch.results[probe.number], check)
+            self._kill_if_over_limit(instance, watch.results[probe.number], check)
 
     def _age(self, instance: Instance) -> float:
         """For how many seconds the task has run. Its start time is the agent's, whose clock may differ."""
@@ -154,10 +175,11 @@ class HealthChecks:
         started = instance.task.started_at
         return launched if started is None else min(launched, max(0.0, self._clock.now() - started))
 
-    def _later(self, watch: _Watch, task_id: str, number: int, seconds: float) -> None:
-        watch.timers[number] = self._clock.after(seconds, lambda: self._ask(task_id, number))
+    def _schedule_probe(self, watch: _Watch, task_id: str, number: int, seconds: float) -> None:
+        watch.timers[number] = self._clock.after(seconds, lambda: self._send_probe(task_id, number))
 
-    def _ask(self, task_id: str, number: int) -> None:
+    def _send_probe(self, task_id: str, number: int) -> None:
+        """Send the probe of one check, or postpone it if the task cannot be probed now."""
         instance = self._instances.of_task(task_id)
         watch = self._watched.get(task_id)
         if instance is None or watch is None:
@@ -165,9 +187,11 @@ class HealthChecks:
         check = instance.app.healthChecks[number]
         target = _check_address(instance, check)
         if target is None:
-            self._hear(instance, watch, number)  # it has no address
+            # Without an address no answer can come, and an upgrade must not wait for one.
+            self._mark_heard(instance, watch, number)
+        # Failed probes would kill an unreachable task before the time that its `unreachableStrategy` allows.
         if target is None or instance.condition is not Condition.RUNNING:
-            self._later(watch, task_id, number, max(1, check.intervalSeconds))
+            self._schedule_probe(watch, task_id, number, max(1, check.intervalSeconds))
             return
         probe = Probe(
             purpose=Purpose.HEALTH,
@@ -184,15 +208,18 @@ class HealthChecks:
         self._effects.probe(probe)
 
     def _in_grace(self, watch: _Watch, check: AppHealthCheck, last: HealthResult | None) -> bool:
+        """Whether a failure is excused: the check has never passed, and its grace period is not over."""
         never = last is None or last.first_success is None
         return never and self._clock.monotonic() < watch.started + check.gracePeriodSeconds
 
-    def _hear(self, instance: Instance, watch: _Watch, number: int) -> None:
+    def _mark_heard(self, instance: Instance, watch: _Watch, number: int) -> None:
+        """Note a check's first answer, and wake the reconciler, which may be waiting for it."""
         if number in watch.unheard:
             watch.unheard.remove(number)
             self._changed(instance.app_id)
 
-    def _note(self, instance: Instance, watch: _Watch, number: int, alive: bool, cause: str) -> None:
+    def _record_result(self, instance: Instance, watch: _Watch, number: int, alive: bool, cause: str) -> None:
+        """Record a result that counts. Only a change is published, or every probe would cause a reconciliation."""
         now = self._clock.now()
         before = self.healthy(instance)
         last = watch.results[number] or HealthResult(alive=False)
@@ -212,7 +239,7 @@ class HealthChecks:
             self._publish(events.instance_health_changed(instance, after))
             self._changed(instance.app_id)
 
-    def _judge(self, instance: Instance, result: HealthResult | None, check: AppHealthCheck) -> None:
+    def _kill_if_over_limit(self, instance: Instance, result: HealthResult | None, check: AppHealthCheck) -> None:
         most = check.maxConsecutiveFailures
         if result and most and result.consecutive_failures >= most:
             reason = result.last_failure_cause or "failed health checks"
@@ -250,7 +277,7 @@ def _container_healthy(task: InstanceTask) -> bool | None:
 
 
 def _alive(check: AppHealthCheck, result: ProbeResult) -> bool | None:
-    """None if the answer is to be ignored."""
+    """Whether a probe has passed; None if its answer is to be ignored."""
     if check.protocol == "TCP" or not result.connected or result.status is None:
         return result.connected and check.protocol == "TCP"
     if check.ignoreHttp1xx and 100 <= result.status < 200:
@@ -284,7 +311,7 @@ class ReadinessChecks:
             if key not in self._results:
                 self._results[key] = ReadinessResult(instance.app_id, check.name, instance.task_id, ready=False)
                 self._of_app.setdefault(instance.app_id, {})[key] = None
-                self._timers[key] = self._clock.after(0, partial(self._ask, key))
+                self._timers[key] = self._clock.after(0, partial(self._send_probe, key))
             ready = ready and self._results[key].ready
         return ready
 
@@ -334,9 +361,9 @@ class ReadinessChecks:
         if ready:
             self._changed(instance.app_id)
         else:
-            self._timers[key] = self._clock.after(check.intervalSeconds, lambda: self._ask(key))
+            self._timers[key] = self._clock.after(check.intervalSeconds, lambda: self._send_probe(key))
 
-    def _ask(self, key: tuple[str, int]) -> None:
+    def _send_probe(self, key: tuple[str, int]) -> None:
         instance = self._instances.of_task(key[0])
         if instance is None:
             return
@@ -344,7 +371,7 @@ class ReadinessChecks:
         index = next((n for n, port in enumerate(instance.app.ports) if port.name == check.portName), None)
         target = _port_address(instance, index) if index is not None else None
         if target is None or instance.condition is not Condition.RUNNING:
-            self._timers[key] = self._clock.after(check.intervalSeconds, lambda: self._ask(key))
+            self._timers[key] = self._clock.after(check.intervalSeconds, lambda: self._send_probe(key))
             return
         probe = Probe(
             purpose=Purpose.READINESS,
@@ -372,6 +399,7 @@ def _check_address(instance: Instance, check: AppHealthCheck) -> tuple[str, int]
         addresses = instance.task.addresses
         return (addresses[0], check.port) if addresses else None
     if check.port is not None:
+        # The address is preferred: a host name that Marathon cannot resolve would get healthy tasks killed.
         return instance.agent.address or instance.agent.host, check.port
     return _port_address(instance, check.portIndex or 0)
 

@@ -1,5 +1,27 @@
-"""The lifecycle of instances: how task status updates from the master change them, and how they are killed and
-replaced."""
+"""The life of an instance: how status updates change it, and how it is killed and replaced.
+
+An instance outlives its tasks. Its condition says where its present task is:
+
+    Scheduled → Provisioned → Staging → Starting → Running → Killing → ended (Failed, Killed, Gone …)
+
+A task can skip conditions, and can become Unreachable and come back. After the times in its app's
+`unreachableStrategy`, an unreachable instance is replaced (UnreachableInactive), and then removed. Its goal says what
+follows when the task has ended:
+
+    Running           Scheduled again, as the next incarnation; after a failure, once the backoff has passed
+    Stopped           Reserved: it keeps its volumes, and waits for `run_again`
+    Decommissioned    removed, and its reservation is released
+
+Invariants:
+
+- An instance has one incarnation at a time, and each has its own task ids. Late news of an earlier task cannot change
+  it.
+- A task that belongs to no instance is killed. So Marathon can give up a task that it cannot reach: it is killed if it
+  ever returns.
+- An update is acknowledged only when its consequences are stored. If the leader dies first, the agent repeats it to the
+  next one.
+- Goals are stored, but kills and timers are not. `resume` derives them from the goal and the condition.
+"""
 
 from __future__ import annotations
 
@@ -123,12 +145,15 @@ class InstanceLifecycle:
         if (adopted := with_running_hostname(instance)) is not instance:
             instance = adopted
             self._instances.put(instance, quiet=True)
+        # The previous leader may have died between storing the goal and killing the task.
         if instance.goal is Goal.DECOMMISSIONED:
             self.stop(instance)
         elif instance.goal is Goal.STOPPED:
             self.kill(instance)
         elif instance.condition is Condition.RUNNING:
             self._health.watch(instance)
+            # Health results are not stored, and `status` ignores a reconciliation that repeats the last one. Without
+            # this, the result of an agent's check would stay unknown.
             if instance.task and instance.task.status:
                 self._health.status(instance, instance.task.status)
         elif instance.condition in _UNREACHABLE:
@@ -148,12 +173,15 @@ class InstanceLifecycle:
             acknowledge()
             return
         task = next(task for task in instance.tasks if task.id == task_id)
+        # A reconciliation can overtake an update. Going back to Staging would let `check_overdue` kill a running task.
         if condition in _NOT_RUNNING_YET and task.started_at is not None:
-            acknowledge()  # it arrived after the news that the task runs
+            acknowledge()
             return
         last = task.status
+        # The answer to a reconciliation has no uuid and needs no acknowledgement. Storing those that bring no news
+        # would rewrite every instance at each reconciliation.
         if last is not None and status.uuid is None and _is_same(last, status):
-            return  # the answer to a reconciliation, and already stored
+            return
         if last is None or last.state is not status.state:
             self._announce_state(instance, status)
             self._note_forced_end(instance, task, status)
@@ -161,7 +189,8 @@ class InstanceLifecycle:
         instance = _with_volume_states(instance, status)
         condition = _condition_of_all(instance)
         if status.state is TaskState.TASK_GONE_BY_OPERATOR and instance.reservation:
-            self._remove(_replace(instance, reservation=None), condition, acknowledge)  # gone with its agent
+            # Its agent will never make another offer, so the instance would wait for its volumes forever.
+            self._remove(_replace(instance, reservation=None), condition, acknowledge)
         elif condition.terminal:
             self._ended(instance, condition, acknowledge)
         else:
@@ -185,6 +214,7 @@ class InstanceLifecycle:
     def kill(self, instance: Instance) -> None:
         """Kill the instance's task; another one follows if its goal is to run. An unreachable instance is given up."""
         if instance.condition in _UNREACHABLE:
+            # No agent could confirm the kill, so a deployment would wait for it indefinitely.
             self._give_up(instance, instance.condition)
         else:
             self.kills.kill(instance)
@@ -238,14 +268,16 @@ class InstanceLifecycle:
                 continue
             waited = self._instances.age(instance.task)
             if instance.condition is Condition.PROVISIONED and waited > self._options.confirm_timeout:
+                # The accept may have been lost. If the task starts after all, it is unknown by then, and is killed.
                 self._ended(instance, Condition.DROPPED, lambda: None)
             elif instance.condition in _NOT_RUNNING_YET and waited > self._options.launch_timeout:
+                # This task exists and holds resources, so the instance waits for its end before it gets another.
                 late = f"not running after {self._options.launch_timeout:g} s"
                 self._crashes.note(instance, CrashKind.NOT_LAUNCHED, late)
                 self.kills.kill(instance)
 
     def _continue(self, instance: Instance, condition: Condition, status: TaskStatus, then: Callable[[], None]) -> None:
-        """The instance has changed and still has a task."""
+        """Store the new condition of an instance that still has a task, then call `then`."""
         now = self._clock.now()
         if instance.condition is Condition.UNREACHABLE_INACTIVE and condition is Condition.UNREACHABLE:
             condition = Condition.UNREACHABLE_INACTIVE
@@ -254,15 +286,18 @@ class InstanceLifecycle:
         if condition is Condition.UNREACHABLE:
             if not same:
                 self._note_loss(changed, EventKind.LOST, "became unreachable")
+            # It was to end anyway, and its kill can no longer be confirmed.
             if changed.goal is not Goal.RUNNING or any(self.kills.pending(task.id) for task in changed.tasks):
                 self._give_up(changed, condition, then)
                 return
             self._instances.put(changed, then, quiet=same)
             self._unreachable.lost(changed)
+            # If its host returns as a new agent, the only sign of that is an offer of its volumes.
             if changed.reservation and not same:
                 self._launcher.look_for_reservation()
             return
         self._unreachable.found(instance.id)
+        # The task was launched on the reservation, so that exists. From now on the instance is bound to it.
         if changed.reservation and not changed.reservation.confirmed:
             changed = _replace(changed, reservation=_replace(changed.reservation, confirmed=True))
         self._instances.put(changed, then, quiet=same)
@@ -271,10 +306,11 @@ class InstanceLifecycle:
         self._health.status(changed, status)
 
     def _ended(self, instance: Instance, condition: Condition, then: Callable[[], None]) -> None:
-        """The task has ended. The instance waits for its next task, the next incarnation, unless it is to be
-        removed."""
+        """Handle the end of all its tasks: the instance becomes its next incarnation, or is removed."""
+        # An unconfirmed reservation may never have been made, and the instance would wait forever for its offer.
         kept = instance.reservation if instance.reservation and instance.reservation.confirmed else None
         stays = instance.goal is Goal.RUNNING or (instance.goal is Goal.STOPPED and (kept or instance.hold))
+        # An inactive instance has already been replaced. Another task for it would be one too many.
         if not stays or instance.condition is Condition.UNREACHABLE_INACTIVE:
             self._remove(instance, condition, then)
             return
@@ -282,6 +318,7 @@ class InstanceLifecycle:
         self._note_outside_cause(instance, condition)
         self._forget(instance)
         now = self._clock.now()
+        # A requested kill causes no backoff. Exiting with 0 does, or a short command would restart without pause.
         if condition in _FAILURES or any(map(_killed_as_unhealthy, instance.tasks)):
             self._launcher.failed(instance.app)
         self._crashes.ended(instance)
@@ -333,6 +370,7 @@ class InstanceLifecycle:
 
     def _give_up(self, instance: Instance, condition: Condition, then: Callable[[], None] = lambda: None) -> None:
         """Stop waiting for the instance's task. Its reservation, if any, may be offered again."""
+        # Removing the instance would release its volumes, and destroy the data when the agent returns.
         if instance.reservation and instance.goal is not Goal.DECOMMISSIONED:
             self._ended(instance, condition, then)
         else:
@@ -345,6 +383,7 @@ class InstanceLifecycle:
             self._publish(events.unknown_instance_terminated(instance_id, app_id, condition))
             self._launcher.look_for_unknown_reservation()
         elif status.state not in (TaskState.TASK_UNREACHABLE, TaskState.TASK_LOST, TaskState.TASK_KILLING):
+            # This kill is not queued. If it is lost, the next reconciliation reports the task again.
             self._effects.kill(task_id, status.agent_id.value if status.agent_id else None, None)
 
     def _deactivate(self, instance_id: str) -> None:
@@ -408,6 +447,12 @@ class KillQueue:
 
     Apps take turns, and a kill that had to be repeated makes room for the next: tasks that are slow to end delay no
     other app's release for long.
+
+    A task passes through these stages, and `ended` takes it out of any of them:
+
+        leaving    only if an ingress or a VIP serves it: they get time to stop sending it requests
+        waiting    for one of the `kill_chunk` places
+        sent       again every `kill_retry` seconds, because Mesos may lose a kill; once repeated, it needs no place
     """
 
     def __init__(
@@ -441,6 +486,7 @@ class KillQueue:
 
     def kill(self, instance: Instance) -> None:
         """Kill the instance's present tasks, except those that are being killed already."""
+        # A second request must not cut the notice short.
         if instance.task_id in self._leaving:
             return
         if self._is_served(instance) and not self.pending(instance.task_id):
@@ -534,6 +580,7 @@ class UnreachableTimers:
         strategy = instance.app.unreachableStrategy
         if strategy == "disabled" or instance.id in self._timers:
             return
+        # The times count from the loss of the agent, so a change of leader does not start them again.
         gone = self._seconds_gone(instance)
         for seconds, act in (
             (strategy.inactiveAfterSeconds, self._deactivate),

@@ -2,6 +2,26 @@
 
 Each offer is shown to the waiting apps in turn, and launches one instance at a time. Offers that arrive together take
 turns as well, until nothing waits or fits, so that instances spread over the agents.
+
+The queue is not stored. It consists of the instances that are Scheduled, should run and are not held, so a new leader
+has it as soon as it has loaded them. A launch has four steps:
+
+    enqueue    an instance waits; offers are revived once its app's backoff allows
+    match      it fits an offer, and becomes Provisioned in memory
+    store      it is written, with the ids of its tasks and its reservation
+    accept     the master is told to reserve and to launch
+
+Invariants:
+
+- The store knows a task or a reservation before the master does. A new leader kills the tasks and releases the
+  reservations that it does not know.
+- Every offer is accepted or declined. One that is kept is withheld from all other frameworks.
+- Whatever needs an offer asks for a revive. The master sends nothing while offers are suppressed, and holds back what
+  was declined.
+- An app that cannot be launched does not hold up the others: it is skipped, and its exceptions are contained.
+
+Requests and status updates can run at every `yield`. That is why an offer's turns are ids, which are looked up when
+their turn comes.
 """
 
 from __future__ import annotations
@@ -153,16 +173,19 @@ class Launcher:
         self._unneeded.pop(reservation.id, None)
 
     def look_for_reservation(self) -> None:
-        """Only an offer shows that a stranded instance's host is back as a new agent, or frees an abandoned site."""
+        """Ask for offers. Only they show that a stranded instance's host is back, or can free an abandoned site."""
         self._want_offers()
 
     def look_for_site(self) -> None:
-        """An instance waits for volumes without a task."""
+        """Ask for offers, because an instance waits for volumes without a task."""
         self._want_offers()
 
     def look_for_unknown_reservation(self) -> None:
-        """A task without an instance has ended, as after a restore. Its volumes are released now, and not whenever
-        offers are next wanted. A pod's executor holds them a little longer than its tasks, hence the second revive."""
+        """Ask for offers, because a task without an instance has ended, as after a restore.
+
+        Its volumes are then released now, and not whenever offers are next wanted. A pod's executor holds them a little
+        longer than its tasks, hence the second revive.
+        """
         if self._options.principal:
             self._want_offers()
             self._clock.after(_EXECUTOR_EXIT_SECONDS, self._want_offers)
@@ -178,6 +201,7 @@ class Launcher:
         self._framework_id, self.matcher.region = framework_id, region
         self._connected, self._suppressed = True, False
         self._revives.reset()
+        # Requests for offers were dropped while there was no connection, so everything that waits asks again.
         for app_id in self._instances.waiting():
             self.enqueue(self._next_app(app_id))
         if self._seeks_reservations():
@@ -248,7 +272,7 @@ class Launcher:
         return self.matcher.roles(app)
 
     def _delayed_until(self, app: RunSpec) -> float:
-        """Seconds since the epoch; 0 without a delay."""
+        """The end of the app's backoff in seconds since the epoch; 0 without one."""
         until = self._backoff.until(app)
         return self._clock.now() + until - self._clock.monotonic() if until else 0.0
 
@@ -301,7 +325,8 @@ class Launcher:
             self._suppress_if_idle()
 
         def answered() -> None:
-            # A revive does not cover the offers that Marathon held at that moment.
+            # Without another revive, instances would wait for the rest of these offers: after a full batch, and after a
+            # revive that was sent while Marathon still held them.
             if (not launches_left or self._revives.sent != revives_before) and not self._suppressed:
                 self._want_offers()
             self._revives.answered(len(unused))
@@ -323,7 +348,7 @@ class Launcher:
         return bool(self._unneeded or instances.stranded or instances.needing_site or self.resizer.wants_offers)
 
     def _decline(self, offers: Sequence[Offer]) -> None:
-        """An agent under maintenance is refused only until its window closes."""
+        """Decline offers. An agent under maintenance is refused only until its window closes."""
         longest, now = self._options.decline_seconds, self._clock.now()
         by_seconds: dict[float, list[Offer]] = {}
         for offer in offers:
@@ -332,11 +357,13 @@ class Launcher:
             self._effects.decline(declined, seconds)
 
     def _begin(self, offer: Offer) -> _OfferUse:
+        """Prepare an offer for launches: confirm, resize and release the reservations in it."""
         self._first += 1
         remaining = RemainingOffer.of(offer, self._framework_id)
         self._confirm_spares(remaining)
         remaining, resizing = self.resizer.use(remaining, self._framework_id, _OPERATIONS_PER_OFFER)
         turns = deque(self._instances.waiting())
+        # In a full cluster, the first app in the queue would otherwise take everything that becomes free.
         turns.rotate(-self._first % len(turns) if turns else 0)
         return _OfferUse(
             remaining=remaining,
@@ -346,11 +373,12 @@ class Launcher:
         )
 
     def _confirm_spares(self, remaining: RemainingOffer) -> None:
-        """An offer proves that a spare site exists. It becomes the site of an instance that has none."""
+        """Confirm the spare sites that an offer shows. Unless its instance is moving, a spare becomes its site."""
         for reservation_id, resources in remaining.reserved.items():
             instance = self._instances.with_spare(reservation_id)
             if instance is None or instance.spare is None or not instance.needs_site:
                 continue
+            # The reservation alone is not enough: a client will copy data into the volumes of a confirmed site.
             if find_volumes(resources, instance.spare.reservation) is None:
                 continue
             reservation = _replace(instance.spare.reservation, confirmed=True)
@@ -372,6 +400,7 @@ class Launcher:
         """Reserve volumes for one instance without launching it. Returns whether there was one that fits."""
         while use.site_turns and not use.is_full:
             instance = self._instances.needing_site.get(use.site_turns.popleft())
+            # A new reservation shows only in a later offer. Until then, every offer would get another one.
             if instance is None or (instance.spare and instance.spare.reservation.id in self._unconfirmed):
                 continue
             with self.faults.contained(instance.app_id, "reserve its volumes"):
@@ -383,10 +412,12 @@ class Launcher:
         app, remaining = self._definition(instance), use.remaining
         if not _may_go_to(instance, remaining.agent):
             return False
+        # The instance must not count against its own constraints, or `rack UNIQUE` would forbid a move within a rack.
         own = Counter(site.agent for site in (instance.site, instance.spare) if site)
         match = self.matcher.match(app, remaining, self._instances.agents(app.id) - own, self._clock.now())
         if not isinstance(match, Match):
             return False
+        # Each attempt has its own id. One that was taken for lost and appears after all is then released as unknown.
         reservation_id = f"{safe_id(app.id)}.{uuid.UUID(int=self._random.getrandbits(128), version=4)}"
         reservation, match, operations = self._reserve(reservation_id, app, match)
         reserving = _replace(instance, spare=ReservationSite(match.agent, reservation))
@@ -404,15 +435,17 @@ class Launcher:
             self._want_offers()
 
     def _launch_one(self, use: _OfferUse) -> _Attempts:
-        """Launch one instance on an offer."""
+        """Launch one instance on an offer. An app loses its turn on this offer unless `_launch` gives it another."""
         if len(use.launched) == self._options.max_instances_per_offer or use.is_full:
             use.turns.clear()
         for _ in range(len(use.turns)):
             app_id = use.turns.popleft()
+            # The owner of a reservation in this offer goes first, or it would wait behind one whose agent is down.
             instance = self._instances.next_waiting(app_id, use.remaining.reserved)
             if instance is None:
                 continue
             app = self._definition(instance)
+            # Offers also come for other apps, and must not let a crashing one restart early.
             if self._backoff.until(app) > self._clock.monotonic():
                 continue
             if self._reviews.of(app).defect or self.faults.is_paused(app_id):
@@ -434,7 +467,8 @@ class Launcher:
         placed = self._instances.agents(app.id) if app.constraints else ()
         match = self.matcher.match(app, remaining, placed, now, instance.reservation)
         if not isinstance(match, Match):
-            if not use.launched:  # otherwise it is not the whole offer any more
+            # Only a whole offer is recorded. What other launches have left of it would suggest too small an agent.
+            if not use.launched:
                 attempt.unused(app, remaining, match, now)
             if match == (Reason.CONSTRAINT,) and any(rule.operator == "GROUP_BY" for rule in app.constraints):
                 use.turns.append(app.id)  # it may fit once other groups have grown
@@ -447,6 +481,7 @@ class Launcher:
         if instance.hostname is None and has_lasting_hostname(app):
             instance = named(instance, app, self._instances.of_app(app.id))
         launch = self._operation(app, instance, match, secrets)
+        # Neither the instance nor the offer has changed so far, so a definition that raises leaves no half launch.
         use.launched.append(self._provision(instance, app, match))
         attempt.used(remaining.agent.id, now)
         use.remaining = remaining._replace(pool=match.left)
@@ -457,7 +492,7 @@ class Launcher:
         return True
 
     def _secret_values(self, app: RunSpec) -> SecretValues | None:
-        """None if a secret is unavailable. The app then asks for offers again as soon as it is back."""
+        """The values of the app's secrets, or None if one is unavailable. The app asks for offers once it is back."""
         try:
             return self._secrets.resolve(app)
         except UnavailableSecretError:
@@ -496,6 +531,7 @@ class Launcher:
         """Release reservations without an instance. One may be offered in parts, its volumes with the last of them."""
         for id, resources in remaining.reserved.items():
             if not self._instances.reserves(id):
+                # Until the volumes have been offered, the entry keeps Marathon from suppressing offers.
                 if id in self._unneeded and find_volumes(resources, self._unneeded[id]) is not None:
                     del self._unneeded[id]
                 yield from release_operations(resources)
@@ -544,11 +580,14 @@ class Launcher:
             task=tasks[0],
             others=tasks[1:],
         )
+        # This takes it out of the queue before it is stored, so the next offer cannot launch it again, and constraints
+        # already count it.
         self._instances.note(provisioned)
         return provisioned
 
 
 def _may_go_to(instance: Instance, agent: TaskAgent) -> bool:
+    """Whether a spare site may be on this agent. Hosts are compared, because a host can return as a new agent."""
     if instance.move is None:
         return True
     is_its_own = instance.agent is not None and instance.agent.host == agent.host
@@ -596,6 +635,7 @@ class LaunchDelays:
         """Count a failure. Returns the earliest time of the next launch."""
         last = self._delays.get(_key(app))
         longest = float(app.maxLaunchDelaySeconds)
+        # After a long quiet time the delay starts over, or rare failures would add up to the longest one.
         if last is None or now > last.until + longest:
             seconds = float(app.backoffSeconds)
         else:

@@ -3,6 +3,23 @@
 `reconcile` is a pure function without memory, called after every change, so that a new leader simply continues. The
 rules of a rolling upgrade are those of Marathon's docs/deployments.md: of `instances`, at least the fraction
 `minimumHealthCapacity` stays healthy, and at most the fraction `maximumOverCapacity` runs in addition.
+
+The instances of an app are sorted into these sets:
+
+    staying    should run, whether or not they have a task yet
+      old      of another configuration, during an upgrade; `serving` if they run and are not known to be unhealthy
+      new      the others; `ready` once they run and have passed their checks
+    leaving    should not run, but their tasks have not ended yet
+
+Suspended instances are in none of them. Nor are those that were replaced as unreachable, unless they are old.
+
+Invariants:
+
+- An instance is staying from the moment it is queued, and no longer once it is told to stop. So the next call does not
+  launch or kill for the same reason again.
+- An upgrade kills a serving instance only if the other serving ones and the ready ones make up the minimum. A release
+  that never becomes ready therefore stops there. `giving_way` has the exception, for an app without room.
+- An upgrade launches nothing beyond the maximum, and leaving instances count towards that.
 """
 
 from __future__ import annotations
@@ -85,10 +102,12 @@ def reconcile(desired: DesiredState, instances: Sequence[Instance], view: Health
 def _scale(
     desired: DesiredState, staying: list[Instance], leaving: list[Instance], view: HealthView
 ) -> ReconcileResult:
+    """The actions that bring an app to its number of instances, without replacing any."""
     missing = desired.count - len(staying)
     if desired.keep:
         return ReconcileResult(max(0, missing), (), missing <= 0)
     kill = select(desired.app, staying, -missing, desired.kills, view.healthy) if missing < 0 else ()
+    # Only this deployment's instances must be ready. One that was unhealthy before must not block scaling.
     done = not missing and not leaving and all(view.ready(i) for i in staying if _is_awaited(desired, i))
     return ReconcileResult(max(0, missing), kill, done)
 
@@ -112,6 +131,7 @@ def _replace(
     ready = sum(view.ready(i) for i in new)
     serving: list[Instance] = []
     kill: list[Instance] = []
+    # Old instances that do not serve go at once. Otherwise a broken release could leave no room for its repair.
     for instance in old:
         serves = instance.condition is Condition.RUNNING and view.healthy(instance) is not False
         (serving if serves else kill).append(instance)
@@ -121,10 +141,12 @@ def _replace(
     surplus_new = len(new) - desired.count
     if excess > 0:
         kill += select(desired.app, serving, excess, desired.kills, view.healthy)
+    # The successor could not start in its reservation, so stopping the running task would only cause an outage.
     if desired.lacks_room:
         kill = [instance for instance in kill if instance.condition is not Condition.RUNNING]
     if surplus_new > 0:
         kill += select(desired.app, new, surplus_new, desired.kills, view.healthy)
+    # Tasks that are being killed still hold their resources. Old instances that are only queued hold none.
     there = sum(i.condition is not Condition.SCHEDULED for i in old) + len(new) + len(leaving)
     return ReconcileResult(max(0, min(desired.count - len(new), most - there)), tuple(kill), False)
 
@@ -132,10 +154,13 @@ def _replace(
 def capacity(desired: DesiredState) -> tuple[int, int]:
     """The minimum of serving instances during an upgrade, and the maximum of existing ones."""
     strategy = desired.app.upgradeStrategy
+    # Without rounding, 100 * 0.07 is slightly more than 7, and would become 8.
     least = math.ceil(round(desired.count * strategy.minimumHealthCapacity, 6))
     if desired.app.resident:
+        # An additional instance would have empty volumes. Each is replaced in place, so one must be allowed to stop.
         return min(least, desired.count - 1), desired.count
     most = desired.count + math.floor(round(desired.count * strategy.maximumOverCapacity, 6))
+    # If no instance may stop and none may be added, the upgrade could never begin.
     return least, max(most, least + 1) if most <= least else most
 
 

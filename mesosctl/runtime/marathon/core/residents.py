@@ -49,7 +49,10 @@ class ResidentConflict(Refusal):
 
 
 class ResidentInstances:
-    """`is_healthy` says whether a running instance passes its checks. Methods raise ResidentConflict."""
+    """The steps of holds and moves.
+
+    `is_healthy` says whether a running instance passes its checks. Methods raise ResidentConflict.
+    """
 
     def __init__(
         self,
@@ -114,10 +117,13 @@ class ResidentInstances:
 
     def hold(self, instance: Instance, hold: Hold, incarnation: int | None = None) -> None:
         """Kill the task and start no other, or renew that. With `incarnation`, only if no task has started since."""
+        # With two holders, the first to finish would start the task while the other is still copying.
         if instance.hold and instance.hold.reason != hold.reason:
             raise ResidentConflict(instance, f"is already held for {instance.hold.reason}")
+        # Marathon would only give the task up, and it could still be writing during the copy.
         if instance.condition is Condition.UNREACHABLE:
             raise ResidentConflict(instance, "is unreachable, so its task cannot be stopped")
+        # A renewal may arrive after the lease has expired. The client must then learn that its copy is out of date.
         if incarnation is not None:
             _require_unused_since(instance, incarnation)
         self._renew(instance.id, hold)
@@ -155,7 +161,7 @@ class ResidentInstances:
             self._leases[instance_id] = self._clock.after(hold.seconds, lambda: self._expire(instance_id))
 
     def _expire(self, instance_id: str) -> None:
-        """The client is gone, so it will not fill a spare site either."""
+        """End a hold that was not renewed. Its client is gone, so a move that has not switched is abandoned too."""
         del self._leases[instance_id]
         if instance := self._instances.get(instance_id):
             is_abandoned = _stage(instance) in (MoveStage.PLACING, MoveStage.RESERVED)
@@ -180,6 +186,7 @@ class ResidentInstances:
     def switch(self, instance: Instance, incarnation: int, agent_id: str) -> None:
         """Use the copy on this agent from now on. `incarnation` is the one for which it was made."""
         stage, site, spare = _stage(instance), instance.site, instance.spare
+        # The client may repeat a request whose answer was lost.
         if stage is MoveStage.SWITCHED and site and site.agent.id == agent_id:
             return
         _require_unused_since(instance, incarnation)
@@ -187,6 +194,7 @@ class ResidentInstances:
             raise ResidentConflict(instance, f"has no spare volumes on the agent {agent_id}")
         if site and not _volume_names(site) <= _volume_names(spare):
             raise ResidentConflict(instance, "has got another volume since its move began")
+        # One record has both the switch and the end of the hold, so no leader finds only one of them.
         self._put_released(_replace(_swapped(instance), move=Relocation(switched_at=incarnation), crashes=None))
 
     def finish(self, instance: Instance) -> None:
@@ -195,6 +203,7 @@ class ResidentInstances:
             return
         if _stage(instance) is not MoveStage.SWITCHED:
             raise ResidentConflict(instance, "still uses its old volumes")
+        # The original is kept until the copy has proved usable. A suspended instance has no task to prove that.
         if not self._is_ready(instance) and not instance.suspended:
             raise ResidentConflict(instance, "is not healthy on its new volumes")
         self._abandon_spare(instance)
@@ -204,6 +213,7 @@ class ResidentInstances:
         if instance.move is None:
             return
         if instance.move.switched_at is not None:
+            # Returning would silently discard whatever was written to the copy.
             if not _can_return(instance):
                 raise ResidentConflict(instance, "has run on the copy, so its old volumes are out of date")
             instance = _swapped(instance)
