@@ -2,7 +2,7 @@
 
 Copies differ, because a server may be down during a run, and a control machine caches the last one that it saw.
 
-- Revocations, revoked keys and retired ids only accumulate. Any two copies can be merged, and none takes one back.
+- Revocations, revoked keys and retired ids only accumulate. Any two copies can be merged, and no entry is ever lost.
 - Members come and go, so each copy lists all `changes` of them. A copy is behind another if that one has all its
   changes. If each has a change that the other lacks, they have diverged, and only the operator can say what is right.
 """

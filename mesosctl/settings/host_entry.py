@@ -47,7 +47,7 @@ def parse(text: str) -> HostEntry:
         raise Wrong("this is a range; give a single host")
     if line := re.fullmatch(r"#?server\.[0-9]+=(.+:[0-9]+:[0-9]+)", text):
         raise Wrong("a list has no ZooKeeper ids: the hosts record them", line[1])
-    if _is_ipv6(text.rpartition("=")[2].rpartition("@")[2]):  # its last groups are no ports
+    if _is_ipv6(text.rpartition("=")[2].rpartition("@")[2]):  # its last groups are not ports
         text = re.sub(r"[^=@]+$", r"[\g<0>]", text)
     match = re.fullmatch(_ENTRY, text)
     ports = [int(match[part]) for part in ("port", "peer", "election") if match[part]] if match else []

@@ -232,7 +232,7 @@ class ListOf(Kind):
         return tuple(values)
 
     def items(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> list[nodes.Node] | None:
-        """The nodes of the values, or None after reporting that this is no list."""
+        """The nodes of the values, or None after reporting that this is not a list."""
         if isinstance(node, nodes.Sequence):
             return node.items
         if isinstance(node, nodes.Scalar) and not node.null:

@@ -112,7 +112,7 @@ def _try_alone(answers: _Answers, host: str, works: Callable[[str], bool], ask: 
         if not answer:
             break
         if answer == rejected:
-            # Typed twice, so it is no typo. This host may be the odd one, and must not shut out the others.
+            # Typed twice, so it is not a typo. This host may be the odd one, and must not shut out the others.
             answers.untried = answer
             break
         answers.untried = ""

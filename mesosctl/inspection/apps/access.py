@@ -62,7 +62,7 @@ class AppAccess:
 
     @property
     def doubts(self) -> tuple[str, ...]:
-        """An app that asks for no URL fails no release by answering at none. It is not known to work, either."""
+        """A warning if the app answers at none of its URLs. It asked for none, so its release does not fail."""
         closed = [url for url in self.urls if url.reason == UrlReason.TASKS_UNREACHABLE]
         if not closed or self.served or self.unserved:
             return ()

@@ -210,7 +210,7 @@ class AppsRelease:
 
 
 def completed_rollback(cause: MesosctlError, lines: Sequence[str]) -> MesosctlError:
-    """The error of a failed release, with a line for each thing that was taken back."""
+    """The error of a failed release, with a line for each thing that was rolled back."""
     is_timeout = isinstance(cause, DeploymentError) and not isinstance(cause, ReleaseFailed)
     what = "\n  ".join([cause.what, *lines])
     return MesosctlError(what, where=cause.where, fix=None if is_timeout else cause.fix)  # its fix is to keep waiting

@@ -1,4 +1,4 @@
-"""The requests that carry out a release, and those that take it back.
+"""The requests that carry out a release, and those that roll it back.
 
 All apps go into one deployment, which Marathon accepts or refuses as a whole and orders by their dependencies. Each
 pod needs its own, so a plan with dependencies on or of pods has several waves.
@@ -35,7 +35,7 @@ Sent = tuple[Deployment, Sequence[SpecChange]]
 
 
 class ReleaseRequests:
-    """Every method raises any refusal of Marathon; `has_changed` then says whether there is something to take back."""
+    """Every method raises any refusal of Marathon; `has_changed` then says whether there is something to roll back."""
 
     def __init__(self, marathon: MarathonClient, plan: ReleasePlan, *, force: bool, creates_only: bool) -> None:
         self._marathon = marathon

@@ -60,7 +60,7 @@ class Version(msgspec.Struct, frozen=True):
 
 
 class Writer:
-    """Writes a file: the content at once, and then the streams, one after the other. Methods raise OSError."""
+    """Writes a file: the content at once, and then the streams, one at a time. Methods raise OSError."""
 
     def __init__(self, file: BinaryIO, content: bytes, passphrase: Secret, *, has_streams: bool = False) -> None:
         from cryptography.hazmat.primitives.ciphers.aead import AESGCM

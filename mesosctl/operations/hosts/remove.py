@@ -222,7 +222,7 @@ def depart(context: Context, plan: Departure, timeout: float, meter: Meter) -> N
 
 
 def abandon(context: Context, plan: Departure) -> None:
-    """Go on without a lost host."""
+    """Continue without a lost host."""
     host = plan.host
     names = volume_moves.hostnames(context.cluster, host)
     try:

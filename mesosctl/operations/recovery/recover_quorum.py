@@ -146,7 +146,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
 
     def apply(self, plan: Rebuild, context: Context) -> Outcome:
         after = context.with_inventory(plan.inventory).accepting(*OVERRIDDEN)
-        # One run each: a host that fails drops out of a run, and the others must not go on without it.
+        # One run each: a host that fails drops out of a run, and the others must not continue without it.
         run_steps(after, [Step(tasks.stage("prepare"), _prepared), *_software(after)], AGAIN)
         run_steps(after, stop("marathon", "mesos-master", "zookeeper"), AGAIN)
         if not plan.resumed:

@@ -1,6 +1,6 @@
 """The checks of changed agents that need the master: what is in use on them, and whether they are drained.
 
-The safety checks have already refused what would lose tasks or volumes, so a run goes on if no master answers. It may
+The safety checks have already refused what would lose tasks or volumes, so a run continues if no master answers. It may
 be the run that repairs them.
 """
 

@@ -400,7 +400,7 @@ class Agent:
     # Recovery
 
     def recover(self, found: RecoveredState) -> None:
-        """Go on as the previous agent, if there was one. Called before anything else.
+        """Continue as the previous agent, if there was one. Called before anything else.
 
         Executors that are still running are `missing` until they have subscribed again or timed out.
         """

@@ -50,7 +50,7 @@ class Effects:
         try:
             await self._scheduler.operate(offers, operations, refuse_seconds=refuse_seconds)
         except RefusedError:
-            await self._scheduler.decline(offers, refuse_seconds=refuse_seconds)  # or Marathon would keep them for ever
+            await self._scheduler.decline(offers, refuse_seconds=refuse_seconds)  # or Marathon would keep them forever
             raise
 
     def decline(self, offers: Sequence[Offer], refuse_seconds: float) -> None:

@@ -47,7 +47,7 @@ class Prober:
         self._begin_next()
 
     def _begin_next(self) -> None:
-        # The core's timers go on until the program ends.
+        # The core's timers keep running until the program ends.
         while not self._session.closed and (turn := self._slots.take()):
             task = asyncio.create_task(self._run(*turn))
             self._running.add(task)

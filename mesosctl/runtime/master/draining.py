@@ -64,7 +64,7 @@ class Draining:
         return self._restrict(agent_id, Restriction(DrainInfo(DrainState.DRAINING, config)))
 
     def deactivate(self, agent_id: str) -> RegistryChange:
-        """DEACTIVATE_AGENT: no offers, but its tasks go on. Raises Refusal (400)."""
+        """DEACTIVATE_AGENT: no offers, but its tasks keep running. Raises Refusal (400)."""
         self._check_known(agent_id)
         return self._restrict(agent_id, self._restrictions.get(agent_id, Restriction()))
 

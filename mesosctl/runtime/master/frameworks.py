@@ -275,7 +275,7 @@ class Frameworks:
         self._state.emit(CloseScheduler(stream))
 
     def _take_offers(self, framework: Framework) -> None:
-        """Take back the offers of a framework without telling its scheduler, which is gone."""
+        """Withdraw the offers of a framework without telling its scheduler, which is gone."""
         for offer in [*framework.offers.values()]:
             self._offers.give_back(offer)
 

@@ -1,4 +1,4 @@
-"""Makes offers of what the allocator allocates, and takes them back.
+"""Makes offers of what the allocator allocates, and rescinds them.
 
 The allocator counts offered resources as the framework's until the offer is accepted, declined, rescinded or timed out.
 It runs every `allocation_interval`; at the end of the current turn of the event loop, if agents or frameworks come or

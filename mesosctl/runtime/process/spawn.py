@@ -43,7 +43,7 @@ class Preparation(msgspec.Struct, frozen=True):
     cgroups: tuple[str, ...] = ()
     """Directories of the groups to join."""
     rlimits: tuple[tuple[int, int, int], ...] = ()
-    """As setrlimit(2) takes them: which, soft, hard; -1 is no limit."""
+    """As setrlimit(2) takes them: which, soft, hard; -1 means unlimited."""
     mounts: tuple[Mount, ...] = ()
     """They are mounted in a new mount namespace."""
     pid_namespace: bool = False

@@ -232,7 +232,7 @@ class AppCheck(msgspec.Struct, frozen=True):
 
 
 class ReadinessCheck(msgspec.Struct, frozen=True):
-    """A check that a new instance must pass before a deployment goes on. Times are in seconds."""
+    """A check that a new instance must pass before a deployment continues. Times are in seconds."""
 
     name: str = "readinessCheck"
     protocol: Literal["HTTP", "HTTPS"] = "HTTP"

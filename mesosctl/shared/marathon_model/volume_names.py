@@ -40,7 +40,7 @@ def with_volume_names_of(old: App, new: App) -> App:
     mounts = (AppVolume(name, "RW", hostPath=names[name]) for name in after if after[name] == name != names[name])
     volumes = (*(_renamed(volume, names) for volume in new.volumes), *mounts)
     if sorted(map(repr, volumes)) == sorted(map(repr, old.volumes)):
-        volumes = old.volumes  # their order alone is no reason to restart
+        volumes = old.volumes  # a different order alone must not cause a restart
     return replace(new, container=replace(new.container, volumes=volumes))
 
 

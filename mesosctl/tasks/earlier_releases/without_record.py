@@ -1,4 +1,4 @@
-"""What releases without a record know about a cluster. They may go on changing it until an upgrade is finalized."""
+"""What releases without a record know about a cluster. They may keep changing it until an upgrade is finalized."""
 
 from __future__ import annotations
 

@@ -77,7 +77,7 @@ def changes(cluster: Cluster, record: Record, author: Author) -> Iterator[Record
 
 
 def undone(cluster: Cluster, record: Record, facts: Mapping[str, Facts], machine: str) -> Iterator[RecordedChange]:
-    """The changes of other control machines that the inventory would take back, as an old checkout does."""
+    """The changes of other control machines that the inventory would revert, as an old checkout does."""
     explained = {*cluster.lost_hosts, *moved(cluster, facts)}
     for planned in changes(cluster, record, Author(user="")):
         if planned.address in explained:

@@ -1,4 +1,4 @@
-"""Refuses an inventory that would drop a member which is still at work, or take back a colleague's change."""
+"""Refuses an inventory that would drop a member which is still at work, or revert a colleague's change."""
 
 from __future__ import annotations
 

@@ -81,7 +81,7 @@ class Containerizer(Protocol):
         """Check whether this containerizer runs such containers."""
 
     async def launch(self, executor: ExecutorRecord, environment: Mapping[str, str]) -> None:
-        """Launch an executor, whose sandbox exists already. Raises LaunchError. May be cancelled."""
+        """Launch an executor, whose sandbox already exists. Raises LaunchError. May be cancelled."""
 
     def update(self, executor: ExecutorRecord) -> None:
         """Set the limits to the resources that the executor has now."""

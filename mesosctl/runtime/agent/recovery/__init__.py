@@ -1,7 +1,7 @@
-"""Recovery: a starting agent goes on as the previous one, whose executors are still running.
+"""Recovery: a starting agent continues as the previous one, whose executors are still running.
 
 1. `take_over` reads the checkpoints (`checkpoint_reader`) and checks that the flags still fit them (`compatibility`).
-2. `Agent.recover` puts the tasks back into the task registry (`restore`) and watches their executors (`adopted`).
+2. `Agent.recover` puts the tasks back into the task registry (`restore`) and watches their executors (`adopt`).
 3. `kill_orphans` kills the processes that belong to no executor (`processes`).
 
 Until then `RecoveryGate` keeps clients waiting. What is written down, and when, is in `agent/checkpoint.py` and

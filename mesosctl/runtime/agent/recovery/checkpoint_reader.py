@@ -59,7 +59,7 @@ _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 
 
 class RecoveryError(Exception):
-    """This agent cannot go on as the previous one. The message says why, and what to do."""
+    """This agent cannot continue as the previous one. The message says why, and what to do."""
 
 
 @dataclass

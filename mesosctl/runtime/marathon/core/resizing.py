@@ -202,9 +202,9 @@ class Resizer:
         return fit.free, operations
 
     def _observed(self, instance: Instance, idle: Sequence[Resource]) -> Instance | None:
-        """The instance with the volumes that an offer shows. None if the offer is no reason to act."""
+        """The instance with the volumes that an offer shows. None if the offer calls for no action."""
         if instance.task:
-            # The offer of what a task has freed may arrive before the news of its end. That is no surplus.
+            # The offer of what a task has freed may arrive before the news of its end. That is not a surplus.
             has_ended = any(volume.id in volumes_by_id(idle) for volume in recorded_volumes(instance))
             may_have_ended_in_part = isinstance(instance.app, Pod) and instance.id not in self._resizes
             return None if has_ended or may_have_ended_in_part else instance

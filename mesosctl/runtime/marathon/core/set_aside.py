@@ -1,4 +1,4 @@
-"""Apps, pods and jobs that Marathon cannot act on. They are kept and can be changed or deleted; the others go on.
+"""Apps, pods and jobs that Marathon cannot act on. They are kept and can be changed or deleted; others are unaffected.
 
 Some are known from their definition, which an earlier release has accepted. Others raise an exception when Marathon
 works on them, which would otherwise end it, and every leader after it.
