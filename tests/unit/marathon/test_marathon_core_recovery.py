@@ -163,6 +163,15 @@ def test_its_replacement_waits_from_the_moment_that_it_is_inactive() -> None:
     assert sorted(world.conditions("/sleep")) == [Condition.SCHEDULED, Condition.UNREACHABLE_INACTIVE]
 
 
+def test_a_second_report_of_its_loss_does_not_cancel_its_removal() -> None:
+    world = World()
+    task = unreachable(world, {"inactiveAfterSeconds": 0, "expungeAfterSeconds": 120})
+    world.status(task, TaskState.TASK_UNREACHABLE)
+    assert Condition.UNREACHABLE_INACTIVE in world.conditions("/sleep")
+    world.clock.advance(120)
+    assert world.conditions("/sleep") == [Condition.SCHEDULED]
+
+
 def test_zero_replaces_at_once() -> None:
     world = World()
     unreachable(world, {"inactiveAfterSeconds": 0, "expungeAfterSeconds": 0})

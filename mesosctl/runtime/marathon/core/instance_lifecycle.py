@@ -280,7 +280,9 @@ class InstanceLifecycle:
         """Store the new condition of an instance that still has a task, then call `then`."""
         now = self._clock.now()
         if instance.condition is Condition.UNREACHABLE_INACTIVE and condition is Condition.UNREACHABLE:
-            condition = Condition.UNREACHABLE_INACTIVE
+            # It has been replaced, and must not count again. The timer for its removal keeps running.
+            self._instances.put(instance, then, quiet=True)
+            return
         same = condition is instance.condition
         changed = _replace(instance, condition=condition, since=instance.since if same else now)
         if condition is Condition.UNREACHABLE:
