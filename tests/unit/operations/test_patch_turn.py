@@ -19,7 +19,7 @@ class Hosts:
     def __init__(self, monkeypatch, needing, lost=()):
         self.steps, self._needing, self._lost = [], set(needing), set(lost)
         self._drained, self._rebooted = set(), set()
-        self._placed = occupancy(app("/db", ["a1"], pinned="it has local volumes"))
+        self._placed = occupancy(app("/db", ["a1"], volume_sizes=[16]))
         monkeypatch.setattr(turns, "quietly", lambda context, command: self._apply(context.hosts, command.name))
         monkeypatch.setattr(turns, "wait_until_working", lambda *_: None)
         monkeypatch.setattr(turns, "expect", lambda *_: None)
