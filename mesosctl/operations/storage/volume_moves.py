@@ -2,6 +2,19 @@
 
 Marathon stores how far each move has come (`mesosctl.runtime.marathon.core.residents`), and each step here begins with
 what Marathon says. So any control machine can continue after an interruption.
+
+    stage       valid data    the instance              after a failure
+    placing     original      runs                      the move is cancelled
+    reserved    original      runs, then is held        the move is cancelled, and the instance runs again
+    switched    copy          starts on the copy        it returns, unless a process may have started on the copy
+    finished    copy          is ready, or suspended
+
+Invariants:
+
+- An instance is stopped only when its destination has the reservation, the images and the space.
+- Data are copied only while no task uses them. The hold is a lease, so the app starts again if this machine dies, and
+  Marathon refuses the switch if a task has run since the copy began.
+- After the switch, one of the two sites is released only if the agent of the other has just reported its volumes.
 """
 
 from __future__ import annotations
@@ -47,7 +60,10 @@ def hostnames(cluster: Cluster, host: Host) -> frozenset[str]:
 
 
 def plan_moves(context: Context, host: Host, holdings: Sequence[Holdings], successor: str = "") -> VolumePlan:
-    """Raises RefusedError if volumes might be able to move, but that cannot be found out or done now."""
+    """Plan where the host's instances go, and which of their volumes can go nowhere.
+
+    Raises RefusedError if volumes might be able to move, but that cannot be found out or done now.
+    """
     names = hostnames(context.cluster, host)
     volumes = [volume for agent in holdings for volume in agent.volumes if volume.app]
     try:
@@ -63,6 +79,7 @@ def plan_moves(context: Context, host: Host, holdings: Sequence[Holdings], succe
             raise _cannot_move(host, reason, "mesosctl upgrade") from None
         return plan
     except MesosctlError as error:
+        # An outage of Marathon or the master must not turn volumes that could move into losses.
         if volumes:
             raise _cannot_move(host, error.what, "`mesosctl doctor` says why") from None
         return VolumePlan(is_known=False)
@@ -71,10 +88,12 @@ def plan_moves(context: Context, host: Host, holdings: Sequence[Holdings], succe
     is_silent = own is None or any(agent.error for agent in holdings)
     if is_silent and any(is_on(resident.site, names) for resident in residents):
         raise _cannot_move(host, "its agent is not responding", f"mesosctl restart mesos-agent --limit {host.name}")
+    # Only hosts of the inventory can be filled.
     destinations = [agent for agent in agents if _host_of(context.cluster, agent)]
     preferred = next((agent.hostname for agent in agents if _is_successor(context.cluster, agent, successor)), "")
     if successor and own and not preferred:
         destinations.append(successor_of(own, successor))
+    # An agent that is merely down could take a volume later. That makes it a hindrance, and not a loss.
     absent = [
         agent_flags(context.cluster, other)["hostname"]
         for other in context.cluster.with_role(Role.AGENT)
@@ -90,7 +109,7 @@ def plan_moves(context: Context, host: Host, holdings: Sequence[Holdings], succe
 
 
 def plan_giving_up(context: Context, host: Host) -> VolumePlan:
-    """Does not contact the host."""
+    """Plan the loss of the host's volumes, without contacting the host."""
     if not host.has(Role.AGENT):
         return VolumePlan()
     names = hostnames(context.cluster, host)
@@ -115,6 +134,7 @@ def move_volumes(context: Context, host: Host, plan: VolumePlan, timeout: float,
             _Mover(context, apis, host, timeout, meter).run(plan)
     except ResidentsUnsupported:
         unmoved = volume_plan.without_support(workloads, hostnames(context.cluster, host), "")
+        # Continuing would lose the volumes of an app that the confirmed plan did not list.
         if not unmoved.lost_apps <= plan.lost_apps:
             raise
 
@@ -141,6 +161,8 @@ def give_up_volumes(context: Context, host: Host, names: Collection[str]) -> Non
 
 
 class _Mover:
+    """Moves the instances of one host."""
+
     def __init__(self, context: Context, apis: ClusterApis, host: Host, timeout: float, meter: Meter) -> None:
         self._meter = meter
         self._context = context
@@ -151,7 +173,7 @@ class _Mover:
         self._residents = Residents(apis.marathon, timeout)
 
     def run(self, plan: VolumePlan) -> None:
-        """An instance that no agent can take does not keep the others from moving."""
+        """Move each instance. One that no agent can take does not keep the others from moving."""
         given_up = {loss.instance for loss in plan.losses}
         preferred = {move.instance: (move.to, *move.alternatives[:ALTERNATIVES]) for move in plan.moves}
         leaving = [resident for resident in self._residents.list() if self._is_here(resident)]
@@ -170,14 +192,17 @@ class _Mover:
         return is_on(resident.site, self._hostnames) or is_on(resident.spare, self._hostnames)
 
     def _move(self, resident: Resident, preferred: Sequence[str]) -> None:
+        """Settle what an earlier run has left of a move, then move the instance if its valid data are still here."""
         self._context.changing(f"move of the volumes of {resident.id}", self._host.name)
         is_valid_here = is_on(resident.site, self._hostnames)
         if resident.move is MoveStage.SWITCHED:
+            # An earlier move has brought it to this host, which is now leaving too. Going back saves a second copy.
             if is_valid_here and self._return_to_original(resident):
                 self._context.events.say(f"{resident.app}: returned to its original volume")
                 return
             self._finish(resident)
         elif resident.spare and not self._can_fill(resident.spare):
+            # Marathon keeps a spare site once it has one, so every further run would fail on the same site.
             self._residents.cancel(resident.id)
         if not is_valid_here:
             return
@@ -208,6 +233,7 @@ class _Mover:
                 try:
                     self._prepare(reserved)
                 except UnfitTarget as failure:
+                    # The site is given up, because Marathon reserves no other while the instance has one.
                     failures.append(failure)
                     self._residents.cancel(resident.id)
                 else:
@@ -226,6 +252,7 @@ class _Mover:
         return None
 
     def _prepare(self, reserved: Resident) -> None:
+        """Get the images onto the destination and check its space, while the app still runs. Raises UnfitTarget."""
         destination = self._destination_of(reserved)
         assert reserved.spare
         if not (sources := self._reported(reserved.site)):
@@ -248,6 +275,7 @@ class _Mover:
         assert stopped.site
         assert stopped.spare
         targets = {volume.path: volume.id for volume in stopped.spare.volumes}
+        # A release in the meantime may have added a volume, whose data would be left behind.
         if any(volume.path not in targets for volume in stopped.site.volumes):
             raise MesosctlError(f"{stopped.app} has got another volume since its move began", fix="run this again")
         for volume in stopped.site.volumes:
@@ -294,6 +322,7 @@ class _Mover:
         if not current.stopped and not self._reported(current.site):
             return False  # nobody can tell whether its task has started
         with self._residents.leased(resident.id, HOLD_REASON) as stopped:  # ends a launch that is under way
+            # Checked again, because the task may have started, and written to the copy, before the hold stopped it.
             if stopped.awaits_first_start:
                 self._residents.cancel(resident.id)
         return stopped.awaits_first_start
