@@ -167,11 +167,14 @@ class Master:
     def forwards_to_agents(self) -> bool:
         return self._optional("/page/agents/unreachable") is not None
 
+    def url_of(self, agent: Agent) -> str:
+        return f"{self._masters[0].partition('://')[0]}://{agent.endpoint}"
+
     def agent_url(self, id: str) -> str:
         """Raises MesosctlError if the agent is not registered."""
         for agent in self.agents():
             if agent.id == id:
-                return f"{self._masters[0].partition('://')[0]}://{agent.endpoint}"
+                return self.url_of(agent)
         raise MesosctlError(f"the agent {id} is not registered", fix="mesosctl nodes shows its state")
 
     def frameworks(self, agent: Agent) -> dict[str, str]:

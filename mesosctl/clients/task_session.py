@@ -14,7 +14,7 @@ import signal
 import uuid
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
-from typing import Any, NewType
+from typing import Any, NewType, Protocol
 
 from mesosctl.clients.state import AppState, Instance
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
@@ -144,14 +144,33 @@ class TaskAgent:
             return SessionError("its agent does not accept this login", where=self.host, fix="use --agent-user NAME")
         if said.endswith("cannot be found"):  # Mesos' API has nothing but this text to tell it by
             return ContainerGoneError(said, where=self.host)
+        if said.endswith("Nested containers are not supported"):
+            fix = "that needs SSH: pass the inventory (-i FILE) instead of --marathon"
+            return SessionError("its agent cannot run a command in a Docker task", where=self.host, fix=fix)
         if status in (404, 502):  # from the master, about the agent
             return SessionError(said, fix=_AGENT_STATE)
         fix = "an admin may enter any task; a deploy login those of its groups" if status == 403 else None
         return SessionError(said or f"its agent answered with status {status}", where=self.host, fix=fix)
 
 
-class TaskSession:
+class Session(Protocol):
     """A command in a task's container. `feed` and `interrupt` may be called from other threads."""
+
+    def start(self, command: Sequence[str], size: Size | None, variables: Mapping[str, str]) -> None: ...
+
+    def output(self) -> Iterator[tuple[bool, bytes]]: ...
+
+    def feed(self, inputs: Iterable[Input]) -> None: ...
+
+    def interrupt(self) -> None: ...
+
+    def close(self) -> None: ...
+
+    def exit_code(self) -> int: ...
+
+
+class TaskSession:
+    """A `Session` that the task's agent runs."""
 
     def __init__(self, agent: TaskAgent, parent: ContainerId) -> None:
         self._agent = agent

@@ -143,6 +143,7 @@ class Capability(Enum):
     FORWARD_TO_AGENTS = auto()
     """Masters pass requests on to agents, so that Marathon need not reach them for logs."""
     DOCKER_EXEC = auto()
+    """Agents run commands in Docker tasks, so that `app exec` needs no SSH."""
     DOCKER_RESTART = auto()
     """Docker tasks outlive a restart of the engine."""
     DOCKER_ON_CGROUP_V2 = auto()

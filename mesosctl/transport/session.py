@@ -220,8 +220,11 @@ class CommandSession:
         """The peer has been waiting for us, so its silence until now does not mean that it is lost."""
         self._resumed = time.monotonic()
 
-    def send(self, data: bytes) -> bool:
-        """Write all of a text to the command's standard input. Returns False if the command has stopped reading."""
+    def send(self, data: bytes, *, has_reader: bool = False) -> bool:
+        """Write all of a text to the command's standard input. Returns False if the command has stopped reading.
+
+        If it `has_reader`, another thread takes the output and watches the connection.
+        """
         view = memoryview(data)
         while view:
             if self._channel.closed:
@@ -233,7 +236,7 @@ class CommandSession:
                 if self._protocol.is_active():
                     return False
                 raise
-            if sent == 0:
+            if sent == 0 and not has_reader:
                 self.pump()
                 self._check_alive()
             view = view[sent:]

@@ -32,6 +32,7 @@ from mesosctl.transport.endpoint import Endpoints, SshEndpoint
 from mesosctl.transport.fabric_connection import FabricConfig, FabricConnection
 from mesosctl.transport.host_keys import HostKey, Stored, TrustedKeys, judge
 from mesosctl.transport.login import Keyring, LoginRefused, OneKey, SshLogin, WithoutClusterKey
+from mesosctl.transport.pipe import Pipe
 from mesosctl.transport.prompted_login import log_in
 from mesosctl.transport.prompts import current_prompts
 from mesosctl.transport.session import (
@@ -339,6 +340,14 @@ class SshConnection:
             session.end_input()
             session.excuse_silence()
             return self._ended(greeting, session, session.finish())
+
+    def pipe(self, script: str) -> Pipe:
+        """Start a sh script as root. It has no time limit, and lasts until the next call."""
+        arrived: deque[bytes] = deque()
+        greeting = Greeting(arrived.append)
+        with self._watched(math.inf):
+            session = self._start(f"{greeting.command}; {script}", greeting.feed, math.inf, is_bulk=True)
+        return Pipe(session, arrived, lambda: self._watched(math.inf))
 
     def _ended(self, greeting: Greeting, session: CommandSession, status: int) -> Completed:
         self.log_out()

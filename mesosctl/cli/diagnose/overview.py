@@ -41,7 +41,7 @@ def nodes(sort: str, output: str, connection: ClusterConnection) -> None:
     """List the agents with their state, their number of tasks, and allocated and real use.
 
     CPUS, MEM and DISK show what is allocated to tasks, out of what the agent offers. USED is the real use of the whole
-    host, or ? if its agent does not answer.
+    host, or ? if its agent does not answer. Apache Mesos and Clusterd measure only the CPU and memory of its tasks.
     """
     render(
         list_nodes(connection, sort),

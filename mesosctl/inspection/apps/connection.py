@@ -258,6 +258,12 @@ class ClusterConnection(ClusterApis):
                 login = endpoints.agent_login(self.cluster, url)
         return lambda: self._server(url, login)
 
+    def agent_connector(self) -> Callable[[str], HttpServer]:
+        """Makes a client of the agent with a URL. No agent gets to see the password of --user."""
+        if self.cluster and not self._user:
+            return self._to_agents(self.cluster)
+        return lambda url: self._server(url, None)
+
     def _login_of(self, user: str, server: str) -> Login:
         """`user` is `NAME` or `NAME:SECRET`. Raises UsageError."""
         from mesosctl.transport.http import Login

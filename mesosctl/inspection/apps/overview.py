@@ -12,9 +12,11 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, TypeVar
 
+from mesosctl.clients import statistics
 from mesosctl.clients.marathon import MarathonClient, absolute
 from mesosctl.clients.master import Agent, AgentUse, ContainerUse, HostAmount, Master, MasterTask, is_of
 from mesosctl.clients.state import Instance, states
+from mesosctl.clients.volumes import Connect
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.model import Cluster, Role
@@ -37,7 +39,7 @@ class NodeResource:
     allocated_percent: float | None = None
     host_total: float | None = None
     used: float | None = None
-    """By everything on the host."""
+    """By everything on the host; with Apache Mesos and Clusterd, by its tasks."""
     used_percent: float | None = None
 
 
@@ -89,7 +91,8 @@ class TaskOverview:
 class Overview:
     """Asks the master when it is created. Raises MesosctlError."""
 
-    def __init__(self, master: Master, cluster: Cluster | None) -> None:
+    def __init__(self, master: Master, cluster: Cluster | None, to_agent: Connect | None = None) -> None:
+        self._to_agent = to_agent
         self._master = master
         self._hosts = cluster.with_role(Role.AGENT) if cluster else None
         roster = master.roster()
@@ -102,7 +105,7 @@ class Overview:
         self._tasks = [task for task in master.tasks() if task.state not in _ENDED]
 
     def nodes(self) -> list[AgentOverview]:
-        usage = self._master.use(list(self._agents), containers=False)
+        usage = self._use(list(self._agents), containers=False)
         counts = Counter(task.agent_id for task in self._tasks)
         registered = {self._host(id) for id, (agent, _) in self._agents.items() if agent.endpoint}
         nodes = [
@@ -136,7 +139,7 @@ class Overview:
 
     def measured(self, tasks: Sequence[TaskOverview]) -> list[TaskOverview]:
         """These tasks with their use. Only their agents are asked."""
-        usage = self._master.use(list({task.agent_id for task in tasks}), containers=True)
+        usage = self._use(list({task.agent_id for task in tasks}), containers=True)
         containers = {
             (agent_id, container.framework_id, container.executor_id, container.container_id): container
             for agent_id, use in usage.items()
@@ -155,6 +158,14 @@ class Overview:
             return replace(task, cpus=cpus, mem=mem, disk=disk)
 
         return list(map(with_use, tasks))
+
+    def _use(self, ids: Sequence[str], *, containers: bool) -> Mapping[str, AgentUse]:
+        usage = self._master.use(ids, containers=containers)
+        if usage or not self._to_agent or self._master.forwards_to_agents():
+            return usage
+        agents = (self._agents[id][0] for id in ids if id in self._agents)
+        urls = {agent.id: self._master.url_of(agent) for agent in agents if agent.endpoint}
+        return statistics.measure(self._to_agent, urls)
 
     def _name(self, agent: Agent) -> str | None:
         return next((host.name for host in self._hosts or () if is_of(agent, host)), None)
@@ -192,14 +203,14 @@ class TaskListing:
 
 
 def list_nodes(connection: ClusterConnection, sort: str) -> list[AgentOverview]:
-    return ordered(Overview(connection.mesos, connection.cluster).nodes(), sort)
+    return ordered(Overview(connection.mesos, connection.cluster, connection.agent_connector()).nodes(), sort)
 
 
 def list_tasks(
     connection: ClusterConnection, *, apps: Sequence[str], hosts: Sequence[str], framework: str | None, sort: str
 ) -> TaskListing:
     """Raises UsageError for a host that has no agent."""
-    overview = Overview(connection.mesos, connection.cluster)
+    overview = Overview(connection.mesos, connection.cluster, connection.agent_connector())
     if unknown := [name for name in hosts if name not in overview.hosts()]:
         choices = host_list(sorted(overview.hosts()), 200)
         raise UsageError(f"there is no agent on {unknown[0]}", fix=f"choose one of: {choices}" if choices else None)

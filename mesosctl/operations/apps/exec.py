@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-import shlex
+from collections.abc import Callable
+from functools import partial
 
 from mesosctl.clients import specs
 from mesosctl.clients.task_session import (
     SHELL,
     CannotRunError,
     ContainerId,
+    Session,
     SessionError,
     TaskAgent,
     TaskSession,
@@ -17,6 +19,7 @@ from mesosctl.clients.task_session import (
 )
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.lookup import find
+from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.support.frozen import frozen
 
@@ -28,11 +31,7 @@ class ExecTarget:
     place: str
     """`container db of /shop, instance 3f41f5bb on h1`."""
     had_choice: bool
-    agent: TaskAgent
-    container: ContainerId
-
-    def open(self) -> TaskSession:
-        return TaskSession(self.agent, self.container)
+    open: Callable[[], Session]
 
 
 def exec_target(
@@ -52,13 +51,28 @@ def exec_target(
         place = f"container {container_name} of {place}"
     if task not in running:
         raise SessionError(f"{place} is not running", fix=see_why)
-    cluster = connection.cluster
+    cluster, had_choice = connection.cluster, len(app.instances) > 1 or len(chosen.tasks) > 1
     if cluster and not cluster.can(Capability.DOCKER_EXEC) and agent.runs_in_docker(task):
-        docker_name = shlex.quote(f"mesos-{running[task]['value']}")
+        return ExecTarget(place=place, had_choice=had_choice, open=_over_ssh(cluster, chosen.host, running[task]))
+    return ExecTarget(place=place, had_choice=had_choice, open=partial(TaskSession, agent, running[task]))
+
+
+def _over_ssh(cluster: Cluster, hostname: str, container: ContainerId) -> Callable[[], Session]:
+    """Opens a session at the Docker engine of an agent's host. Other tasks are entered without these imports."""
+    from mesosctl.clients.docker_session import DockerSession
+    from mesosctl.engine.command import PATH
+    from mesosctl.tasks.common import agent_hostname
+    from mesosctl.tasks.mesos.configuration import agent_flags
+    from mesosctl.transport.ssh import SshTransport
+
+    host = next((host for host in cluster.with_role(Role.AGENT) if agent_hostname(cluster, host) == hostname), None)
+    if host is None:
         raise SessionError(
-            f"the agents of {cluster.mesos_kind.value} cannot run a command in a Docker task",
-            where=place,
-            fix=f"log in to {chosen.host}, and run as root: docker exec -it {docker_name} sh",
+            f"a Docker task of {cluster.mesos_kind.value} is entered over SSH, and the inventory lacks its agent",
+            where=hostname,
+            fix="add that host to the inventory, or choose another instance with --instance",
         )
-    had_choice = len(app.instances) > 1 or len(chosen.tasks) > 1
-    return ExecTarget(place=place, had_choice=had_choice, agent=agent, container=running[task])
+    flags = agent_flags(cluster, host)
+    socket = flags.get("docker_socket", "/var/run/docker.sock")
+    docker = ["env", f"PATH={PATH}", flags.get("docker", "docker"), "--host", f"unix://{socket}"]
+    return lambda: DockerSession(SshTransport(cluster), host, f"mesos-{container['value']}", docker=docker)

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from mesosctl.clients import statistics
 from mesosctl.clients.master import Master
 from mesosctl.inspection.apps.overview import Overview, ordered, selected
 from mesosctl.inventory.load import load_inventory
@@ -91,3 +92,21 @@ def test_a_group_selects_only_the_apps_below_it(overview: Overview) -> None:
 def test_tasks_that_share_a_container_have_unknown_use(overview: Overview) -> None:
     tasks = overview.measured([*selected(overview.tasks(None), [], [], "batch")])
     assert [(each.app, each.mem.used) for each in tasks] == [(None, None), (None, None)]
+
+
+def test_apaches_agents_are_measured_by_their_tasks(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(statistics, "INTERVAL_SECONDS", 0)
+    seconds = iter((10, 12))
+
+    def answer(method: str, path: str, *rest: object) -> tuple[int, Any]:
+        if path == "/monitor/statistics":
+            now = next(seconds)
+            used = {"timestamp": now, "cpus_user_time_secs": now / 2, "mem_rss_bytes": 2**27}
+            return 200, [{"framework_id": "F", "executor_id": id, "statistics": used} for id in ("one", "two")]
+        system = {"cpus_total": 4, "mem_total_bytes": 2**29}
+        routes = {"/slaves": {"slaves": [agent(2)]}, "/frameworks": {}, "/system/stats.json": system}
+        return (200, routes[path]) if path in routes else (404, {})
+
+    with serving(answer) as server:
+        (node,) = Overview(Master(HttpServer, [server.url]), None, lambda url: HttpServer(server.url)).nodes()
+    assert (node.cpus.used_percent, node.mem.used_percent, node.disk.used) == (25, 50, None)

@@ -6,7 +6,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from mesosctl.clients.task_session import SessionError, TaskAgent
+from mesosctl.clients.docker_session import DockerSession
+from mesosctl.clients.task_session import TaskAgent, TaskSession
 from mesosctl.errors import RefusedError
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.model import Cluster, Host, Role
@@ -28,7 +29,7 @@ PHRASES = {
     "names and VIPs": Capability.NAMES,
     "trash": Capability.TRASH,
     "memory limits": Capability.TASK_LIMITS,
-    "app exec": Capability.DOCKER_EXEC,
+    "`app exec` in Docker apps without SSH": Capability.DOCKER_EXEC,
     "restart of Docker": Capability.DOCKER_RESTART,
     "cgroup v2": Capability.DOCKER_ON_CGROUP_V2,
     "CNI": Capability.IMAGES_AND_CNI,
@@ -92,8 +93,8 @@ def test_restore_needs_the_same_kind_of_marathon(monkeypatch, distribution, own_
         check_programs(cluster_with(distribution), facts, backup)
 
 
-def test_exec_refuses_only_docker_tasks_of_other_agents(monkeypatch):
-    instance = SimpleNamespace(task="web.1", tasks=["web.1"], containers=(), short="1", host="h1")
+def test_exec_needs_ssh_only_for_docker_tasks_of_other_agents(monkeypatch):
+    instance = SimpleNamespace(task="web.1", tasks=["web.1"], containers=(), short="1", host="192.0.2.1")
     app = SimpleNamespace(id="/web", instances=[instance], instance=lambda name: instance)
     monkeypatch.setattr(app_exec, "find", lambda *_: None)
     monkeypatch.setattr(app_exec.specs, "state_of", lambda *_: app)
@@ -103,11 +104,9 @@ def test_exec_refuses_only_docker_tasks_of_other_agents(monkeypatch):
         state = {"frameworks": [{"executors": [{"container": "c1", "tasks": [task]}]}]}
         monkeypatch.setattr(TaskAgent, "_state", lambda agent: state)
         connection = SimpleNamespace(
-            cluster=cluster_with(distribution), marathon=None, command=str, agent_of=lambda *_: None
+            cluster=cluster_with(distribution), marathon=None, command=str, agent_of=lambda *_: object
         )
-        return app_exec.exec_target(connection, "web", instance="h1", container=None, agent_user=None).container
+        return type(app_exec.exec_target(connection, "web", instance="h1", container=None, agent_user=None).open())
 
-    assert entered("bundled", "DOCKER") == entered(Clusterd(), "MESOS") == {"value": "c1"}
-    with pytest.raises(SessionError) as refused:
-        entered(Clusterd(), "DOCKER")
-    assert refused.value.fix.endswith("docker exec -it mesos-c1 sh")
+    assert entered("bundled", "DOCKER") == entered(Clusterd(), "MESOS") == TaskSession
+    assert entered(Clusterd(), "DOCKER") == DockerSession

@@ -1,0 +1,164 @@
+"""Runs a command in a Docker task whose agent cannot, through the Docker engine of its host.
+
+The engine's API is reached over SSH, as root. Unlike `docker exec` it needs no terminal on the host, where sudo's
+dialogue would mix with the command's output. One connection carries the streams, and a second one all other requests.
+"""
+
+from __future__ import annotations
+
+import json
+import shlex
+import struct
+import threading
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from mesosctl.clients.task_session import CannotRunError, Input, Json, SessionError, Size
+from mesosctl.errors import MesosctlError
+from mesosctl.model import Host
+from mesosctl.support.polling import wait_until
+
+if TYPE_CHECKING:
+    from mesosctl.transport.ssh import SshTransport
+
+_PATIENCE_SECONDS = 30.0
+_FRAME = struct.Struct(">BxxxI")
+"""Without a terminal, this precedes each piece of output: the number of its stream, and its length."""
+_STDERR = 2
+_END_OF_HEAD = b"\r\n\r\n"
+_NOT_STARTED = b"OCI runtime exec failed"
+"""The engine reports this as the command's output."""
+_CANNOT_RUN = {
+    "not found": "No such file or directory",
+    "no such file": "No such file or directory",
+    "permission denied": "Permission denied",
+}
+
+
+class DockerSession:
+    """A `task_session.Session` in the container with this name. It closes the transport."""
+
+    def __init__(self, transport: SshTransport, host: Host, container: str, *, docker: Sequence[str]) -> None:
+        """`docker` is the command line of Docker's client on the host."""
+        self._transport = transport
+        self._host = host
+        self._container = container
+        self._dial = f"exec {shlex.join(docker)} system dial-stdio"
+        self._turn = threading.Lock()
+        self._id = ""
+        self._exit_code: int | None = None
+
+    def start(self, command: Sequence[str], size: Size | None, variables: Mapping[str, str]) -> None:
+        self._program, self._has_terminal = command[0], size is not None
+        self._control = self._transport.connect(self._host)
+        terminal = {"Tty": self._has_terminal, "ConsoleSize": size}
+        streams = {"AttachStdin": True, "AttachStdout": True, "AttachStderr": True}
+        process = {"Cmd": list(command), "Env": [f"{name}={value}" for name, value in variables.items()]}
+        self._id = self._ask("POST", f"/containers/{self._container}/exec", {**process, **streams, **terminal})["Id"]
+        self._pipe = self._transport.connect(self._host).pipe(self._dial)
+        self._pipe.write(_request("POST", f"/exec/{self._id}/start", terminal))
+        answer = b""
+        while _END_OF_HEAD not in answer and (piece := self._pipe.read()):
+            answer += piece
+        self._unread = self._body(answer, self._pipe.errors)
+        if size:
+            self._resize(size)  # engines before 23 ignore ConsoleSize
+
+    def output(self) -> Iterator[tuple[bool, bytes]]:
+        for is_stderr, data in self._pieces():
+            if data.startswith(_NOT_STARTED) and not self._inspect()["Pid"]:
+                raise self._start_failure(data.decode(errors="replace").strip())
+            yield is_stderr, data
+        wait_until(self._has_ended, timeout=_PATIENCE_SECONDS, interval=0.1)
+
+    def feed(self, inputs: Iterable[Input]) -> None:
+        with suppress(MesosctlError):  # the output has the same connection, and reports its loss
+            for item in inputs:
+                if isinstance(item, tuple):
+                    self._resize(item)
+                elif item:
+                    self._pipe.write(item)
+                elif item == b"" and self._has_terminal:
+                    self._pipe.write(b"\x04")  # the engine would take the end of the input for a detach
+                elif item == b"":
+                    self._pipe.end_input()
+
+    def interrupt(self) -> None:
+        self._kill("INT")
+
+    def exit_code(self) -> int:
+        if self._exit_code is None:
+            raise SessionError("the command's output has ended, but its exit code is unknown", where=self._host.name)
+        return self._exit_code
+
+    def close(self) -> None:
+        try:
+            if self._id and self._exit_code is None:
+                self._kill("KILL")  # the engine would let it run on
+        finally:
+            self._transport.close()
+
+    def _pieces(self) -> Iterator[tuple[bool, bytes]]:
+        rest, piece = b"", self._unread or self._pipe.read()
+        while piece:
+            if self._has_terminal:
+                yield False, piece
+            else:
+                rest += piece
+            while len(rest) >= _FRAME.size:
+                stream, length = _FRAME.unpack_from(rest)
+                if len(rest) < (end := _FRAME.size + length):
+                    break
+                yield stream == _STDERR, rest[_FRAME.size : end]
+                rest = rest[end:]
+            piece = self._pipe.read()
+
+    def _start_failure(self, said: str) -> MesosctlError:
+        reason = next((reason for words, reason in _CANNOT_RUN.items() if words in said), None)
+        return CannotRunError(self._program, reason) if reason else SessionError(said, where=self._host.name)
+
+    def _has_ended(self) -> bool:
+        self._exit_code = self._inspect()["ExitCode"]
+        return self._exit_code is not None
+
+    def _inspect(self) -> Json:
+        return self._ask("GET", f"/exec/{self._id}/json")
+
+    def _resize(self, size: Size) -> None:
+        with suppress(SessionError):  # it has just ended
+            self._ask("POST", f"/exec/{self._id}/resize?h={size[0]}&w={size[1]}")
+
+    def _kill(self, name: str) -> None:
+        """The API cannot signal such a command, but names its process, which leads a group."""
+        with suppress(MesosctlError):
+            state = self._inspect()
+            if state["Running"] and (pid := int(state["Pid"])) > 1:
+                with self._turn:
+                    self._control.upload(f"kill -s {name} -- -{pid} || kill -s {name} {pid}", ())
+
+    def _ask(self, method: str, path: str, body: Json | None = None) -> Json:
+        with self._turn:
+            pipe = self._control.pipe(self._dial)
+            pipe.write(_request(method, path, body))
+            answer = b"".join(iter(pipe.read, b""))
+        return dict(json.loads(self._body(answer, pipe.errors) or "{}"))
+
+    def _body(self, answer: bytes, errors: str) -> bytes:
+        """Raises SessionError unless the engine has accepted the request."""
+        head, _, body = answer.partition(_END_OF_HEAD)
+        if head.partition(b" ")[2].startswith(b"2"):
+            return body
+        said = body.decode(errors="replace").strip() or errors.strip() or "it gave no answer"
+        with suppress(ValueError, KeyError):
+            said = json.loads(said)["message"]
+        raise SessionError(
+            f"Docker: {said}", where=self._host.name, fix="mesosctl doctor checks the engine and the app"
+        )
+
+
+def _request(method: str, path: str, body: Json | None) -> bytes:
+    """With HTTP/1.0 the answer is not chunked, and ends with the connection."""
+    content = "" if body is None else json.dumps(body)
+    headers = f"Host: docker\r\nContent-Type: application/json\r\nContent-Length: {len(content)}"
+    return f"{method} {path} HTTP/1.0\r\n{headers}\r\n\r\n{content}".encode()

@@ -1,0 +1,99 @@
+"""Real use from the agents' own statistics, for masters that do not collect it.
+
+Apache's agent measures only containers. Its figures for the host count the page cache as used memory, and have a load
+average in place of CPU time, so the use of a host is the sum of its containers here.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, suppress
+from functools import partial
+from typing import TypeVar
+
+import msgspec
+
+from mesosctl.clients.master import AgentUse, ContainerUse, HostAmount
+from mesosctl.errors import MesosctlError
+from mesosctl.transport.http import HttpServer
+
+Answer = TypeVar("Answer")
+INTERVAL_SECONDS = 1.0
+_PARALLEL = 32
+
+
+class _Statistics(msgspec.Struct, frozen=True):
+    timestamp: float = 0.0
+    cpus_user_time_secs: float | None = None
+    cpus_system_time_secs: float = 0.0
+    mem_rss_bytes: float | None = None
+    disk_used_bytes: float | None = None
+
+
+class _Executor(msgspec.Struct, frozen=True):
+    framework_id: str
+    executor_id: str
+    statistics: _Statistics = _Statistics()
+
+
+class _System(msgspec.Struct, frozen=True):
+    cpus_total: float | None = None
+    mem_total_bytes: float | None = None
+
+
+def measure(connect: Callable[[str], HttpServer], urls: Mapping[str, str]) -> dict[str, AgentUse]:
+    """The use of the agents that answer. `urls` and the result are by agent id."""
+
+    def ask(path: str, kind: type[Answer], id: str) -> Answer | None:
+        with suppress(MesosctlError, msgspec.MsgspecError), closing(connect(urls[id])) as server:
+            answer = server.get(path)
+            if answer.status == 200:
+                return msgspec.json.decode(answer.body, type=kind)
+        return None
+
+    def ask_all(ids: Sequence[str], path: str, kind: type[Answer]) -> dict[str, Answer]:
+        with ThreadPoolExecutor(_PARALLEL) as pool:
+            answers = zip(ids, pool.map(partial(ask, path, kind), ids), strict=True)
+            return {id: answer for id, answer in answers if answer is not None}
+
+    before = ask_all(list(urls), "/monitor/statistics", list[_Executor])
+    systems = ask_all(list(before), "/system/stats.json", _System)
+    if any(before.values()):
+        time.sleep(INTERVAL_SECONDS)
+    after = ask_all(list(before), "/monitor/statistics", list[_Executor])
+    return {id: _use(before[id], executors, systems.get(id, _System())) for id, executors in after.items()}
+
+
+def _use(before: Sequence[_Executor], after: Sequence[_Executor], system: _System) -> AgentUse:
+    earlier = {(executor.framework_id, executor.executor_id): executor.statistics for executor in before}
+    containers = tuple(
+        ContainerUse(
+            framework_id=executor.framework_id,
+            executor_id=executor.executor_id,
+            cpus=_cpus(earlier.get((executor.framework_id, executor.executor_id), _Statistics()), executor.statistics),
+            mem_bytes=executor.statistics.mem_rss_bytes,
+            disk_bytes=executor.statistics.disk_used_bytes,
+        )
+        for executor in after
+    )
+    return AgentUse(
+        cpus=HostAmount(_sum([container.cpus for container in containers]), system.cpus_total),
+        mem_bytes=HostAmount(_sum([container.mem_bytes for container in containers]), system.mem_total_bytes),
+        containers=containers,
+    )
+
+
+def _cpus(first: _Statistics, last: _Statistics) -> float | None:
+    if first.cpus_user_time_secs is None or last.cpus_user_time_secs is None or last.timestamp <= first.timestamp:
+        return None
+    user = last.cpus_user_time_secs - first.cpus_user_time_secs
+    system = last.cpus_system_time_secs - first.cpus_system_time_secs
+    return max(user + system, 0) / (last.timestamp - first.timestamp)
+
+
+def _sum(amounts: Sequence[float | None]) -> float | None:
+    """None if there are containers, and none of them was measured."""
+    known = [amount for amount in amounts if amount is not None]
+    return sum(known) if known or not amounts else None
