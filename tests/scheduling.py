@@ -24,6 +24,7 @@ SHARED = {
     "docker_engine": (
         "integration/test_cli_exec",
         "integration/test_dev_docker",
+        "integration/test_docker_session",
         "integration/test_docker_tasks",
         "integration/test_image_pruning",
         "integration/test_registry_login",

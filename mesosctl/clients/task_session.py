@@ -145,8 +145,8 @@ class TaskAgent:
         if said.endswith("cannot be found"):  # Mesos' API has nothing but this text to tell it by
             return ContainerGoneError(said, where=self.host)
         if said.endswith("Nested containers are not supported"):
-            fix = "that needs SSH: pass the inventory (-i FILE) instead of --marathon"
-            return SessionError("its agent cannot run a command in a Docker task", where=self.host, fix=fix)
+            way_in = "that needs SSH: pass the inventory (-i FILE) instead of --marathon"
+            return SessionError("its agent cannot run a command in a Docker task", where=self.host, fix=way_in)
         if status in (404, 502):  # from the master, about the agent
             return SessionError(said, fix=_AGENT_STATE)
         fix = "an admin may enter any task; a deploy login those of its groups" if status == 403 else None

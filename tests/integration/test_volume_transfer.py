@@ -12,7 +12,7 @@ import subprocess
 import sys
 import tarfile
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -146,6 +146,18 @@ def test_a_copy_is_exact_and_what_it_replaces_is_in_the_trash(store: Store) -> N
     assert copy_volume(store.context, source, target) < 2**20
     assert described(Path(target.path)) == described(Path(source.path))
     assert described(store.trash()[-1]) == before
+
+
+def test_without_a_trash_a_copy_is_exact_and_what_it_replaces_is_set_aside(store: Store) -> None:
+    source, target = store.volumes("/idle")
+    Path(target.path, "previous").touch()
+    before = described(Path(target.path))
+    context = store.context.with_cluster(replace(store.context.cluster, distribution="preinstalled"))
+    with pytest.raises(MesosctlError, match="cannot be filled"):
+        fill_volume(context, target, [tar_of(member("half"), member("../escaped"))])
+    copy_volume(context, source, target)
+    assert described(Path(target.path)) == described(Path(source.path))
+    assert list(map(described, store.inventory.parent.glob("agent/volumes/previous/*/*/*"))) == [before]
 
 
 def test_an_untrusted_stream_writes_nothing_outside_its_volume(store: Store, tmp_path: Path) -> None:
