@@ -402,7 +402,7 @@ MARATHON = Section(
         "libmesos.so, which Apache's Marathon loads. Default: the one under `mesos.prefix`.",
         example="/usr/lib64/libmesos.so",
     ),
-    Key("secrets", BOOLEAN, "Store the secrets of apps (`mesosctl secret`). Needs the bundled runtime."),
+    Key("secrets", BOOLEAN, "Store the secrets of apps (`mesosctl secret`). Needs the bundled Marathon."),
     Key(
         "flags",
         MapOf(flags.MARATHON_FLAG, MarathonFlagValue()),

@@ -24,6 +24,7 @@ from mesosctl.cli.output.status_table import login_lines
 from mesosctl.cli.session import STAGE_NAMES, Session
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.model import Cluster
+from mesosctl.model.distribution import Capability
 from mesosctl.model.report import Report
 from mesosctl.operations.access.secure import Rotated, Secure, SecureChange, SecurePlan, not_rotated
 from mesosctl.operations.runner import Performed
@@ -112,6 +113,8 @@ def _announce(cluster: Cluster, change: SecureChange, plan: SecurePlan) -> None:
         if kept := not_rotated(cluster):
             tell(f"These will stay valid; replace them yourself: {', '.join(kept)}")
         tell("Services will restart one at a time, three times. Tasks will keep running.")
+        if not cluster.can(Capability.TWO_PASSWORDS):
+            tell(f"{cluster.mesos_kind.value} accepts one password a login, so no task will start in the second round.")
     elif change is SecureChange.TURN_ON:
         tell(f"\n{cluster.path.name}: secure: true")
     if plan.is_running:

@@ -57,6 +57,7 @@ def findings(
     results += _volume_trash(cluster)
     results += proxy.notes(cluster)
     results += defaults.findings(cluster)
+    results += defaults.ignored_secrets(cluster, all_facts)
     results += zookeeper_tls.findings(cluster, all_facts)
     results += security.findings(cluster, all_facts)
     results += safety.findings(cluster, facts, results, unchecked)

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
+from mesosctl.facts import Facts
 from mesosctl.inventory.editions import LATEST
 from mesosctl.model import Cluster, Role, origins
 from mesosctl.problems import Problem, Severity
+from mesosctl.tasks.mesos.python import has_own_marathon
 
 
 def findings(cluster: Cluster) -> Iterator[Problem]:
@@ -31,6 +33,14 @@ def findings(cluster: Cluster) -> Iterator[Problem]:
         f"docs/inventory.md#defaults says what that changes{more}",
         severity=Severity.WARNING,
     )
+
+
+def ignored_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Only the hosts know which Marathon runs, so validation cannot say this."""
+    surveyed = (host for host in cluster.hosts if host.name in facts)
+    if cluster.marathon.secrets and any(has_own_marathon(cluster, host, facts[host.name]) for host in surveyed):
+        message = f"marathon.secrets has no effect on your own Marathon in {cluster.marathon.home}"
+        yield Problem("defaults", (), message, "remove it from the inventory", severity=Severity.WARNING)
 
 
 def _passed(message: str) -> Problem:

@@ -18,17 +18,20 @@ _NOT_IN_DOCKER = (
     "would be empty, because Apache Mesos and Clusterd give no secrets to containers of the type DOCKER; run this as "
     "a command or a pod, or mount a file of the host"
 )
+_SHOWN = "would show in the state of the masters of Apache Mesos or Clusterd; remove `executor`"
 _CLUSTER_NAME = re.compile(rf"\.({re.escape(DOMAIN)}|{re.escape(VIP_DOMAIN)})\b")
 
 
-def undelivered_secrets(spec: RunSpec) -> Iterator[Violation]:
-    """The secrets that a task would start without. As plain values they would arrive, but show in Mesos' state."""
+def unsupported_secrets(spec: RunSpec) -> Iterator[Violation]:
+    """The secrets that a task would start without, or that Mesos would show as it shows plain values."""
     is_in_docker = isinstance(spec, App) and spec.container is not None and spec.container.type == "DOCKER"
     for use in secret_uses(spec):
         if not use.is_variable:
             yield Violation(use.path, _NO_FILES)
         elif is_in_docker:
             yield Violation(use.path, _NOT_IN_DOCKER)
+        elif isinstance(spec, App) and spec.executor not in ("", "//cmd"):
+            yield Violation(use.path, _SHOWN)
 
 
 def unserved_names(spec: RunSpec) -> Iterator[Notice]:

@@ -31,10 +31,10 @@ APP = {
 IMAGE = {"type": "DOCKER", "docker": {"image": "i"}}
 
 
-def refused(raw: dict[str, Any], *, is_on: bool = True) -> list[str]:
-    is_pod = "containers" in raw
+def refused(raw: dict[str, Any], *, is_on: bool = True, apache_mesos: bool = False) -> list[str]:
+    is_pod, setup = "containers" in raw, Setup(secrets=is_on, apache_mesos=apache_mesos)
     try:
-        admit("pod" if is_pod else "app", raw, lambda: (parse_pod if is_pod else parse_app)(raw), Setup(secrets=is_on))
+        admit("pod" if is_pod else "app", raw, lambda: (parse_pod if is_pod else parse_app)(raw), setup)
     except ValidationError as error:
         return [violation.path for violation in error.violations]
     return []
@@ -154,3 +154,17 @@ def test_only_a_single_line_of_text_loses_its_newline(given: bytes, stored: byte
 def test_an_empty_or_oversized_value_is_refused(given: bytes) -> None:
     with pytest.raises(UsageError):
         read_value(io.BytesIO(given), raw=False)
+
+
+@pytest.mark.parametrize(
+    ("fields", "paths"),
+    [
+        ({}, []),
+        ({"executor": "/opt/executor"}, ["/env(PASSWORD)/secret"]),
+        ({"container": IMAGE}, ["/env(PASSWORD)/secret"]),
+        ({"container": {"volumes": [{"containerPath": "pw", "secret": "pw"}]}}, ["/container/volumes(0)/secret"]),
+    ],
+)
+def test_secrets_that_apache_mesos_would_drop_or_show_are_refused(fields: dict[str, Any], paths: list[str]) -> None:
+    assert refused(APP | fields) == []
+    assert refused(APP | fields, apache_mesos=True) == paths

@@ -469,3 +469,11 @@ def test_a_vip_gets_a_warning_where_none_can_be_served(can_have_names: bool, war
     verdict = previewed(definition, services=ClusterServices(can_have_names=can_have_names))
     assert not verdict.mistakes
     assert [warning.code for warning in verdict.warnings] == warnings
+
+
+@pytest.mark.parametrize("name", ["db.marathon.mesos", "db.marathon.l4lb.thisdcos.directory"])
+def test_a_name_of_an_app_gets_a_warning_where_none_resolves(name: str) -> None:
+    definition = {"id": "/client", "cmd": "x", "env": {"DATABASE": f"{name}:5432"}}
+    assert not previewed(definition, services=ClusterServices()).warnings
+    (warning,) = previewed(definition, services=ClusterServices(can_have_names=False)).warnings
+    assert (warning.code, warning.field) == ("no-effect", "/env(DATABASE)")

@@ -1,0 +1,48 @@
+"""The ingress and secrets in a cluster of Apache Mesos or Clusterd."""
+
+from dataclasses import replace
+from pathlib import Path
+
+from mesosctl.facts import assumed
+from mesosctl.inspection.check.defaults import ignored_secrets
+from mesosctl.inventory.load import read_bytes
+from mesosctl.model import Role
+from mesosctl.resources.types import File
+from mesosctl.tasks.ingress import service as ingress
+from mesosctl.tasks.marathon import configuration as marathon
+from mesosctl.tasks.mesos.python import runs_bundled
+
+DEBIAN = assumed("debian")
+ASKED = "ingress: [a]\nmarathon: {secrets: true}\n"
+OWN_MARATHON = replace(DEBIAN, mesos=replace(DEBIAN.mesos, present={"marathon": "apache"}))
+
+
+def cluster_with(lines):
+    text = f"masters: m\nagents: a\ndistribution: clusterd\nsecure: false\n{lines}"
+    return read_bytes(text.encode(), Path("inventory.yaml")).cluster
+
+
+def written(resources):
+    return "".join(resource.content for resource in resources if isinstance(resource, File))
+
+
+def test_neither_comes_as_a_default():
+    cluster = cluster_with("ingress: [a]\noptional_roles: [ingress]\n")
+    assert not cluster.with_role(Role.INGRESS)
+    assert not cluster.marathon.secrets
+
+
+def test_both_run_from_the_bundled_release_if_asked_for():
+    cluster = cluster_with(ASKED)
+    assert runs_bundled(cluster, cluster.host("a"), DEBIAN)
+    assert "ExecStart=/opt/mesos/marathon/" in written(ingress.resources(cluster, cluster.host("a"), DEBIAN))
+    assert "--secret_keys" in written(marathon.resources(cluster, cluster.host("m"), DEBIAN))
+
+
+def test_another_marathon_has_neither():
+    cluster = cluster_with(ASKED)
+    (refusal,) = ingress.refusals(cluster, cluster.host("m"), OWN_MARATHON)
+    assert any(ignored_secrets(cluster, {"m": OWN_MARATHON}))
+    assert not any(ignored_secrets(cluster, {"m": DEBIAN}))
+    assert refusal.id == "ingress-system"
+    assert "--secret_keys" not in written(marathon.resources(cluster, cluster.host("m"), OWN_MARATHON))
