@@ -95,7 +95,7 @@ def part(
 
 def records(cluster: Cluster) -> Iterator[dict[str, Any]]:
     """The runs, oldest first: what `begin` recorded, joined with what `end` did. A run without an end, one that was
-    killed or still goes on, has the result "no end"."""
+    killed or is still running, has the result "no end"."""
     path = ClusterState(cluster.state_dir).audit
     runs: dict[str, dict[str, Any]] = {}
     for line in path.read_text().splitlines() if path.exists() else ():

@@ -41,5 +41,5 @@ def meter(title: str, expected: int | None) -> Iterator[Callable[[int], None]]:
 
 
 def _write(text: str) -> None:
-    with suppress(OSError):  # nobody is watching, which is no reason to stop
+    with suppress(OSError):  # the transfer continues even if nobody is watching
         echo(text, nl=False, err=True)

@@ -366,7 +366,7 @@ def _volumes(instance: Mapping[str, Any]) -> set[str]:
 
 
 def stays(instance: Mapping[str, Any], known_agents: set[str], on_agents: OnAgents) -> bool:
-    """Whether an instance can go on in the cluster: where it was, or on the new volumes that it is held for."""
+    """Whether an instance can continue in the cluster: where it was, or on the new volumes that it is held for."""
     agent, volumes = instance.get("agent") or {}, _volumes(instance)
     if instance.get("hold") and not agent:
         return True

@@ -70,7 +70,7 @@ IMPLICIT = "bootstrap"
 """The content of the mark of a complete upgrade, if `bootstrap` has made it."""
 
 PATIENCE = 600
-"""Seconds until a service has to be ready. One that is merely slow is no reason to return to the former version.
+"""Seconds until a service has to be ready. One that is merely slow should not cause a rollback.
 One that keeps exiting is noticed long before."""
 
 Running = Mapping[str, Collection[str]]
