@@ -70,7 +70,9 @@ def read(answer: PrintedValues) -> AgentProxy | None:
             by_task[tuple(words[:3])].append(_variables(words[3:]))
     tasks = [
         TaskProxy(app=app, in_docker=kind == "container", environments=environments)
-        for (kind, app, _), environments in by_task.items()
+        for (kind, app, task), environments in by_task.items()
+        # Apache's Docker executor has the variables of its task, and would pass for a command.
+        if kind == "container" or ("container", app, task) not in by_task
     ]
     return AgentProxy(
         variables=_variables(answer.all("agent")), containers=_variables(answer.all("containers")), tasks=tasks

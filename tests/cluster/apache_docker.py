@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 from collections.abc import Sequence
 
+import yaml
+
 from tests import lab_proxy
 from tests.cluster.conftest import Cluster
 from tests.waiting import eventually
@@ -13,7 +15,7 @@ PROXY = "127.0.0.99:3128"
 APP = "/restarted"
 BYSTANDER = "mesos-bystander"
 # Each container appends to a file of its host, which shows whether two ever ran together.
-WRITER = "trap 'echo stop >>/host/turns; exit 0' TERM; echo start >>/host/turns; sleep 100000 & wait"
+WRITER = "trap 'echo stop >>/host/turns; exit 0' TERM QUIT; echo start >>/host/turns; sleep 100000 & wait"
 
 
 def restart_docker(cluster: Cluster, agents: Sequence[str], image: str) -> None:
@@ -44,14 +46,14 @@ def restart_docker(cluster: Cluster, agents: Sequence[str], image: str) -> None:
 
 
 def _set_and_unset_a_proxy(cluster: Cluster, agents: Sequence[str]) -> None:
-    for host in cluster.lab.hosts:
-        lab_proxy.stand_in(cluster.lab, host.name, PROXY)
+    for host in yaml.safe_load(cluster.inventory.read_text())["hosts"]:
+        lab_proxy.stand_in(cluster.lab, host, PROXY)
     old = [_container(cluster, agent) for agent in agents]
     inventory = cluster.inventory.read_text()
     plan = cluster.mesosctl("proxy", "set", f"http://{PROXY}", "--dry-run", expect=2).stdout
     assert "restart of this agent's Docker tasks" in plan
 
-    cluster.mesosctl("proxy", "set", f"http://{PROXY}", "--yes")
+    assert f"app restart {APP}" not in cluster.mesosctl("proxy", "set", f"http://{PROXY}", "--yes").stderr
     assert not {_container(cluster, agent) for agent in agents} & {*old}
     replaced = cluster.sh(agents[0], "stat -c %.3Y /run/restarted/turns")
     restarted = cluster.sh(agents[1], "stat -c %.3Y /run/docker.pid")
