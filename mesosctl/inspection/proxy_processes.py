@@ -15,6 +15,7 @@ from mesosctl.engine.scripts import script
 from mesosctl.errors import MesosctlError
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Role
+from mesosctl.model.distribution import Capability
 from mesosctl.support.text import plural, printable, some
 from mesosctl.tasks import no_proxy, proxy_url
 from mesosctl.tasks.mesos.package import CURRENT
@@ -45,6 +46,8 @@ class AgentProxy:
 
 def gather(run: Run, *, with_tasks: bool = False) -> dict[str, AgentProxy]:
     """The running agents among the hosts of a run."""
+    # Apache's agent passes its environment to no task, so no restart would change a task's proxy.
+    with_tasks = with_tasks and run.cluster.can(Capability.CONTAINER_PROXY)
     hosts, text = [host for host in run.alive if host.has(Role.AGENT)], program(with_tasks=with_tasks)
     answers = ask(run, "proxy of the agents", lambda host: text, hosts=hosts)
     return {host.name: running for host in hosts if host.name in answers and (running := read(answers[host.name]))}
@@ -70,9 +73,7 @@ def read(answer: PrintedValues) -> AgentProxy | None:
             by_task[tuple(words[:3])].append(_variables(words[3:]))
     tasks = [
         TaskProxy(app=app, in_docker=kind == "container", environments=environments)
-        for (kind, app, task), environments in by_task.items()
-        # Apache's Docker executor has the variables of its task, and would pass for a command.
-        if kind == "container" or ("container", app, task) not in by_task
+        for (kind, app, _), environments in by_task.items()
     ]
     return AgentProxy(
         variables=_variables(answer.all("agent")), containers=_variables(answer.all("containers")), tasks=tasks
