@@ -25,6 +25,8 @@ def test_a_module_counts_wherever_its_release_keeps_it(tmp_path, folder):
     variables = {
         "release": f"{tmp_path}/current",
         "former_release": f"{tmp_path}/link",
+        "bundled": f"{tmp_path}/current",
+        "former_bundled": f"{tmp_path}/link",
         "zookeeper": f"{tmp_path}/none",
         "features": " ".join(f"{feature}:{module}" for feature, module in FEATURES.items()),
     }
