@@ -220,6 +220,8 @@ def _rights(spec: RunSpec, cluster: Cluster, agents: Sequence[Flags]) -> Iterato
     if spec.user is None:
         yield f"will run as {cluster.hardening.task_user or 'root'}, like the commands of all other groups"
     yield "may gain privileges through setuid programs, and read the world-readable files in other apps' volumes"
+    if isinstance(spec, App) and spec.secrets:
+        yield "secrets will show in the process list, to every account on the agent"
     isolators = (flags.get("isolation", "") for flags in agents)
     if not all("cgroups/mem" in names or "cgroups/all" in names for names in isolators):
         yield "may exceed `mem`, because the agents' flag isolation lacks cgroups/mem"

@@ -34,7 +34,19 @@ def unsupported_secrets(spec: RunSpec) -> Iterator[Violation]:
             yield Violation(use.path, _SHOWN)
 
 
-def unserved_names(spec: RunSpec) -> Iterator[Notice]:
+def apache_warnings(spec: RunSpec) -> Iterator[Notice]:
+    yield from _exposed_secrets(spec)
+    yield from _unserved_names(spec)
+
+
+def _exposed_secrets(spec: RunSpec) -> Iterator[Notice]:
+    """An agent passes a command's secrets to its executor as an argument. Pods have another executor."""
+    if isinstance(spec, App) and any(secret_uses(spec)):
+        message = "every account on the agent can read these in the process list, with Apache Mesos or Clusterd"
+        yield Notice(Code.EXPOSED_SECRET, "/secrets", message, "the secrets of a pod do not show there")
+
+
+def _unserved_names(spec: RunSpec) -> Iterator[Notice]:
     """Warnings about VIPs and names of apps. They are no mistakes, because another program may serve them."""
     for vip in vip_labels(spec)[0]:
         message = f"the VIP {vip.path}:{vip.port} will not be served, because VIPs need the bundled runtime"

@@ -19,8 +19,8 @@ class ClusterServices(NamedTuple):
 
     ingress: IngressFacts | None = None
     has_names: bool = False
-    can_have_names: bool = True
-    """False with the agents of Apache Mesos or Clusterd."""
+    apache_mesos: bool = False
+    """Whether the agents are those of Apache Mesos or Clusterd."""
 
 
 def consequences(

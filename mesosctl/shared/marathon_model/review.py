@@ -15,7 +15,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from mesosctl.shared.marathon_model.answers.verdict import Action, Code, Consequences, Finding, Verdict
-from mesosctl.shared.marathon_model.apache_mesos import unserved_names
+from mesosctl.shared.marathon_model.apache_mesos import apache_warnings
 from mesosctl.shared.marathon_model.consequences import ClusterServices, action_of, consequences
 from mesosctl.shared.marathon_model.edits import Edit, TreeDraft
 from mesosctl.shared.marathon_model.errors import ModelError
@@ -103,7 +103,10 @@ class ChangeReview:
 
     def compare_job(self, before: JobSpec | None, after: JobSpec) -> None:
         def notices(job: JobSpec | None) -> Iterator[Notice]:
-            for notice in dangling(job_app(job), Group()) if job else ():
+            if job is None:
+                return
+            app = job_app(job)
+            for notice in chain(dangling(app, Group()), islice(self._of_distribution(app), MOST_FINDINGS)):
                 yield notice._replace(field=job_field(after, notice.field))
 
         outcome = Consequences(after.id, "job", _job_action(before, after))
@@ -126,10 +129,13 @@ class ChangeReview:
                 unshared_tasks(spec, root) if self._services.ingress else (),
                 hidden_paths(spec, root, self._services.ingress) if self._services.ingress else (),
                 vips(spec, has_names=self._services.has_names),
-                () if self._services.can_have_names else unserved_names(spec),
+                self._of_distribution(spec),
                 dangling(spec, root),
             )
             yield from chain.from_iterable(islice(check, MOST_FINDINGS) for check in checks)
+
+    def _of_distribution(self, spec: RunSpec) -> Iterable[Notice]:
+        return apache_warnings(spec) if self._services.apache_mesos else ()
 
     def _file(self, id: str, notices: Iterable[Notice], *, is_introduced: bool) -> None:
         """File notices that cannot be compared with those about the stored definition."""

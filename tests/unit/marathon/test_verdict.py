@@ -463,10 +463,10 @@ def test_a_host_name_without_a_certificate_gets_a_warning(name: str, is_warned: 
     assert any("no certificate" in warning.message for warning in warnings) is is_warned
 
 
-@pytest.mark.parametrize(("can_have_names", "warnings"), [(True, []), (False, ["no-effect"])])
-def test_a_vip_gets_a_warning_where_none_can_be_served(can_have_names: bool, warnings: list[str]) -> None:
+@pytest.mark.parametrize(("apache_mesos", "warnings"), [(False, []), (True, ["no-effect"])])
+def test_a_vip_gets_a_warning_where_none_can_be_served(apache_mesos: bool, warnings: list[str]) -> None:
     definition = web({"portMappings": [{"containerPort": 80, "labels": VIP}]}, labels={})
-    verdict = previewed(definition, services=ClusterServices(can_have_names=can_have_names))
+    verdict = previewed(definition, services=ClusterServices(apache_mesos=apache_mesos))
     assert not verdict.mistakes
     assert [warning.code for warning in verdict.warnings] == warnings
 
@@ -475,5 +475,12 @@ def test_a_vip_gets_a_warning_where_none_can_be_served(can_have_names: bool, war
 def test_a_name_of_an_app_gets_a_warning_where_none_resolves(name: str) -> None:
     definition = {"id": "/client", "cmd": "x", "env": {"DATABASE": f"{name}:5432"}}
     assert not previewed(definition, services=ClusterServices()).warnings
-    (warning,) = previewed(definition, services=ClusterServices(can_have_names=False)).warnings
+    (warning,) = previewed(definition, services=ClusterServices(apache_mesos=True)).warnings
     assert (warning.code, warning.field) == ("no-effect", "/env(DATABASE)")
+
+
+def test_a_secret_of_a_command_gets_a_warning_on_apache_mesos() -> None:
+    definition = {"id": "/client", "cmd": "x", "secrets": {"pw": {"source": "pw"}}, "env": {"PW": {"secret": "pw"}}}
+    assert not previewed(definition, services=ClusterServices()).warnings
+    verdict = previewed(definition, services=ClusterServices(apache_mesos=True))
+    assert ([warning.code for warning in verdict.warnings], verdict.mistakes) == (["exposed-secret"], ())

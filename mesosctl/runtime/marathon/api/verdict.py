@@ -76,7 +76,7 @@ class VerdictRoutes:
         return ClusterServices(
             marathon.serving.facts() or unreported,
             marathon.has_names,
-            can_have_names=not self._context.flags.apache_mesos,
+            apache_mesos=self._context.flags.apache_mesos,
         )
 
 

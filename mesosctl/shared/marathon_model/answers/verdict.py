@@ -89,6 +89,8 @@ class Code(StrEnum):
     UNCOVERED_VOLUME = "uncovered-volume"
     """Nothing is mounted at a `VOLUME` of a resident app's image. Known only while the app runs that image."""
     AMBIGUOUS_SCHEDULE = "ambiguous-schedule"
+    EXPOSED_SECRET = "exposed-secret"
+    """A secret that other accounts of the agent's host can read."""
 
 
 class Finding(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):

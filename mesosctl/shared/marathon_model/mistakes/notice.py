@@ -20,7 +20,7 @@ class Notice(NamedTuple):
 
     @property
     def is_mistake(self) -> bool:
-        return self.code not in (Code.NO_EFFECT, Code.EMPTY_VOLUME, Code.UNPINNED_HOST_PATH)
+        return self.code not in (Code.NO_EFFECT, Code.EMPTY_VOLUME, Code.UNPINNED_HOST_PATH, Code.EXPOSED_SECRET)
 
     def about(self, id: str) -> Finding:
         return Finding(self.code, id, self.field, self.message, self.fix, self.suggestion)
