@@ -7,7 +7,7 @@ import io
 import re
 import shlex
 import socket
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import cast
 from urllib.parse import SplitResult, urlsplit
 
@@ -17,6 +17,7 @@ from mesosctl.clients import endpoints
 from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.model.vault import METRICS
+from mesosctl.tasks.local_http import TLS_CLIENT
 from mesosctl.transport import TransportError
 from mesosctl.transport.http import HttpAnswer, Login
 
@@ -69,7 +70,7 @@ def anonymous_statuses(host: Host, url: str, requests: Sequence[str]) -> list[in
 def _exchange(host: Host, server: SplitResult, lines: Sequence[str]) -> str:
     say = f"printf '%s\\r\\n' {' '.join(map(shlex.quote, lines))}"
     if server.scheme == "https":
-        script = f"{say} | openssl s_client -quiet -connect {shlex.quote(server.netloc)} 2>/dev/null"
+        script = f"{say} | {TLS_CLIENT} {shlex.quote(server.netloc)} 2>/dev/null"
     else:
         script = f"exec 3<>/dev/tcp/{server.hostname}/{server.port} && {say} >&3 && cat <&3"
     # The script is read, not given as an argument, so that no list of processes shows a login.
@@ -87,10 +88,20 @@ class _Said(io.BytesIO):
 
 def answering(ask: Ask, cluster: Cluster, role: Role, path: str) -> dict[str, HttpAnswer]:
     """The answers of all responding hosts with a role, by host name."""
-    answers = {}
+    return dict(_answers(ask, cluster, role, path))
+
+
+def of_leading_master(ask: Ask, cluster: Cluster, path: str) -> HttpAnswer:
+    """The answer for a path that only the leading master serves. Raises AssertionError if none does."""
+    for _, answer in _answers(ask, cluster, Role.MASTER, path):
+        if answer.status == 200:
+            return answer
+    raise AssertionError("no master leads")
+
+
+def _answers(ask: Ask, cluster: Cluster, role: Role, path: str) -> Iterator[tuple[str, HttpAnswer]]:
     for node in cluster.with_role(role):
         try:
-            answers[node.name] = ask(node, role, path)
+            yield node.name, ask(node, role, path)
         except (AssertionError, TransportError):
             continue
-    return answers

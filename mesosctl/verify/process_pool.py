@@ -5,6 +5,7 @@ So it has all data of this process, including secrets, without sending them thro
 
 from __future__ import annotations
 
+import gc
 import multiprocessing
 import signal
 from collections.abc import Callable, Iterator, Sequence
@@ -66,4 +67,5 @@ class _Fork(Generic[Item, Found]):
 
 def _do(item: Item, work: Callable[[Item], Found], own: Connection) -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C reaches it, too, but it is ended by who began it
+    gc.freeze()  # a collection would write to every inherited object, and so copy all memory
     own.send(work(item))

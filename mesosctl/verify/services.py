@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import re
 
 import pytest
@@ -11,6 +12,7 @@ RUNLEVELS = ("2", "3", "4", "5")
 """Multi-user runlevels, in which services start without systemd (Linux Standard Base)."""
 
 
+@functools.cache
 def systemd(host: Host) -> bool:
     """Whether the host's init is systemd (sd_booted(3))."""
     return bool(host.run("test -d /run/systemd/system").rc == 0)
@@ -63,7 +65,7 @@ def open_files(host: Host, name: str, wanted: int) -> None:
 
 def environment(host: Host, path: str, prefix: str) -> dict[str, str]:
     """The variables with a prefix that a file of exports makes, by their names without it."""
-    assert host.file(path).exists, f"{path} is missing"
-    text = host.check_output("env -i PATH=/usr/bin:/bin sh -c '. \"$0\"; env' %s", path)
+    script = '[ -e "$0" ] || { echo "$0 is missing" >&2; exit 1; }; . "$0"; env'
+    text = host.check_output("env -i PATH=/usr/bin:/bin sh -c %s %s", script, path)
     pairs = (line.partition("=") for line in text.splitlines())
     return {name.removeprefix(prefix): value for name, _, value in pairs if name.startswith(prefix)}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
+from collections.abc import Iterator, Sequence
 
 import pytest
 from testinfra.host import Host
@@ -13,6 +14,7 @@ from mesosctl.model import Host as Node
 from mesosctl.verify.checks import check
 
 TITLE = "SSH"
+NAMES_AT_ONCE = 50
 
 
 def key_of(line: str) -> str:
@@ -99,9 +101,20 @@ def test_open_files_of_a_login(host: Host, cluster: Cluster) -> None:
     assert not wrong, ", ".join(wrong)
 
 
+def look_up(host: Host, nodes: Sequence[Node]) -> Iterator[tuple[Node, set[str]]]:
+    """Each node with the addresses that its name has on a host, many nodes to a round trip."""
+    while nodes:
+        names = shlex.join(node.name for node in nodes[:NAMES_AT_ONCE])
+        # A name server may take long for each unknown name, so the first of them ends the command.
+        printed = host.run(f'for name in {names}; do getent ahosts "$name" || break; echo ,; done').stdout
+        answers = printed.split(",\n")[:NAMES_AT_ONCE]
+        for node, answer in zip(nodes, answers, strict=False):
+            yield node, {line.partition(" ")[0] for line in answer.splitlines()}
+        nodes = nodes[len(answers) :]
+
+
 @check(when=lambda cluster: cluster.hosts_file)
 def test_names(host: Host, cluster: Cluster) -> None:
     """The names of all hosts of the cluster resolve"""
-    for node in cluster.hosts:
-        resolved = set(host.run("getent ahosts %s | cut -d' ' -f1", node.name).stdout.split())
+    for node, resolved in look_up(host, cluster.hosts):
         assert node.address in resolved, f"{node.name} is {' '.join(sorted(resolved)) or 'unknown'}, not {node.address}"

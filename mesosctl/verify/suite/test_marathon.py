@@ -7,7 +7,7 @@ from testinfra.host import Host
 from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.verify.checks import check
-from mesosctl.verify.http import Ask, answering
+from mesosctl.verify.http import Ask, answering, of_leading_master
 from mesosctl.verify.services import open_files, running, starts_again, starts_with_host
 
 TITLE = "Marathon"
@@ -55,8 +55,6 @@ def test_one_marathon_leads(cluster: Cluster, ask: Ask) -> None:
 @check(Role.MARATHON, once=True)
 def test_marathon_framework(cluster: Cluster, ask: Ask) -> None:
     """Marathon is an active framework of the leading master"""
-    answers = answering(ask, cluster, Role.MASTER, "/frameworks").values()
-    leading = [answer.json["frameworks"] for answer in answers if answer.status == 200]
-    assert leading, "no master leads"
-    active = [framework["name"] for framework in leading[0] if framework["active"] and framework["name"] == "marathon"]
+    frameworks = of_leading_master(ask, cluster, "/frameworks").json["frameworks"]
+    active = [framework["name"] for framework in frameworks if framework["active"] and framework["name"] == "marathon"]
     assert len(active) == 1, f"it has {len(active)} of them"

@@ -13,7 +13,7 @@ from mesosctl.model import Cluster, DiskType, Role
 from mesosctl.model import Host as Node
 from mesosctl.support.text import bracketed
 from mesosctl.verify.checks import check
-from mesosctl.verify.http import Ask, answering
+from mesosctl.verify.http import Ask, of_leading_master
 from mesosctl.verify.services import environment, open_files, running, starts_again, starts_with_host
 
 TITLE = "Mesos"
@@ -110,7 +110,8 @@ def test_start_scripts(host: Host, cluster: Cluster) -> None:
     """The guide's start and stop scripts exist"""
     what = ("cluster", "masters", "agents", "slaves")
     names = [f"mesos-{verb}-{target}.sh" for verb in ("start", "stop") for target in what]
-    missing = [name for name in names if host.run("test -x %s", f"{cluster.mesos.prefix}/sbin/{name}").rc]
+    search = f"for name in {' '.join(names)}; do test -x %s/sbin/$name || echo $name; done"
+    missing = host.check_output(search, cluster.mesos.prefix).split()
     assert not missing, f"missing in {cluster.mesos.prefix}/sbin: {', '.join(missing)}"
 
 
@@ -200,10 +201,9 @@ def test_registered(node: Node, cluster: Cluster, ask: Ask) -> None:
 
 def as_registered(node: Node, cluster: Cluster, ask: Ask) -> Any:
     """What the leading master says about a host's agent. Fails unless it is active."""
-    leading = [answer for answer in answering(ask, cluster, Role.MASTER, "/slaves").values() if answer.status == 200]
-    assert leading, "no master leads"
+    agents = of_leading_master(ask, cluster, "/slaves").json["slaves"]
     place = at_port(node, cluster.mesos.agent.port)
-    known = [agent for agent in leading[0].json["slaves"] if agent["pid"].rpartition("@")[2] == place]
+    known = [agent for agent in agents if agent["pid"].rpartition("@")[2] == place]
     assert known, "the leading master does not know it"
     active = [agent for agent in known if agent["active"]]
     assert active, "the leading master lists it as inactive"

@@ -12,8 +12,11 @@ import pytest
 from mesosctl.engine.command import run_command
 from mesosctl.errors import UsageError
 from mesosctl.inspection.logs import LogLine, LogReader, moment, service_named
+from mesosctl.model import Host
 from mesosctl.transport import Completed, TransportError
-from mesosctl.verify.backend import Backend
+from mesosctl.transport.shell import ends_itself
+from mesosctl.verify.backend import Backend, SuiteHost
+from mesosctl.verify.suite.test_access import look_up
 
 
 @dataclass
@@ -79,9 +82,28 @@ def test_an_answer_that_was_cut_off_is_none(arrived: int) -> None:
     with pytest.raises(TransportError) as lost:
         run_command(host, "h1", command, lambda line: None, joined=True, timeout=60)
     assert (lost.value.cause, lost.value.host) == ("connection-lost", "h1")
+
+
+@pytest.mark.parametrize("arrived", range(8))
+def test_a_check_gets_no_answer_whose_output_or_errors_were_cut_off(arrived: int) -> None:
+    command = "echo a; echo b >&2"
     with pytest.raises(TransportError):
-        Backend("h1", host).run(command)
-    assert Backend("h1", Shell(lines=6)).run(command).stdout == "a\nb\n"
+        Backend("h1", Shell(lines=arrived)).run(command)
+    whole = Backend("h1", Shell(lines=8)).run(command)
+    assert (whole.stdout, whole.stderr) == ("a\n", "b\n")
+
+
+@pytest.mark.parametrize("shell", ["dash", "bash"])
+@pytest.mark.parametrize("command", ["false", "exit 3", "exec false", "if", "echo ')' \"; # ("])
+def test_a_failing_check_leaves_the_login_to_the_next(shell: str, command: str) -> None:
+    class Shared(Shell):
+        def run(self, program: str, on_line: Callable[[str], None], *, timeout: float) -> Completed:
+            completed = super().run(program, on_line, timeout=timeout)
+            assert ends_itself(program)
+            assert completed == Completed(0, "")
+            return completed
+
+    assert Backend("h1", Shared(shell)).run(command).rc != 0
 
 
 @pytest.mark.parametrize(
@@ -95,6 +117,21 @@ def test_relative_and_absolute_times_are_parsed(text: str, expected: float) -> N
 def test_no_moments(text: str) -> None:
     with pytest.raises(UsageError, match="is not a valid time"):
         moment(text, 1000.0)
+
+
+def test_names_are_looked_up_many_to_a_round_trip() -> None:
+    programs = []
+
+    class Resolver(Shell):
+        def run(self, program: str, on_line: Callable[[str], None], *, timeout: float) -> Completed:
+            programs.append(program)
+            getent = 'getent() { [ "$2" != h60 ] && echo "127.0.0.${2#h} STREAM $2" && echo "::1 RAW"; }\n'
+            return super().run(getent + program, on_line, timeout=timeout)
+
+    nodes = [Host(name=f"h{number}", address=f"127.0.0.{number}", roles=frozenset()) for number in range(100)]
+    addresses = list(look_up(SuiteHost(Backend("h1", Resolver())), nodes))
+    assert addresses == [(node, set() if node.name == "h60" else {node.address, "::1"}) for node in nodes]
+    assert len(programs) == 3
 
 
 def test_an_unknown_service_names_the_known_ones() -> None:
