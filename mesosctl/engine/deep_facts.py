@@ -1,4 +1,4 @@
-"""The part of the preflight check that looks beyond a host's own files: the variables of deep_facts.sh."""
+"""The part of the preflight check that looks beyond a host's own files: deep_facts.sh and prerequisites.sh."""
 
 from __future__ import annotations
 
@@ -14,37 +14,35 @@ from mesosctl.tasks.proxy import tools as proxy
 from mesosctl.templates.filters import sh
 
 
-def program(cluster: Cluster, host: Host) -> str:
-    """The shell program that facts/host.sh is extended with in a preflight check.
-
-    Package sources are tried with the settings that bootstrap will write, not with those that the host has now.
-    """
+def program(cluster: Cluster, host: Host, *, prerequisites: bool = True) -> str:
+    """The shell program that facts/host.sh is extended with for `Extra.PREFLIGHT`, and for `Extra.PREREQUISITES`."""
     calls = list(ports.calls(cluster, host))
     names = [host.name, *(other.name for other, _ in calls)]
+    variables = {
+        "names": " ".join(name for name in dict.fromkeys(names) if not is_address(name)),
+        "knocks": "\n".join(f"{other.address} {port.number}" for other, port in calls),
+    }
+    return script("engine/deep_facts.sh", variables) + (_prerequisites(cluster, host) if prerequisites else "wait\n")
+
+
+def _prerequisites(cluster: Cluster, host: Host) -> str:
+    """Package sources are tried with the settings that bootstrap will write, not with those that the host has now."""
     exports = [f"export {name}={sh(value)}" for name, value in proxy_url.environment(cluster)]
+    variables = {
+        "manager_proxy": "; ".join(exports) or ":",
+        "proxy_ca": "".join(cluster.proxy.authorities),
+        "apt_name": proxy.APT_CONF.rpartition("/")[2],
+        "apt_conf": _apt_conf(cluster, host),
+        "dnf_conf": proxy.dnf_conf(cluster),
+        "repositories": _docker_repository(cluster, host, "docker"),
+        "without_apt": _docker_repository(cluster, host, "auto"),
+        "from_epel": " ".join(acme.packages(cluster)) if host.has(Role.INGRESS) else "",
+        "bundle": "1" if cluster.bundle else "",
+        "data_folders": "\n".join(data_folders(cluster, host)),
+        "docker": "1" if host.has(Role.AGENT) else "",
+    }
     installed = interpreter.question() + certificate_expiry.question(cluster)
-    return (
-        installed
-        + script("engine/free_space.sh", {})
-        + script(
-            "engine/deep_facts.sh",
-            {
-                "names": " ".join(name for name in dict.fromkeys(names) if not is_address(name)),
-                "knocks": "\n".join(f"{other.address} {port.number}" for other, port in calls),
-                "manager_proxy": "; ".join(exports) or ":",
-                "proxy_ca": "".join(cluster.proxy.authorities),
-                "apt_name": proxy.APT_CONF.rpartition("/")[2],
-                "apt_conf": _apt_conf(cluster, host),
-                "dnf_conf": proxy.dnf_conf(cluster),
-                "repositories": _docker_repository(cluster, host, "docker"),
-                "without_apt": _docker_repository(cluster, host, "auto"),
-                "from_epel": " ".join(acme.packages(cluster)) if host.has(Role.INGRESS) else "",
-                "bundle": "1" if cluster.bundle else "",
-                "data_folders": "\n".join(data_folders(cluster, host)),
-                "docker": "1" if host.has(Role.AGENT) else "",
-            },
-        )
-    )
+    return installed + script("engine/free_space.sh", {}) + script("engine/prerequisites.sh", variables)
 
 
 def data_folders(cluster: Cluster, host: Host) -> list[str]:

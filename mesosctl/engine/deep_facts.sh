@@ -1,13 +1,6 @@
 # shellcheck shell=sh disable=SC2016,SC2154
-# The part of the preflight check that looks at more than files: the room for data, who keeps the
-# clock, how the other hosts are reached by name and port, and whether the package sources can be fetched from. It follows
-# facts/host.sh and free_space.sh.
-# The head sets names (of the host and of those that it connects to), knocks (lines `ADDRESS PORT`), manager_proxy (a sh
-# text of exports for dnf, yum and curl), apt_name and apt_conf (our file in apt.conf.d), proxy_ca (certificates),
-# dnf_conf (our lines in dnf.conf), repositories (addresses besides the host's own
-# package sources) and without_apt (more of them, for hosts without a package of Docker), data_folders (a line each), docker (1:
-# Docker's data counts too), from_epel (packages that the RHEL family's own repositories lack) and bundle
-# (1: packages come from a bundle, so no package source is tried).
+# How a host reaches the others by name and port. It follows facts/host.sh, and leaves jobs to be waited for.
+# The head sets names (of the host and of those that it connects to) and knocks (lines `ADDRESS PORT`).
 
 # beside FUNCTION ARGUMENTS…: in the background, 64 at a time; each tells one line.
 _beside=0
@@ -20,7 +13,14 @@ beside() {
 	fi
 }
 
-look_up() { tell name "$1 $(timeout 5 getent ahosts "$1" | sed -n 's/ *STREAM.*//p' | tr '\n' ' ')"; }
+look_up() {
+	_addresses= _previous=
+	for _word in $(timeout 5 getent ahosts "$1"); do
+		[ "$_word" != STREAM ] || _addresses="$_addresses$_previous "
+		_previous=$_word
+	done
+	tell name "$1 $_addresses"
+}
 
 knock() {
 	_said=$(timeout 10 bash -c 'exec 3<>"/dev/tcp/$0/$1"' "$1" "$2" 2>&1)
@@ -33,147 +33,13 @@ knock() {
 	tell knock "$1 $2 $_how"
 }
 
-# fetch ADDRESS NUMBER: with apt's downloader or curl, and the settings that bootstrap will write.
-fetch() {
-	if [ -x /usr/lib/apt/apt-helper ]; then
-		_said=$(APT_CONFIG=$_folder/apt.conf timeout 20 /usr/lib/apt/apt-helper -o Acquire::Retries=0 -o Acquire::http::Timeout=10 \
-			-o Acquire::https::Timeout=10 -o APT::Sandbox::User=root download-file "$1" "$_folder/$2" 2>&1)
-	else
-		_said=$(eval "$manager_proxy"; curl -sS -L -o /dev/null -w '%{http_code}' --max-time 20 ${_trusted:+--cacert "$_trusted"} "$1" 2>&1)
-	fi
-	_status=$?
-	# a server may refuse to list its root, but a proxy that refuses the connection is a problem
-	case $_status:$_said in 0:407 | 0:50[234]) _status=22 _said="curl: the answer is $_said" ;; esac
-	if [ $_status = 0 ]; then tell source "$1"; return; fi
-	if [ $_status = 124 ]; then _said="no answer within 20 seconds"; fi
-	tell source "$1 $(printf '%s\n' "$_said" | sed -n 's/^E: Failed to fetch [^ ]* *//p; s/^curl: //p; /^no answer/p' | head -n 1 | grep . || echo failed)"
-}
-
-# try_repository ID SERVER NUMBER: lets dnf or yum read a repository, into a cache of its own. Only they know what the
-# variables in its address stand for, and which certificates its plugins add. The list of packages can have hundreds of
-# megabytes, so the trial ends when its download begins.
-try_repository() {
-	_cache=$_folder/cache$3
-	mkdir "$_cache"
-	eval "$manager_proxy"
-	LC_ALL=C timeout -k 5 60 "$_dnf" -y -c "$_folder/dnf.conf" --disablerepo='*' --enablerepo="$1" \
-		--setopt=cachedir="$_cache" --setopt=system_cachedir="$_cache" --setopt=logdir="$_cache" --setopt=timeout=10 \
-		--setopt="$1.skip_if_unavailable=0" makecache </dev/null >/dev/null 2>"$_cache.said" &
-	_trial=$! _listed=
-	while [ -z "$_listed" ] && kill -0 $_trial 2>/dev/null; do
-		sleep 0.5
-		_listed=$(find "$_cache" -name '*primary*' -size +64k 2>/dev/null)
-	done
-	[ -z "$_listed" ] || kill $_trial 2>/dev/null
-	wait $_trial 2>/dev/null
-	case $?:$_listed in
-	0:* | *:?*) tell source "$2" ;;
-	124: | 137:) tell source "$2 no answer within 60 seconds" ;;
-	*) tell source "$2 repository $1: $({ sed -n 's/^ *- //p' "$_cache.said"; tac "$_cache.said"; echo failed; } | grep -m 1 .)" ;;
-	esac
-}
-
-# look_for NAME: tells if dnf can read its repositories, and none has that package.
-look_for() {
-	! rpm -q --whatprovides "$1" >/dev/null 2>&1 || return 0
-	_offers=$(eval "$manager_proxy"; timeout 120 dnf -q -c "$_folder/dnf.conf" --setopt='*.skip_if_unavailable=0' repoquery "$1" 2>/dev/null </dev/null) || return 0
-	[ -n "$_offers" ] || tell unoffered "$1"
-}
-
-# One source for each server that packages come from: an address for apt, otherwise `SERVER|ID` of a repository.
-sources() {
-	if [ -x /usr/lib/apt/apt-helper ]; then
-		apt-get --print-uris update 2>/dev/null | sed -n "s/^'\([^']*InRelease\)'.*/\1/p"
-	else
-		cat /etc/yum.repos.d/*.repo 2>/dev/null | awk '
-			/^\[/ { if (on) print url "|" id; on = 1; url = ""; id = substr($0, 2, index($0, "]") - 2) }
-			tolower($0) ~ /^enabled *= *(0|false|no|off)/ { on = 0 }
-			/^(baseurl|metalink|mirrorlist) *= */ && !url { sub(/^[^=]*= */, ""); url = $1 }
-			END { if (on) print url "|" id }' | sed -n 's#^\(https\{0,1\}://[^/]*/\).*|#\1|#p'
-	fi | awk -F/ '!seen[$3]++'
-}
-
-# docker_folders CONFIG: where the engine keeps its data, a line each. A new installation of Docker 29 leaves its images
-# to containerd, whose settings are in CONFIG; an engine that does not answer may be or become one.
-docker_folders() {
-	_info=$(timeout 5 docker info --format '{{.DockerRootDir}}|{{.DriverStatus}}' 2>/dev/null)
-	_data=${_info%%|*}
-	echo "${_data:-/var/lib/docker}"
-	case $_info in "" | "|"* | *io.containerd.snapshotter*) ;; *) return 0 ;; esac
-	_data=$(sed -n -e '/^[[:blank:]]*\[/q' -e "s/^[[:blank:]]*root *= *[\"']\([^\"']*\).*/\1/p" "$1" 2>/dev/null)
-	echo "${_data:-/var/lib/containerd}"
-}
-
-if [ "$docker" = 1 ]; then
-	data_folders="$data_folders$nl$(docker_folders /etc/containerd/config.toml)"
-fi
-printf '%s\n' "$data_folders" | room
-printf '%s\n' /etc /usr /usr/local /opt "$data_folders" | while read -r _directory; do
-	_path=$_directory
-	while [ -n "$_path" ] && [ ! -d "$_path" ]; do _path=${_path%/*}; done
-	# of file systems that are mounted over each other, the last is visible
-	_mount=$(timeout 10 findmnt --raw --noheadings --output OPTIONS,TARGET --target "${_path:-/}" 2>/dev/null)
-	[ -z "$_mount" ] || tell mount "${_mount##*"$nl"} $_directory"
-done
-if [ -n "${SUDO_USER:-}" ] && timeout 10 sudo -n -l -U "$SUDO_USER" 2>/dev/null | tr ', ' '[\n*]' |
-	grep -xE '!?log_(input|stdin)|(NO)?LOG_INPUT:' | tail -n 1 | grep -qi '^log'; then tell sudo_logs_input 1; fi
 if [ -d /etc/cloud ] && grep -qsiE "^manage_etc_hosts: *[\"']?(true|yes|template)" /etc/cloud/cloud.cfg /etc/cloud/cloud.cfg.d/*.cfg \
 	/var/lib/cloud/instance/cloud-config.txt; then tell cloud_init_hosts 1; fi
 if [ -f /var/lib/dpkg/info/aventer-mesos.md5sums ] || rpm -q aventer-mesos >/dev/null 2>&1; then tell clusterd 1; fi
-if [ -f /proc/sys/crypto/fips_enabled ] && read -r _fips </proc/sys/crypto/fips_enabled && [ "$_fips" = 1 ]; then tell hardening fips; fi
-if [ -f /run/fapolicyd.pid ]; then tell hardening fapolicyd; fi
-if [ -f "$L" ]; then tell held "$(cat "$L")"; fi
-if command -v systemd-detect-virt >/dev/null; then tell container "$(systemd-detect-virt --container)"; fi
-if [ -d /run/systemd/system ]; then
-	for _unit in chronyd chrony systemd-timesyncd ntpsec ntpd ntp openntpd; do
-		case $(systemctl show -p LoadState -p ActiveState "$_unit.service" 2>/dev/null | tr '\n' ' ') in
-		*LoadState=loaded*) ;;
-		*) continue ;;
-		esac
-		_state=$(systemctl is-active "$_unit.service")
-		tell time_service "$_unit $_state"
-		if [ "$_state" = active ]; then break; fi
-	done
-fi
-_folder=$(mktemp -d)
-# apt's configuration as it will be. APT_CONFIG alone would not do: apt reads it first, so the present file would win.
-if [ -x /usr/lib/apt/apt-helper ]; then
-	cp -RL /etc/apt/apt.conf.d "$_folder/parts" 2>/dev/null || mkdir -p "$_folder/parts"
-	printf '%s\n' "$apt_conf" >"$_folder/parts/$apt_name"
-	printf 'Dir::Etc::Parts "%s";\n' "$_folder/parts" >"$_folder/apt.conf"
-fi
-# the trust store as it will be
-_trusted=
-if [ -n "$proxy_ca" ]; then
-	_trusted=$_folder/trusted.pem
-	{ cat /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt; printf %s "$proxy_ca"; } >"$_trusted" 2>/dev/null
-	printf 'Acquire::https::CaInfo "%s";\n' "$_trusted" >>"$_folder/apt.conf"
-fi
-# dnf's configuration as it will be. As options, the proxy's password would be visible to every user.
-if [ ! -x /usr/lib/apt/apt-helper ]; then
-	if command -v dnf >/dev/null; then _dnf=dnf _file=/etc/dnf/dnf.conf; else _dnf=yum _file=/etc/yum.conf; fi
-	{
-		sed '/^# BEGIN mesosctl proxy/,/^# END mesosctl proxy$/d' $_file 2>/dev/null
-		printf '\n%s\n' "$dnf_conf"
-		[ -z "$_trusted" ] || printf '[main]\nsslcacert=%s\n' "$_trusted"
-	} >"$_folder/dnf.conf"
-	grep -qsE '^ID="?amzn' /etc/os-release || repositories="$repositories $without_apt"
-fi
 for _name in $names; do beside look_up "$_name"; done
-printf '%s\n' "$knocks" >"$_folder/knocks"
-while read -r _address _port; do
-	if [ -n "$_port" ]; then beside knock "$_address" "$_port"; fi
-done <"$_folder/knocks"
-_number=0
-for _source in $([ "$bundle" = 1 ] || { sources; echo "$repositories"; }); do
-	_number=$((_number + 1))
-	case $_source in
-	*"|"*) beside try_repository "${_source#*|}" "${_source%%|*}" $_number ;;
-	*) beside fetch "$_source" $_number ;;
-	esac
+# shellcheck disable=SC2086 # pairs of words
+set -- $knocks
+while [ $# -gt 1 ]; do
+	beside knock "$1" "$2"
+	shift 2
 done
-if [ "$bundle" != 1 ] && [ ! -x /usr/lib/apt/apt-helper ]; then
-	for _name in $from_epel; do beside look_for "$_name"; done
-fi
-wait
-rm -rf "$_folder"

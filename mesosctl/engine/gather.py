@@ -59,27 +59,29 @@ def gather(
     *,
     lock: Lock | None = None,
     deep: bool = False,
+    prerequisites: bool = True,
     awaited: Awaited = unheard,
 ) -> Facts:
     """The facts of a host.
 
     With a `lock` the host's lock is taken first, because a run that changes the host follows. Of the extras, `deep`
-    gathers `PREFLIGHT` and `OCCUPANTS`. Raises TransportError if the host is locked, or if its answer is incomplete.
-    For `awaited` see `ResultReader`.
+    gathers `PREFLIGHT` and `OCCUPANTS`, and with `prerequisites` also `PREREQUISITES`. Raises TransportError if the
+    host is locked, or if its answer is incomplete. For `awaited` see `ResultReader`.
     """
     nonce = secrets.token_hex(8)
     reader = FactsReader(nonce, awaited)
-    execute(_program(cluster, host, nonce=nonce, lock=lock, deep=deep), reader.line)
+    execute(_program(cluster, host, nonce=nonce, lock=lock, deep=deep, prerequisites=prerequisites), reader.line)
     if reader.locked:
         raise why_not_locked(host.name, reader.locked, reader.first("cause"), reader.first("held_by"))
     if not reader.complete:
         raise lost(host.name)
     if deep:
-        return with_occupants(cluster, host, without(reader.facts(), Extra.PACKAGES), execute)
+        omitted = (Extra.PACKAGES,) if prerequisites else (Extra.PACKAGES, Extra.PREREQUISITES)
+        return with_occupants(cluster, host, without(reader.facts(), *omitted), execute)
     return without(reader.facts(), *Extra)
 
 
-def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, deep: bool) -> str:
+def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, deep: bool, prerequisites: bool) -> str:
     users = sorted({"root", host.ssh.user, *cluster.proxy.users})
     head = {
         "deep": str(int(deep)),
@@ -98,7 +100,7 @@ def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, dee
     variables = " ".join(f"{name}={shlex.quote(value)}" for name, value in head.items())
     body = [f"{variables}\n", _script()]
     if deep:
-        body.append(deep_facts.program(cluster, host))
+        body.append(deep_facts.program(cluster, host, prerequisites=prerequisites))
     return assemble(body, nonce=nonce, write=lock is not None, lock=lock)
 
 
@@ -227,7 +229,7 @@ def _listener(value: str) -> ListeningPort:
 
 
 def _mount(value: str) -> tuple[str, Mount]:
-    """`OPTIONS POINT DIRECTORY` of deep_facts.sh."""
+    """`OPTIONS POINT DIRECTORY` of prerequisites.sh."""
     options, point, directory = value.split(" ", 2)
     return directory, Mount(point, frozenset(options.split(",")))
 

@@ -141,7 +141,7 @@ class Run:
     def is_alive(self, host: str) -> bool:
         return host in self.report.hosts and self.report.hosts[host].failure is None
 
-    def gather(self, *, deep: bool = False, unlocked: Collection[str] = ()) -> None:
+    def gather(self, *, deep: bool = False, prerequisites: bool = True, unlocked: Collection[str] = ()) -> None:
         """Fill `facts` for every host that can be reached. A run that writes locks them, except the `unlocked`.
 
         Raises RefusedError, before anything is changed, if another run has the lock of a host.
@@ -153,7 +153,9 @@ class Run:
             execute, awaited = partial(self._execute, host), partial(self._awaiting, host)
             try:
                 with self._locking(host, writes=host.name not in unlocked) as lock:
-                    self.facts[host.name] = gather(self.cluster, host, execute, lock=lock, deep=deep, awaited=awaited)
+                    self.facts[host.name] = gather(
+                        self.cluster, host, execute, lock=lock, deep=deep, prerequisites=prerequisites, awaited=awaited
+                    )
             except LockedError as error:
                 holders[host.name] = error.holder
                 raise

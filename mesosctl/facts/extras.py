@@ -17,11 +17,12 @@ class Extra(Enum):
 
     OCCUPANTS = ("occupants",)
     PACKAGES = ("packages",)
-    PREFLIGHT = (
-        *("cpus", "memory_mb", "disk_free_mb", "mounts", "cgroup", "memory_cgroup", "container", "hardening"),
-        *("java", "docker", "clusterd", "sources", "unoffered_packages", "listeners", "names", "port_probes"),
-        *("time_synchronised", "time_service", "sudo_logs_input", "cloud_init_hosts", "certificates", "lock"),
+    PREFLIGHT = ("listeners", "names", "port_probes", "cloud_init_hosts", "cgroup", "memory_cgroup", "clusterd")
+    PREREQUISITES = (
+        *("cpus", "memory_mb", "disk_free_mb", "mounts", "container", "hardening", "java", "docker", "sources"),
+        *("unoffered_packages", "time_synchronised", "time_service", "sudo_logs_input", "certificates", "lock"),
     )
+    """The rest of the preflight check, which explains no fault of a running cluster."""
 
     def is_in(self, facts: Facts) -> bool:
         return not isinstance(getattr(facts, self.value[0]), NotGathered)

@@ -134,16 +134,11 @@ if [ "$w" = 1 ] && ! { [ -d "$S/original" ] && [ -d "$S/dirty" ] && [ -d "$S/upl
 	_out=$(mkdir -p "$S/original" "$S/dirty" "$S/upload" 2>&1) || fail lock "$_out"
 fi
 if [ "$deep" = 1 ]; then
-	tell cpus "$(nproc)"
-	sed -n "s/^MemTotal: *\([0-9]*\) kB/$n memory \1/p" /proc/meminfo
-	df -Pk / /usr /var 2>/dev/null | awk -v n="$n" 'NR > 1 { print n, "disk", $4, $6 }'
 	if command -v ss >/dev/null; then
 		ss -Hltnp | while read -r _ _ _ _local _ _process; do tell listener "$_local $_process"; done
 	else
 		sed -n "s/^ *[0-9]*: \([0-9A-F]*:[0-9A-F]*\) [0-9A-F:]* 0A .*/$n socket \1/p" /proc/net/tcp /proc/net/tcp6 2>/dev/null
 	fi
-	if command -v java >/dev/null; then tell java "$(java -version 2>&1 | sed -n '1s/.*"\(.*\)".*/\1/p')"; fi
-	if command -v docker >/dev/null; then tell docker "$(docker --version | sed 's/Docker version \([^, ]*\).*/\1/')"; fi
 	if [ -f /sys/fs/cgroup/cgroup.controllers ]; then tell cgroup v2
 	elif [ -d /sys/fs/cgroup/unified ]; then tell cgroup hybrid
 	elif [ -d /sys/fs/cgroup/memory ]; then tell cgroup v1; fi
@@ -151,5 +146,4 @@ if [ "$deep" = 1 ]; then
 	[ ! -w /sys/fs/cgroup/cgroup.subtree_control ] || read -r _controllers </sys/fs/cgroup/cgroup.controllers
 	[ ! -w /sys/fs/cgroup/memory/cgroup.procs ] || _controllers=memory
 	case " $_controllers " in *" memory "*) ;; *) tell no_memory_cgroup yes ;; esac
-	if command -v timedatectl >/dev/null; then tell synchronised "$(timedatectl show -p NTPSynchronized --value 2>/dev/null)"; fi
 fi

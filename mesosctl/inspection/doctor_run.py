@@ -14,7 +14,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.inspection import client_ways, control_machine, proxy_causes, work_causes
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_agents
 from mesosctl.inspection.check import proxy
-from mesosctl.inspection.check.all_checks import findings
+from mesosctl.inspection.check.all_checks import faults
 from mesosctl.inspection.client_ways import ClientWays
 from mesosctl.inspection.doctor import diagnose, installed_certificates
 from mesosctl.inspection.status import ClusterStatus, gather, with_disasters
@@ -40,7 +40,7 @@ class Examination:
 def examine(run: Run, *, probe: bool) -> Examination:
     """Raises KeyboardInterrupt."""
     cluster = run.cluster
-    run.gather(deep=True)
+    run.gather(deep=True, prerequisites=False)
     proxy.gather(run)
     certificates = installed_certificates(run)
     status = with_disasters(run, gather(run))
@@ -50,7 +50,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     if own_faults and control_machine.misleads(own_faults[0]):
         return Examination(ClusterStatus(hosts=()), tuple(map(_cause, own_faults)), ())
     failures = {name: host.failure for name, host in run.report.hosts.items() if host.failure}
-    causes = diagnose(cluster, run.facts, findings(cluster, run.facts, failures), status, certificates=certificates)
+    causes = diagnose(cluster, run.facts, faults(cluster, run.facts, failures), status, certificates=certificates)
     may_probe = probe and not own_faults and not status.disasters
     probes = _probes(run, status, causes) if may_probe else []
     ways = client_ways.go(run, {host for cause in causes for host in cause.hosts}) if may_probe else ClientWays()

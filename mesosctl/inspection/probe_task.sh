@@ -1,10 +1,12 @@
 # shellcheck shell=sh disable=SC2016,SC2093
 # The task of a probe: listens on $PORT0, says so, and ends by itself in case it is not killed. Debian's systems always
 # have Perl, and Red Hat's a Python.
-if perl -MIO::Socket::IP -e 1 2>/dev/null; then
-	exec perl -MIO::Socket::IP -e '$| = 1;
-$s = IO::Socket::IP->new(LocalHost => $ENV{ANY}, LocalPort => $ENV{PORT0}, Listen => 64, ReuseAddr => 1);
-print $s ? "probe: listening\n" : "probe: idle: its port $ENV{PORT0} is not available: $@\n"; sleep 120'
+if perl -MSocket=pack_sockaddr_in6 -e 1 2>/dev/null; then
+	exec perl -MSocket=:all -e '$| = 1;
+$address = $ENV{ANY} eq "::" ? pack_sockaddr_in6($ENV{PORT0}, IN6ADDR_ANY) : pack_sockaddr_in($ENV{PORT0}, INADDR_ANY);
+$listens = socket(LISTENER, sockaddr_family($address), SOCK_STREAM, 0) && setsockopt(LISTENER, SOL_SOCKET, SO_REUSEADDR, 1)
+	&& bind(LISTENER, $address) && listen(LISTENER, 64);
+print $listens ? "probe: listening\n" : "probe: idle: its port $ENV{PORT0} is not available: $!\n"; sleep 120'
 fi
 for python in python3 /usr/libexec/platform-python python; do
 	command -v "$python" >/dev/null || continue

@@ -26,5 +26,5 @@ def _unreachable(run: Run) -> Iterator[Problem]:
 def _outdated(run: Run) -> Iterator[Problem]:
     fix = "`mesosctl bootstrap` gives the agents the inventory's settings; tasks keep running"
     for name, running in proxy_processes.gather(run).items():
-        for deviation in proxy_processes.deviations(run.cluster, running):
-            yield Problem("proxy-outdated", (name,), deviation, fix, title="agents have outdated proxy settings")
+        if evidence := "\n".join(proxy_processes.deviations(run.cluster, running)):
+            yield Problem("proxy-outdated", (name,), evidence, fix, title="agents have outdated proxy settings")

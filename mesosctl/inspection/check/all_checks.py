@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 from statistics import median
@@ -46,13 +46,7 @@ def findings(
     """
     all_facts = {**unchecked, **facts}
     cluster = settled(cluster, all_facts)
-    results: list[Problem] = []
-    clock = median(host_facts.clock for host_facts in facts.values()) if facts else 0.0
-    for host in cluster.hosts:
-        if host.name in failures:
-            results += _unreached(host, failures[host.name])
-        elif host.name in facts:
-            results += _host_findings(HostView(cluster, host, facts, clock))
+    results = list(_of_hosts(cluster, facts, failures, _host_findings))
     results.append(_authentication(cluster))
     results += _volume_trash(cluster)
     results += proxy.notes(cluster)
@@ -64,6 +58,25 @@ def findings(
     host_order: dict[tuple[str, ...], int] = {(host.name,): place for place, host in enumerate(cluster.hosts)}
     last = len(host_order)
     return sorted(results, key=lambda result: (host_order.get(result.hosts, last), CHECKS.index(check_of(result))))
+
+
+def faults(cluster: Cluster, facts: Mapping[str, Facts], failures: Mapping[str, HostFailure]) -> list[Problem]:
+    """The findings of those checks that can explain a fault of a running cluster. They need no `PREREQUISITES`."""
+    return list(_of_hosts(settled(cluster, facts), facts, failures, _host_faults))
+
+
+def _of_hosts(
+    cluster: Cluster,
+    facts: Mapping[str, Facts],
+    failures: Mapping[str, HostFailure],
+    check: Callable[[HostView], Iterator[Problem]],
+) -> Iterator[Problem]:
+    clock = median(host_facts.clock for host_facts in facts.values()) if facts else 0.0
+    for host in cluster.hosts:
+        if host.name in failures:
+            yield from _unreached(host, failures[host.name])
+        elif host.name in facts:
+            yield from check(HostView(cluster, host, facts, clock))
 
 
 def _authentication(cluster: Cluster) -> Problem:
@@ -129,9 +142,15 @@ def _host_findings(view: HostView) -> Iterator[Problem]:
     yield from mounts.findings(view)
     yield from addresses.findings(view)
     yield from firewall.findings(view)
+    yield from network.prerequisites(view)
+    yield from _certificates(view)
+    yield from _host_faults(view)
+
+
+def _host_faults(view: HostView) -> Iterator[Problem]:
+    yield host_checks.cgroups(view)
     yield from network.findings(view)
     yield from proxy.findings(view)
-    yield from _certificates(view)
 
 
 def _certificates(view: HostView) -> Iterator[Problem]:

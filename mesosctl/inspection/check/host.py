@@ -39,7 +39,7 @@ HARDENING = {
 
 def findings(view: HostView) -> Iterator[Problem]:
     """The results for one host."""
-    for look in (_lock, _os, _tools, _hardening, _python, _java, _docker, _memory, _disk, _cgroups, _selinux):
+    for look in (_lock, _os, _tools, _hardening, _python, _java, _docker, _memory, _disk, _selinux):
         yield look(view)
 
 
@@ -185,7 +185,8 @@ def _disk(view: HostView) -> Problem:
     return view.warning("disk", text, fix)
 
 
-def _cgroups(view: HostView) -> Problem:
+def cgroups(view: HostView) -> Problem:
+    """Whether the host has the control groups that its agent needs."""
     cgroup, agent = view.facts.cgroup, view.cluster.agent(view.host)
     apache = view.host.has(Role.AGENT) and not view.cluster.can(Capability.ANY_CGROUP_VERSION)
     without_cgroups = agent.containerizers == ("mesos",) and agent.flags.get("systemd_enable_support") == "false"

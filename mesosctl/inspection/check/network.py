@@ -18,9 +18,15 @@ CLOUD_INIT = "set `manage_etc_hosts: false` in cloud-init's configuration and us
 
 
 def findings(view: HostView) -> Iterator[Problem]:
-    """The results for one host."""
-    for look in (_clock, _time_sync, _names, _ports, _node_ports, _sources):
+    """The results for one host's clock, names and ports."""
+    for look in (_clock, _names, _ports, _node_ports):
         yield from look(view)
+
+
+def prerequisites(view: HostView) -> Iterator[Problem]:
+    """The results for one host's time service and package sources."""
+    yield from _time_sync(view)
+    yield from _sources(view)
 
 
 def _clock(view: HostView) -> Iterator[Problem]:

@@ -15,6 +15,14 @@ from mesosctl.verify.checks import check
 
 TITLE = "SSH"
 NAMES_AT_ONCE = 50
+LOG_IN = r"""log_in() {
+	exchanges=$(ssh -G "$1" | sed -nE 's/^kexalgorithms (.+),(curve25519-sha256)(,|$)/\2,\1\3/p')
+	ssh ${exchanges:+-o "KexAlgorithms=$exchanges"} -o BatchMode=yes -o StrictHostKeyChecking=yes \
+		-o ConnectTimeout=30 "$1" true
+}
+"""
+"""Offers the key exchanges that the host is configured with, but a cheap one first: OpenSSH's favourite, sntrup761,
+costs several times as much as the rest of a login, and this session carries nothing secret."""
 
 
 def key_of(line: str) -> str:
@@ -68,10 +76,7 @@ def test_nodes_key(host: Host, cluster: Cluster) -> None:
 def test_masters_reach_all(host: Host, cluster: Cluster) -> None:
     """The master can log in to every node over SSH without a prompt, with verified host keys"""
     names = " ".join(shlex.quote(node.name) for node in cluster.hosts)
-    refused = host.run(
-        f"for name in {names}; do (ssh -o BatchMode=yes -o StrictHostKeyChecking=yes -o ConnectTimeout=30 $name true"
-        " >/dev/null 2>&1 || echo $name) & done; wait"
-    )
+    refused = host.run(f"{LOG_IN}for name in {names}; do (log_in $name >/dev/null 2>&1 || echo $name) & done; wait")
     assert refused.stdout == "", f"not reached: {' '.join(sorted(refused.stdout.split()))}"
 
 

@@ -68,7 +68,7 @@ def test_the_disk_of_the_images_is_checked(
 ) -> None:
     fake_client(tmp_path, monkeypatch, client)
     (tmp_path / "config.toml").write_text(settings)
-    functions = files("mesosctl.engine").joinpath("deep_facts.sh").read_text().partition('\nif [ "$docker" = 1 ]')[0]
+    functions = files("mesosctl.engine").joinpath("prerequisites.sh").read_text().partition('\nif [ "$docker" = 1 ]')[0]
     script = f"{functions}\ndocker_folders {tmp_path}/config.toml"
     assert subprocess.run(["sh", "-c", script], capture_output=True, text=True).stdout.split() == folders
 

@@ -543,7 +543,7 @@ class TestProbes:
             "[rhel]\nmetalink = \nbaseurl = https://cdn.example/content/dist/rhel9\n"
             "sslcacert = /etc/rhsm/ca/redhat-uep.pem\nenabled = 1\n"
         )
-        text = (Path(engine.__path__[0]) / "deep_facts.sh").read_text()
+        text = (Path(engine.__path__[0]) / "prerequisites.sh").read_text()
         functions = text[: text.index('\nif [ "$docker" = 1 ]')]
         functions = functions.replace("/etc/yum.repos.d", str(tmp_path)).replace("/usr/lib/apt", str(tmp_path))
         done = subprocess.run(["sh", "-c", f"{functions}\nsources"], capture_output=True, text=True, check=True)
