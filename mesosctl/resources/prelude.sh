@@ -444,7 +444,7 @@ note_edits() {
 	say "$1" note "files in $2 were changed or deleted; to restore them, delete $2/.mesosctl-archive and run bootstrap"
 }
 
-# archive INDEX SUM PATH OWNER NOTIFY: unpacks the uploaded tarball.
+# archive INDEX SUM PATH OWNER NOTIFY WARM_UP: unpacks the uploaded tarball.
 archive() {
 	_has=
 	[ ! -f "$3/.mesosctl-archive" ] || read -r _has <"$3/.mesosctl-archive"
@@ -477,14 +477,21 @@ archive() {
 	mv "$_new" "$3" || fail "$1" "cannot replace $3"
 	label "-R $3"
 	rm -rf "$3.mesosctl-old" "$S/upload/$2"
+	[ -z "$6" ] || (cd "$3" && umask 022 && exec flock -s . nice timeout 120 sh -c "$6" &) >/dev/null 2>&1
 	say "$1" changed unpack
+}
+
+# remove_unpacked PATH: waits for a warm-up, which would create folders again.
+remove_unpacked() {
+	[ ! -d "$1" ] || flock -w 120 "$1" true 2>/dev/null
+	rm -rf "$1"
 }
 
 # unarchive INDEX PATH
 unarchive() {
 	if ! recorded "created $2"; then say "$1" ok; return; fi
 	if [ "$w" = 0 ]; then say "$1" pending remove; return; fi
-	rm -rf "$2"
+	remove_unpacked "$2"
 	forget "$1" "created $2"
 	ascend "$1" "$2"
 	say "$1" changed remove

@@ -478,7 +478,7 @@ def _exports(item: Packages | PackageVersions | Updates) -> str:
 
 @_set.register
 def _(item: Archive, index: int) -> str:
-    return f"archive {index} {_words(item.sha256, _path(item.path), _owner(item), _services(item))}"
+    return f"archive {index} {_words(item.sha256, _path(item.path), _owner(item), _services(item), item.warm_up)}"
 
 
 @_revert.register

@@ -46,17 +46,22 @@ name_exits() { late="the service keeps exiting" cause=keeps-ending; }
 # is_ready COMMAND
 is_ready() { (eval "$1") >/dev/null 2>&1; }
 
-# gets_ready COMMAND: whether it succeeds within a second.
+# may_listen PORT: fails only if it is clear that nothing listens there. 0 stands for an unknown port.
+may_listen() { [ "$1" = 0 ] || [ -n "$(ss -Hltn "sport = :$1" 2>/dev/null || echo unknown)" ]; }
+
+# gets_ready COMMAND PORT: whether it succeeds within two seconds. Its processes take time from the starting service, so
+# it runs only once while the port is closed. That once is for a service whose own files name another port.
 gets_ready() {
-	for _ in 1 2 3 4; do
+	for _try in 1 2 3 4 5 6 7 last; do
 		sleep 0.25
+		[ $_try = last ] || may_listen "$2" || continue
 		! is_ready "$1" || return 0
 	done
 	return 1
 }
 
-# wait_ready SECONDS COMMAND MANAGER NAME NEEDS: asks until it is clear that the service keeps ending, or that what it
-# needs has been missing for 20 seconds. Sets late, which says why it was given up, and cause.
+# wait_ready SECONDS COMMAND MANAGER NAME NEEDS PORT: asks until it is clear that the service keeps ending, or that what
+# it needs has been missing for 20 seconds. Sets late, which says why it was given up, and cause.
 wait_ready() {
 	[ -n "$2" ] || return 0
 	speak
@@ -64,7 +69,7 @@ wait_ready() {
 	! is_ready "$2" || return 0
 	_end=$((_began + $1))
 	_before=$(restarts "$3" "$4")
-	until gets_ready "$2"; do
+	until gets_ready "$2" "$6"; do
 		late="not ready within $1 seconds"
 		[ "$(date +%s)" -lt $_end ] || return 1
 		[ $(($(restarts "$3" "$4") - _before)) -lt 3 ] || { name_exits; return 1; }
@@ -249,7 +254,7 @@ service() {
 		_out=$(control "$3" "$_do" "$2" 2>&1) || fail "$1" "cannot $_do" "$_out$nl$(why "$3" "$2" "${10}")"
 	fi
 	if [ -n "$_do" ] || { [ -n "$active" ] && [ "$8" = 1 ] && [ "$6" = 0 ]; }; then
-		if [ -n "$_idle" ]; then stays_up "$3" "$2"; else wait_ready "$5" "$4" "$3" "$2" "${11}"; fi ||
+		if [ -n "$_idle" ]; then stays_up "$3" "$2"; else wait_ready "$5" "$4" "$3" "$2" "${11}" "${12}"; fi ||
 			fail "$1" "$late" "$(why "$3" "$2" "${10}")"
 	fi
 	[ ! -e "$S/dirty/$2" ] || rm -f "$S/dirty/$2"

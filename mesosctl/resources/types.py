@@ -215,6 +215,8 @@ class Archive(Resource):
     path: str
     owner: str = "root"
     group: str = "root"
+    warm_up: str = ""
+    """A sh command that runs in the background in the newly unpacked folder. Nothing may depend on its success."""
 
     @property
     def id(self) -> str:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gc
 import importlib
 import sys
 
@@ -25,12 +24,9 @@ def launch(module: str, version: str = f"mesos {VERSION}") -> None:
         sys.stdout.write(f"{version}\n")
         return
     require_linux()
-    from mesosctl.runtime.certificates import read_when_needed
+    from mesosctl.runtime.imports import importing
 
-    gc.disable()  # imported objects stay, so the garbage collector can ignore them
-    with read_when_needed():
+    with importing():
         program = importlib.import_module(module)
         from mesosctl.runtime.daemon import main
-    gc.freeze()
-    gc.enable()
     main(program.DAEMON)

@@ -1,5 +1,8 @@
 """`python -m mesosctl.runtime.ingress SETTINGS`"""
 
-from mesosctl.runtime.ingress.controller import main
+from mesosctl.runtime.imports import importing
+
+with importing():
+    from mesosctl.runtime.ingress.controller import main
 
 raise SystemExit(main())

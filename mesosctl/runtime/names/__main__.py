@@ -1,5 +1,8 @@
 """`python -m mesosctl.runtime.names SETTINGS`"""
 
-from mesosctl.runtime.names.controller import main
+from mesosctl.runtime.imports import importing
+
+with importing():
+    from mesosctl.runtime.names.controller import main
 
 main()

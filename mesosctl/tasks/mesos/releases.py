@@ -33,7 +33,7 @@ outdated() {{
 		while read -r release; do echo "$release/" | grep -qsFf - /proc/[0-9]*/cmdline || echo "$release"; done
 }}
 """
-_DROP = """rm -rf {release} && forget - "created "{release} && ascend - {release}"""
+_DROP = """remove_unpacked {release} && forget - "created "{release} && ascend - {release}"""
 """Functions of the program's prelude keep the host's notes correct."""
 
 

@@ -37,6 +37,7 @@ PROVIDED_OTHERWISE = {
     "socat": "installed for the proxy of git",
     "curl": "rpm depends on it; elsewhere only asked about its proxy, if it is there",
     "wget": "only asked about its proxy, if it is there",
+    "flock": "without it, an unpacked release is merely not warmed up",
     "perl": "probes fall back on Python",
     "git": "only asked about its proxy, if it is there",
 }

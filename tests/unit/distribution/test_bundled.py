@@ -20,6 +20,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts, assumed
 from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role, Secret
 from mesosctl.model.distribution import Platform
+from mesosctl.tasks import runtime_programs
 from mesosctl.tasks.mesos.python import platform_of, python_of
 from tests.unit.imports import SHARED, imports_of
 
@@ -57,6 +58,16 @@ def prefix(tmp_path_factory: pytest.TempPathFactory) -> Path:
     subprocess.run(["tar", "-xf", packed.path, "-C", folder], check=True)
     (folder / "mesos").rename(folder / "elsewhere")
     return folder / "elsewhere"
+
+
+def test_precompiled_programs_compile_nothing_when_they_load(prefix: Path) -> None:
+    python = [prefix / "lib" / "mesosctl" / "bin" / "python3", "-I", "-m"]
+    services = [program.service for program in runtime_programs.ALL]
+    subprocess.run([*python, "mesosctl.runtime.precompile", *services], check=True)
+    compiled = set(prefix.rglob("*.pyc"))
+    for program in runtime_programs.ALL:
+        subprocess.run([prefix / program.path, "--help"], capture_output=True, check=True)
+    assert {file.name.partition(".")[0] for file in set(prefix.rglob("*.pyc")) - compiled} <= {"__main__"}
 
 
 def test_programs_run_from_wherever_they_are(prefix: Path, tmp_path: Path) -> None:

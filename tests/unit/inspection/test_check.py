@@ -20,13 +20,15 @@ from mesosctl.engine.deep_facts import data_folders, program
 from mesosctl.engine.gather import FactsReader
 from mesosctl.facts import Facts, ListeningPort, Mount, assumed
 from mesosctl.facts.docker import DockerFacts
+from mesosctl.facts.extras import Extra, without
 from mesosctl.facts.firewall import FirewallFacts
 from mesosctl.facts.network import IpRoute, NetworkFacts
 from mesosctl.facts.ownership import OwnershipFacts
 from mesosctl.facts.proxy import ProxyFacts, ProxyOverride, ProxyTrial, TrialResult
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
+from mesosctl.inspection import doctor
 from mesosctl.inspection.check import CHECKS, check_of, repair
-from mesosctl.inspection.check.all_checks import findings
+from mesosctl.inspection.check.all_checks import faults, findings
 from mesosctl.inspection.check.host import java_release
 from mesosctl.model import (
     Authentication,
@@ -106,6 +108,15 @@ def test_good_hosts_have_nothing_but_ok_in_the_order_of_the_checks() -> None:
     assert {finding.severity for finding in found} == {Severity.OK}
     of_hosts = [check for check in CHECKS if check not in (*OF_THE_CLUSTER, "proxy", "proxy-override")]
     assert [finding.id for finding in found if finding.where == "m1"] == of_hosts
+
+
+def test_doctor_gets_all_its_findings_without_the_prerequisites() -> None:
+    whole = {host.name: GOOD for host in HOSTS}
+    fewer = {name: without(GOOD, Extra.PREREQUISITES) for name in whole}
+    of_doctor = doctor.CHECKS.keys() - {"ssh", "sudo"}  # these fail only where there are no facts
+    assert set(faults(cluster(), fewer, {})) == {
+        finding for finding in findings(cluster(), whole, {}) if finding.id in of_doctor
+    }
 
 
 class TestAuthentication:

@@ -1,0 +1,31 @@
+"""Leaves the bytecode of the services in its arguments, which more than halves the cost of their first start.
+
+They are imported and not run. `compileall` would take twice as long, since a host never loads most modules.
+"""
+
+from __future__ import annotations
+
+import importlib
+import sys
+
+from mesosctl.runtime.imports import importing
+
+MODULES = {
+    "mesos-master": ("master.program",),
+    "mesos-agent": ("agent.program", "executor.fork_server", "executor.docker"),
+    "marathon": ("marathon.program",),
+    "mesos-ingress": ("ingress.controller",),
+    "mesos-names": ("names.controller",),
+}
+"""What each service and its helper processes load."""
+
+
+def main() -> None:
+    with importing():
+        for service in sys.argv[1:]:
+            for module in MODULES[service]:
+                importlib.import_module(f"mesosctl.runtime.{module}")
+
+
+if __name__ == "__main__":
+    main()
