@@ -26,5 +26,5 @@ def test_every_row_has_a_sample_and_a_floor(tmp_path: Path) -> None:
     samples = tmp_path / "samples.json"
     cluster.main(["--hosts", "5", "--bare-hosts", "1", "--rounds", "1", "--json", str(samples)])
     rows = json.loads(samples.read_text())
-    assert [(len(row["samples"]), len(row["floors"])) for row in rows] == [(1, 1)] * 5
+    assert [(len(row["samples"]), len(row["floors"])) for row in rows] == [(1, 1)] * 10
     assert all(row["samples"][0]["hosts_cpu"] > 0 for row in rows)
