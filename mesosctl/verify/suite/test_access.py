@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Iterator, Sequence
 
 import pytest
 from testinfra.host import Host
@@ -12,9 +11,9 @@ from testinfra.host import Host
 from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.verify.checks import check
+from mesosctl.verify.host_names import look_up
 
 TITLE = "SSH"
-NAMES_AT_ONCE = 50
 LOG_IN = r"""log_in() {
 	exchanges=$(ssh -G "$1" | sed -nE 's/^kexalgorithms (.+),(curve25519-sha256)(,|$)/\2,\1\3/p')
 	ssh ${exchanges:+-o "KexAlgorithms=$exchanges"} -o BatchMode=yes -o StrictHostKeyChecking=yes \
@@ -104,18 +103,6 @@ def test_open_files_of_a_login(host: Host, cluster: Cluster) -> None:
         f"{' '.join(what)} {limits.get(what, 'is not set')}" for what in wanted if limits.get(what) != wanted[what]
     ]
     assert not wrong, ", ".join(wrong)
-
-
-def look_up(host: Host, nodes: Sequence[Node]) -> Iterator[tuple[Node, set[str]]]:
-    """Each node with the addresses that its name has on a host, many nodes to a round trip."""
-    while nodes:
-        names = shlex.join(node.name for node in nodes[:NAMES_AT_ONCE])
-        # A name server may take long for each unknown name, so the first of them ends the command.
-        printed = host.run(f'for name in {names}; do getent ahosts "$name" || break; echo ,; done').stdout
-        answers = printed.split(",\n")[:NAMES_AT_ONCE]
-        for node, answer in zip(nodes, answers, strict=False):
-            yield node, {line.partition(" ")[0] for line in answer.splitlines()}
-        nodes = nodes[len(answers) :]
 
 
 @check(when=lambda cluster: cluster.hosts_file)

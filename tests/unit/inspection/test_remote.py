@@ -16,7 +16,7 @@ from mesosctl.model import Host
 from mesosctl.transport import Completed, TransportError
 from mesosctl.transport.shell import ends_itself
 from mesosctl.verify.backend import Backend, SuiteHost
-from mesosctl.verify.suite.test_access import look_up
+from mesosctl.verify.host_names import look_up
 
 
 @dataclass
