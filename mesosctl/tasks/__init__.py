@@ -62,7 +62,7 @@ STAGES: tuple[Stage, ...] = (
     Stage(
         "packages",
         "Software",
-        ("tools", "docker_repository", "docker", "java", "socat", "zookeeper_package", "mesos_package"),
+        ("balancers", "tools", "docker_repository", "docker", "java", "socat", "zookeeper_package", "mesos_package"),
     ),
     Stage(
         "configure",

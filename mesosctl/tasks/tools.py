@@ -52,7 +52,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     names = missing_packages(cluster, facts)
     if not names or not facts.package_manager:
         return []
-    return [Packages(names=names, manager=facts.package_manager, proxy=environment(cluster))]
+    return [Packages(names=names, manager=facts.package_manager, proxy=environment(cluster), may_go_early=True)]
 
 
 def missing_packages(cluster: Cluster, facts: Facts) -> tuple[str, ...]:

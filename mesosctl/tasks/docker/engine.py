@@ -29,7 +29,10 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         desired.append(Command(name="existing Docker engine", check=f"echo {sh(f'note: {text}')}", apply=":"))
     names = packages(origin(cluster, facts), facts)
     if names and facts.package_manager:
-        desired.append(Packages(names=names, manager=facts.package_manager, proxy=environment(cluster)))
+        # The package starts the engine, so its settings and its repository have to be in place.
+        early = origin(cluster, facts) == "os" and not desired
+        proxy = environment(cluster)
+        desired.append(Packages(names=names, manager=facts.package_manager, proxy=proxy, may_go_early=early))
     # The component `proxy` restarts the engine for a new proxy.
     engine = facts.docker_engine
     has_just_answered = bool(engine.version)

@@ -17,15 +17,14 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.vault import ingress_principal
 from mesosctl.problems import Problem
-from mesosctl.resources.types import Command, Directory, File, FileReverted, Packages, Resource, Service, ServiceRemoved
-from mesosctl.tasks import ports, runtime_programs
+from mesosctl.resources.types import Directory, File, FileReverted, Resource, Service, ServiceRemoved
+from mesosctl.tasks import balancers, ports, runtime_programs
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.local_http import get
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.package import bundled_release
 from mesosctl.tasks.mesos.python import has_own_marathon
-from mesosctl.tasks.proxy_url import environment
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.templates import render
 
@@ -61,7 +60,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     unit = IngressUnit(cluster.name, f"{bundled_release(cluster)}/{runtime_programs.INGRESS.path}", SETTINGS_FILE)
     ready = f"[ -f {STATUS_FILE} ] && {answers(cluster)}"
     return [
-        *haproxy_package(cluster, facts, *acme.packages(cluster)),
+        *balancers.of_service(cluster, Role.INGRESS, facts),
         Directory(path=FOLDER, mode="0700"),
         Directory(path=data_dir, mode="0700", service=SERVICE, key="ingress.data_dir", entries=DATA_ENTRIES),
         *(File(path=path, content=content, mode="0600", reread_by=(SERVICE,)) for path, content in plain_files.items()),
@@ -82,21 +81,6 @@ def written_files(facts: Facts) -> list[str]:
 def answers(cluster: Cluster) -> str:
     """A sh command that succeeds if HAProxy answers a request."""
     return f"{get('127.0.0.1', str(cluster.settings(Ingress).http_port), '/')} | grep -q '^No app has this host name'"
-
-
-def haproxy_package(cluster: Cluster, facts: Facts, *further_packages: str) -> list[Resource]:
-    if not facts.package_manager:
-        return []
-    names = ("haproxy", *further_packages)
-    return [
-        Packages(names=names, manager=facts.package_manager, proxy=environment(cluster), may_go_early=True),
-        # Debian starts a service when it installs it. One that was there before is not ours to stop.
-        Command(
-            name=f"haproxy disabled in favour of {SERVICE}",
-            check="! recorded 'package haproxy' || ! starts_at_boot haproxy",
-            apply="systemctl disable --now haproxy",
-        ),
-    ]
 
 
 def certificates(cluster: Cluster, host: Host) -> dict[str, str]:

@@ -23,18 +23,16 @@ from mesosctl.resources.types import (
     Directory,
     File,
     FileReverted,
-    Packages,
     Resource,
     Service,
     ServiceRemoved,
 )
 from mesosctl.shared.marathon_model.names_trouble import NamesTrouble
-from mesosctl.tasks import runtime_programs
+from mesosctl.tasks import balancers, runtime_programs
 from mesosctl.tasks.common import endpoint
-from mesosctl.tasks.ingress.service import can_run_haproxy, haproxy_package
+from mesosctl.tasks.ingress.service import can_run_haproxy
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.package import CURRENT
-from mesosctl.tasks.proxy_url import environment
 from mesosctl.templates import render
 from mesosctl.templates.filters import sh
 
@@ -64,15 +62,11 @@ APPARMOR = Block(
 _DOWN = f"[ ! -f {NETWORK_SCRIPT} ] || sh {NETWORK_SCRIPT} down"
 NETWORK = Command(name=f"network of {SERVICE}", check=":", apply=":", revert=_DOWN, revert_if=f"[ -d {RUN_DIR} ]")
 """The unit creates it; this lets `reset` remove it."""
-_PACKAGE_UNITS = "unbound.service unbound-resolvconf.service"
-_TIMER = "unbound-anchor.timer"
-"""On the RHEL family it belongs to a library, which may have been installed for another program."""
 PORT_ADVICE = (
     "stop that program, or keep it to its own addresses (for dnsmasq: `bind-interfaces` and "
     f"`except-interface={SERVICE}`); or set names.enabled to false"
 )
 _ALL_ADDRESSES = ("0.0.0.0", "*", "::")
-_MASKED = "[ -L /run/systemd/system/unbound.service ]"
 
 
 class NamesUnit(NamedTuple):
@@ -110,7 +104,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     )
     has_ufw = cluster.firewall is FirewallMode.MANAGED and bool(facts.firewall.ufw)
     return [
-        *_packages(cluster, facts),
+        *balancers.of_service(cluster, Role.NAMES, facts),
+        *([APPARMOR] if facts.family == "debian" else []),
         Directory(path=FOLDER, mode="0700"),
         Directory(path=declared.data_dir, mode="0700", service=SERVICE, key="names.data_dir", entries=DATA_ENTRIES),
         File(path=SETTINGS_FILE, content=_settings(cluster), mode="0600", secret=True, reread_by=(SERVICE,)),
@@ -137,34 +132,6 @@ def resolves(cluster: Cluster) -> str:
     query = r"mn\1\0\0\1\0\0\0\0\0\0\6master\5mesos\0\0\1\0\1"
     ask = f"exec 3<>/dev/udp/{network_of(cluster.names).resolver}/53 && printf '{query}' >&3 && head -c 4 <&3"
     return f"timeout 5 bash -c {sh(ask)} 2>/dev/null | od -An -tx1 | grep -q '6d 6e 85 80'"
-
-
-def _packages(cluster: Cluster, facts: Facts) -> list[Resource]:
-    """The package's own units would ask the root servers, and may make unbound the host's resolver. They never start,
-    unless the package was there before: then they are not ours to stop."""
-    if not facts.package_manager:
-        return []
-    is_debian = facts.family == "debian"
-    names = ("unbound", "iproute2" if is_debian else "iproute")
-    return [
-        Command(
-            name="unbound kept from starting at its installation",
-            check=f"[ -x /usr/sbin/unbound ] || {_MASKED}",
-            apply=f"{{ systemctl is-enabled --quiet {_TIMER} 2>/dev/null || systemctl mask --runtime {_TIMER}; }} && "
-            f"systemctl mask --runtime {_PACKAGE_UNITS}",
-        ),
-        Packages(names=names, manager=facts.package_manager, proxy=environment(cluster)),
-        Command(
-            name=f"unbound disabled in favour of {SERVICE}",
-            check=f"! recorded 'package unbound' || ! {{ {_MASKED} || starts_at_boot unbound; }}",
-            apply=f"units={sh(_PACKAGE_UNITS)}; "
-            f'[ ! -L /run/systemd/system/{_TIMER} ] || units="$units {_TIMER}"; '
-            "systemctl unmask --runtime $units && "
-            'for unit in $units; do systemctl disable --now "$unit" 2>/dev/null || :; done',
-        ),
-        *([APPARMOR] if is_debian else []),
-        *haproxy_package(cluster, facts),
-    ]
 
 
 @functools.cache

@@ -213,4 +213,4 @@ def test_each_mistake_in_a_certificate_file_has_its_own_message(tmp_path, layout
 @pytest.mark.parametrize("system", ["debian:12", "rocky:9"])
 def test_a_bundle_contains_haproxy(system):
     complete = requirements.complete(cluster_of("").cluster, requirements.named(system, "x86_64"))
-    assert complete.components["Ingress"] == ("haproxy",)
+    assert ("haproxy",) in complete.components.values()

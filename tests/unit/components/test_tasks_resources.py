@@ -254,3 +254,29 @@ def test_lost_hosts_are_cut_off_until_the_inventory_forgets_them() -> None:
     assert lost_hosts.resources(CLUSTER, AGENT, DEBIAN) == []
     gone = lost_hosts.resources(CLUSTER, AGENT, replace(DEBIAN, enabled=frozenset({"mesos-lost-hosts"})))
     assert [item.id for item in gone] == [service.id, unit.id]
+
+
+class TestTransactions:
+    HOST = replace(SERVER, roles=frozenset({Role.ZOOKEEPER, Role.AGENT, Role.INGRESS}), with_names=True)
+
+    def packages(self, stage: str, facts=DEBIAN, **settings) -> dict[str, Packages]:
+        cluster = replace(CLUSTER, hosts=(self.HOST,), **settings)
+        resources = tasks.resources_of(tasks.stage(stage), cluster, self.HOST, facts)
+        return {item.names[0]: item for item in resources if isinstance(item, Packages)}
+
+    def test_a_new_debian_host_needs_one(self) -> None:
+        packages = self.packages("packages", replace(DEBIAN, missing_programs=frozenset({"tar"})))
+        assert packages.keys() > {"unbound", "haproxy", "tar", "docker.io", "libzookeeper-java"}
+        assert all(item.may_go_early for item in list(packages.values())[1:])
+        assert self.packages("names") == self.packages("ingress") == {}
+
+    @pytest.mark.parametrize("facts", [REDHAT, replace(DEBIAN, releases=frozenset({("/opt/mesos/a", "a")}))])
+    def test_elsewhere_the_stage_of_a_service_has_its_packages(self, facts) -> None:
+        assert not self.packages("packages", facts).keys() & {"unbound", "haproxy"}
+        assert list(self.packages("names", facts)) == ["unbound", "haproxy"]
+        assert list(self.packages("ingress", facts)) == ["haproxy"]
+
+    def test_docker_waits_for_its_settings_and_its_repository(self) -> None:
+        mirrored = self.packages("packages", docker=DockerSettings(mirrors=("https://mirror.invalid",)))
+        assert not mirrored["docker.io"].may_go_early
+        assert not self.packages("packages", docker=DockerSettings(source="docker"))["docker-ce"].may_go_early
