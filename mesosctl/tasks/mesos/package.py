@@ -186,11 +186,11 @@ def _releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     platform = platform_of(host, facts) if runs_bundled(cluster, host, facts) else None
     bundled = cluster.bundles.get(platform) if platform else None
     if source == "bundled":
-        return _bundled_release(bundled, CURRENT, services) if bundled else []
+        return _compiled_release(bundled, CURRENT, services) if bundled else []
 
     programs = (runtime_programs.MARATHON, runtime_programs.INGRESS)
     beside = tuple(program.service for program in programs if host.has(program.role))
-    for_marathon = _bundled_release(bundled, MARATHON_RELEASE, beside) if bundled else []
+    for_marathon = _compiled_release(bundled, MARATHON_RELEASE, beside) if bundled else []
     if isinstance(source, MesosTarball):
         tarball = Bundle(archive_file(cluster, source.file), source.sha256, source.version)
         return [*_release(tarball, CURRENT, services), *for_marathon]
@@ -222,7 +222,7 @@ def links(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return desired
 
 
-def _bundled_release(bundle: Bundle, link: str, services: tuple[str, ...]) -> list[Resource]:
+def _compiled_release(bundle: Bundle, link: str, services: tuple[str, ...]) -> list[Resource]:
     """The host compiles its programs while it waits for the next stages. Shipping bytecode instead would make the
     release depend on the control machine's Python."""
     precompile = f"lib/mesosctl/bin/python3 -I -m mesosctl.runtime.precompile {' '.join(services)}"
