@@ -90,8 +90,17 @@ def _summary(cluster: Cluster, result: Examination) -> Iterator[str]:
     skipped = [probe for probe in result.probes if probe.verdict is ProbeVerdict.NOT_PROBED]
     for reason in dict.fromkeys(probe.message for probe in skipped):
         yield f"Not probed: {host_list((probe.host for probe in skipped if probe.message == reason), 60)}: {reason}"
-    unhealthy = f"{plural(len(result.causes), 'problem')} to fix" if result.causes else "not healthy"
-    yield f"doctor {cluster.name}: {click.style('healthy', fg='green', bold=True) if result.healthy else unhealthy}"
+    yield f"doctor {cluster.name}: {verdict(result)}"
+
+
+def verdict(result: Examination) -> str:
+    """The last words. An app's own fault does not change the exit code, but rules out a plain `healthy`."""
+    if not result.healthy:
+        return f"{plural(len(result.causes), 'problem')} to fix" if result.causes else "not healthy"
+    if apps := result.status.troubled:
+        trouble = click.style(f"{plural(len(apps), 'app')} in trouble", fg="yellow", bold=True)
+        return f"{trouble}, but no fault in the cluster; see mesosctl app show {apps[0].id}"
+    return click.style("healthy", fg="green", bold=True)
 
 
 def _client_lines(ways: ClientWays) -> Iterator[str]:

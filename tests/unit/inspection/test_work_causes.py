@@ -14,6 +14,7 @@ from pathlib import Path
 import click
 import pytest
 
+from mesosctl.cli.diagnose import doctor
 from mesosctl.cli.output.health_lines import app_lines, certificate_lines
 from mesosctl.engine.scripts import TELL
 from mesosctl.facts import assumed
@@ -21,6 +22,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import work_causes
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict
 from mesosctl.inspection.doctor import diagnose
+from mesosctl.inspection.doctor_run import Examination
 from mesosctl.inspection.status import ClusterStatus, read
 from mesosctl.model import Cluster, Host, Mesos, Role, Tls
 from mesosctl.model.expiry import Expiry
@@ -282,3 +284,12 @@ def test_an_app_that_other_tasks_crowd_out_is_not_blamed():
     causes = work_causes.of_stuck_apps(CLUSTER, status_with(waits("resources")), crowded_out={"/db"})
     assert [cause.id for cause in causes] == ["full"]
     assert not list(work_causes.of_stuck_apps(CLUSTER, status_with(waits("resources"))))
+
+
+def test_doctor_does_not_end_with_healthy_below_an_app_in_trouble():
+    assert click.unstyle(doctor.verdict(Examination(status_with(), (), ()))) == "healthy"
+    troubled = Examination(status_with(CRASHES), (), ())
+    assert troubled.healthy
+    assert click.unstyle(doctor.verdict(troubled)) == (
+        "1 app in trouble, but no fault in the cluster; see mesosctl app show /web"
+    )
