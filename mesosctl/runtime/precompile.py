@@ -10,12 +10,14 @@ import sys
 
 from mesosctl.runtime.imports import importing
 
+_OF_SERVERS = (".launch", "kazoo.client")
+_FOR_DOCKER = (".agent.containerizer.docker", ".agent.nested.docker_sessions", ".executor.docker")
 MODULES = {
-    "mesos-master": ("master.program",),
-    "mesos-agent": ("agent.program", "executor.fork_server", "executor.docker"),
-    "marathon": ("marathon.program",),
-    "mesos-ingress": ("ingress.controller",),
-    "mesos-names": ("names.controller",),
+    "mesos-master": (".master.program", *_OF_SERVERS),
+    "mesos-agent": (".agent.program", ".executor.fork_server", *_OF_SERVERS, *_FOR_DOCKER),
+    "marathon": (".marathon.program", *_OF_SERVERS),
+    "mesos-ingress": (".ingress.controller",),
+    "mesos-names": (".names.controller",),
 }
 """What each service and its helper processes load."""
 
@@ -24,7 +26,7 @@ def main() -> None:
     with importing():
         for service in sys.argv[1:]:
             for module in MODULES[service]:
-                importlib.import_module(f"mesosctl.runtime.{module}")
+                importlib.import_module(module, __package__)
 
 
 if __name__ == "__main__":
