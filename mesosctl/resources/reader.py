@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import difflib
+import functools
 from collections.abc import Callable, Sequence
 
 from mesosctl.model.report import Action, Result, Status
@@ -158,13 +159,17 @@ class ResultReader:
         before = self._old.get(index, "")
         if isinstance(resource, Block):
             before = before.strip("\n")
-        after = "" if self._revert else new
-        # keys are masked before the diff is made, because it may show only the middle of one
-        shown = hide_keys(before), hide_keys(after)
-        if shown[0] == shown[1] and before != after:
-            return SECRET
-        lines = difflib.unified_diff(shown[0].splitlines(), shown[1].splitlines(), path, path, lineterm="")
-        return "\n".join(lines)
+        return _unified(path, before, "" if self._revert else new)
+
+
+@functools.lru_cache(maxsize=256)  # a file that lists all hosts changes in the same way on each
+def _unified(path: str, before: str, after: str) -> str:
+    # keys are masked before the diff is made, because it may show only the middle of one
+    shown = hide_keys(before), hide_keys(after)
+    if shown[0] == shown[1] and before != after:
+        return SECRET
+    lines = difflib.unified_diff(shown[0].splitlines(), shown[1].splitlines(), path, path, lineterm="")
+    return "\n".join(lines)
 
 
 def _subject(resource: Resource) -> str:

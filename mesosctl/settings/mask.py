@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import functools
 import html
 import json
 import re
@@ -156,9 +157,16 @@ class Mask:
         user = re.escape(cluster.proxy.username or "")
         self._login = re.compile(rf"(?m)^([-+ ]?{user}:).+$") if user else None
         self._thread = threading.local()
+        # Both the secrets and some diffs grow with the number of hosts, and most hosts report the same texts.
+        self._without_values = functools.lru_cache(maxsize=1024)(self._hide_values)
+        self._without_keys = functools.lru_cache(maxsize=256)(hide_keys)
+        self._turn = threading.Lock()
 
     def __call__(self, text: str) -> str:
-        text = hide_keys(text) if "\n" in text else self._line(text)
+        with self._turn:  # or each thread would work on the same long text before the first has its result
+            return self._without_values(self._without_keys(text) if "\n" in text else self._line(text))
+
+    def _hide_values(self, text: str) -> str:
         # A pattern of all spellings would take long to compile: each host adds keys and passwords.
         if text and (present := [spelling for spelling in self._spellings if spelling in text]):
             text = re.sub("|".join(map(re.escape, present)), HIDDEN, text)

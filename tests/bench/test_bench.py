@@ -19,6 +19,7 @@ from tests.bench import (
     fake_ssh_hosts,
     growth,
     health,
+    large_plan,
     limits,
     listening,
     marathon,
@@ -68,6 +69,11 @@ def test_a_crowd(tmp_path: Path) -> None:
     found = fake_ssh_hosts.sample(tmp_path / "crowd", 5, latency=0.02, timeout=60)
     assert found.status == 0
     assert (tmp_path / "crowd" / "log").read_text() == "changed 0 failed 0\n"
+
+
+def test_the_plan_of_simulated_hosts(tmp_path: Path) -> None:
+    large_plan.sample(tmp_path / "crowd", 5, "ok")
+    assert "nothing to change on 5 hosts" in (tmp_path / "crowd" / "log").read_text()
 
 
 def test_background_processes_are_counted_and_killed(tmp_path: Path) -> None:
