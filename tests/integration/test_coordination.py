@@ -29,6 +29,7 @@ from tests import processes
 from tests.integration.candidate import candidate_process
 from tests.integration.fake_master import AGENT_ID, FakeMaster
 from tests.integration.zookeeper import ZooKeeper
+from tests.waiting import eventually
 
 WAIT_SECONDS = 60.0
 TIMEOUT, SHORT_TIMEOUT = 30.0, 3.0
@@ -117,6 +118,24 @@ async def until(election: Election, condition: Callable[[], bool]) -> None:
         while not condition():
             await election.changed.wait()
             election.changed.clear()
+
+
+def test_a_candidate_that_stops_between_two_connections_frees_its_place(
+    zookeeper: ZooKeeper, path: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("mesosctl.runtime.coordination.election.RECONNECT_SECONDS", WAIT_SECONDS)
+
+    async def scenario() -> None:
+        async with candidate(zookeeper.url(path), "a") as election:
+            await until(election, lambda: election.leads)
+            zookeeper.kill()
+            await asyncio.to_thread(eventually, lambda: not election.session.connected)
+            restart = asyncio.create_task(asyncio.to_thread(zookeeper.start))
+        await restart
+        async with another_client(zookeeper) as other:
+            assert other.get_children(f"/{path}") == []
+
+    asyncio.run(scenario())
 
 
 def test_candidates_follow_each_other(zookeeper: ZooKeeper, path: str) -> None:

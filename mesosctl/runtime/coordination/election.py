@@ -40,6 +40,8 @@ CHECKS_PER_TIMEOUT = 4
 LASTING = 0.85
 """The part of the session timeout that is certain: servers report sessions to their leader about once a second."""
 RETRY_SECONDS = 0.5
+RECONNECT_SECONDS = 2.0
+"""More than the longest pause between a session's attempts to connect."""
 
 
 def monotonic() -> float:
@@ -113,11 +115,24 @@ class Election:
                 # Wake up no later than the end of `valid`, to step down in time.
                 await self._wait(min(pause, max(0.0, self._valid_until - monotonic()) or pause))
         finally:
+            has_place = self.valid
             self._valid_until = 0.0  # another one leads as soon as the session is closed
             try:
-                await self.session.close()
+                await self._leave(has_place=has_place)
             finally:
                 self._releaser.dismiss()
+
+    async def _leave(self, *, has_place: bool) -> None:
+        """Close the session. That takes a connection, which a candidate that is restarted right after ZooKeeper has yet
+        to make again. Without it, the successor would wait for the whole session timeout."""
+        try:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(RECONNECT_SECONDS):
+                    while has_place and not self.session.connected:
+                        self._due.clear()
+                        await self._due.wait()
+        finally:
+            await self.session.close()
 
     async def _check(self) -> None:
         """Make sure that this master is a candidate, find the leader, and extend `valid`."""
