@@ -11,6 +11,7 @@ import importlib.resources
 import re
 import secrets
 import shlex
+import sys
 import time
 
 from mesosctl import facts
@@ -138,12 +139,14 @@ class FactsReader(PrintedValues):
         selinux = {"1": "enforcing", "0": "permissive"}.get(self.first("selinux"))
         configured = self.first("selinux_config")
         family = _family(os_id, like)
+        manager = _manager(family, self.all("manager"))
         return Facts(
             os_id=os_id,
             os_version=version,
             os_codename=codename,
             family=family,
-            package_manager=_manager(family, self.all("manager")),
+            package_manager=manager,
+            installed_packages=_installed(self.first("apt_packages" if manager == "apt" else "rpm_packages")),
             init=self.first("init") or "script",
             hostname=kernel[0] if kernel else "",
             kernel=kernel[1] if len(kernel) > 1 else "",
@@ -217,6 +220,13 @@ def _manager(family: str, installed: list[str]) -> str:
     """The family's own package manager. The other family's may be installed as a tool."""
     own = [name for name in installed if (name == "apt") is (family == "debian")]
     return next(iter(own or installed), "")
+
+
+@functools.lru_cache(maxsize=64)  # hosts with the same packages share the set
+def _installed(listing: str) -> frozenset[str]:
+    """The installed packages among words of the form `STATUS:NAME`."""
+    words = (word.partition(":") for word in listing.split())
+    return frozenset(sys.intern(name) for status, _, name in words if status == "installed")
 
 
 def _listener(value: str) -> ListeningPort:

@@ -136,6 +136,8 @@ class Facts:
     """/etc/sysconfig/docker, if docker.service reads that file and it sets a proxy."""
     files: Mapping[str, str] = field(default_factory=dict)
     """Present content of the files that a component merges into (Maven's settings.xml)."""
+    installed_packages: frozenset[str] = frozenset()
+    """Names of OS packages that are known to be installed. Empty until mesosctl has enabled a service there."""
     uploads: frozenset[str] = frozenset()
     """SHA-256 of the archives that are on the host already."""
     releases: frozenset[tuple[str, str]] = frozenset()

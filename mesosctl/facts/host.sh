@@ -72,6 +72,14 @@ if [ -f "$S/manifest" ]; then
 		esac
 	done <"$S/manifest"
 fi
+# A host that was set up usually lacks no package. Knowing that saves the round trip of package_removals.sh.
+if [ -n "$_units" ]; then
+	if [ -s /var/lib/dpkg/status ] && command -v apt-get >/dev/null; then
+		note apt_packages "$(dpkg-query -W -f='${db:Status-Status}:${Package} ' 2>/dev/null)"
+	else
+		note rpm_packages "$(rpm -qa --nodigest --nosignature --qf 'installed:%{NAME} ' 2>/dev/null)"
+	fi
+fi
 docker_main_pid=
 if [ -d /run/systemd/system ]; then
 	# One call for all units, which answers with a paragraph for each. Docker's comes first.

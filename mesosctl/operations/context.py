@@ -61,6 +61,8 @@ class Ledger:
     unreachable: dict[str, HostFailure] = field(default_factory=dict)
     survey: Run | None = None
     """The survey while its facts still hold. Runs use them and its connections instead of asking again."""
+    verdict: gate.Verdict | None = None
+    """The gate's latest. It ends with the survey."""
     reports: list[Report] = field(default_factory=list)
     """Everything that was written."""
     declared: Cluster | None = None
@@ -76,7 +78,7 @@ class Ledger:
     def end_survey(self) -> None:
         if self.survey:
             self.survey.close()
-        self.survey = None
+        self.survey = self.verdict = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -243,7 +245,12 @@ class Context:
             self._fetch_tarballs(download=mode.write or not self.preview)
             outside = self.facts.keys() - run.report.hosts
             servers = [host for host in self.cluster.hosts if host.is_server and host.name in outside]
-        survey = gate.admit(run, steps, revert=mode.revert, servers=servers, accepted=self.accepted, source=self.source)
+        # The checks of a preview have not seen the tarballs that were downloaded just now.
+        earlier = None if mode.write and self.preview else self.ledger.verdict
+        self.ledger.verdict = gate.admit(
+            run, steps, revert=mode.revert, servers=servers, accepted=self.accepted, source=self.source, earlier=earlier
+        )
+        survey = self.ledger.verdict.survey
         cluster = completion.for_run(survey, components, store=mode.write, makes_ssh_keys=self.makes_ssh_keys)
         return cluster, survey.all_facts
 

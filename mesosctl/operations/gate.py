@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import operator
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
@@ -13,13 +14,28 @@ from mesosctl.model import Host
 from mesosctl.operations import hooks
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.setup import package_removals
+from mesosctl.problems import Problem
 from mesosctl.problems.accepted import Accepted
+from mesosctl.support.frozen import frozen
 from mesosctl.tasks import Effect, safety_checks
 from mesosctl.tasks.record.recall import recalled
 from mesosctl.tasks.safety_checks.check import SafetyCheck, SurveyedRun
 
 if TYPE_CHECKING:
     from mesosctl.operations.setup.offline import BundleSource
+
+
+@frozen(kw_only=True)
+class Verdict:
+    """What the checks have found. An operation's check, its dry run and its first run usually ask the same."""
+
+    inputs: Sequence[object]
+    """The immutable objects that it follows from."""
+    survey: SurveyedRun
+    problems: Sequence[Problem]
+
+    def follows_from(self, inputs: Sequence[object]) -> bool:
+        return len(inputs) == len(self.inputs) and all(map(operator.is_, inputs, self.inputs))
 
 
 def checks_of(steps: Sequence[Step], *, revert: bool) -> list[SafetyCheck]:
@@ -36,10 +52,12 @@ def admit(
     servers: Sequence[Host],
     accepted: Accepted,
     source: BundleSource | None,
-) -> SurveyedRun:
-    """Raise RefusedError unless the run's hosts may take these steps. Returns what the checks have seen.
+    earlier: Verdict | None,
+) -> Verdict:
+    """Raise RefusedError unless the run's hosts may take these steps.
 
-    `servers` are those outside the run. No host is asked for anything that the operation's survey still has.
+    `servers` are those outside the run. No host is asked for anything that the operation's survey still has, and
+    the checks do not run again on the very facts of an `earlier` verdict.
     """
     checks = checks_of(steps, revert=revert)
     needs = {extra for check in checks for extra in check.needs}
@@ -51,13 +69,20 @@ def admit(
     if Extra.OCCUPANTS in needs:
         run.gather_extra(Extra.OCCUPANTS, with_occupants)
     outside = run.facts_of(servers)
-    survey = SurveyedRun(
-        # An earlier run of the same operation may have changed the record, or given hosts their certificates.
-        cluster=recalled(run.cluster, outside | run.facts),
-        hosts=run.hosts,
-        facts={host.name: run.facts[host.name] for host in run.alive},
-        servers=outside,
-        changes_members=hooks.changes_members(run, steps),
-    )
-    refuse(safety_checks.judge(checks, survey), accepted)
-    return survey
+    facts = {host.name: run.facts[host.name] for host in run.alive}
+    changes_members = hooks.changes_members(run, steps)
+    inputs = (run.cluster, *checks, *run.hosts, *facts.values(), changes_members, *outside.values())
+    if earlier and earlier.follows_from(inputs):
+        verdict = earlier
+    else:
+        survey = SurveyedRun(
+            # An earlier run of the same operation may have changed the record, or given hosts their certificates.
+            cluster=recalled(run.cluster, outside | run.facts),
+            hosts=run.hosts,
+            facts=facts,
+            servers=outside,
+            changes_members=changes_members,
+        )
+        verdict = Verdict(inputs=inputs, survey=survey, problems=safety_checks.judge(checks, survey))
+    refuse(verdict.problems, accepted)
+    return verdict

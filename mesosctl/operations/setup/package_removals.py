@@ -29,7 +29,9 @@ SOFTWARE = tasks.stage("packages")
 
 def with_packages(cluster: Cluster, host: Host, facts: Facts, execute: Execute, stage: tasks.Stage = SOFTWARE) -> Facts:
     """Return the facts of a host with `Extra.PACKAGES`. Raises TransportError."""
-    return replace(facts, packages=foresee(host, tasks.resources_of(stage, cluster, host, facts), execute))
+    packages = (item for item in tasks.resources_of(stage, cluster, host, facts) if isinstance(item, Packages))
+    in_doubt = [item for item in packages if not facts.installed_packages.issuperset(item.names)]
+    return replace(facts, packages=foresee(host, in_doubt, execute))
 
 
 def announce(run: Run) -> None:
@@ -47,9 +49,8 @@ def announce(run: Run) -> None:
             )
 
 
-def foresee(host: Host, wanted: Sequence[Resource], execute: Execute) -> PackageFacts:
-    """Ask a host about the packages among some resources. Raises MesosctlError."""
-    packages = [item for item in wanted if isinstance(item, Packages)]
+def foresee(host: Host, packages: Sequence[Packages], execute: Execute) -> PackageFacts:
+    """Ask a host what installing these packages would do. Raises MesosctlError."""
     if not packages:
         return PackageFacts()
     names = dict.fromkeys(name for item in packages for name in item.names)

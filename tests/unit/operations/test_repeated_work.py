@@ -1,0 +1,38 @@
+"""A command does not find out the same thing twice."""
+
+from dataclasses import replace
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+
+from mesosctl import tasks
+from mesosctl.engine.gather import FactsReader
+from mesosctl.facts import assumed
+from mesosctl.inventory.load import load_inventory
+from mesosctl.operations.setup import package_removals
+from mesosctl.resources.types import Packages
+from mesosctl.tasks import safety_checks
+from tests.unit.fake_hosts import FakeHosts
+
+
+@pytest.mark.parametrize(("line", "exit_code"), [("plan", 2), ("bootstrap -y", 0)])
+def test_the_checks_judge_one_survey_once(cli, monkeypatch, line, exit_code):
+    FakeHosts(monkeypatch)
+    judge = Mock(wraps=safety_checks.judge)
+    monkeypatch.setattr(safety_checks, "judge", judge)
+    cli(line, exit_code)
+    assert judge.call_count == 1
+
+
+def test_only_packages_that_the_survey_has_not_found_are_rehearsed(cli, monkeypatch):
+    reader = FactsReader("n")
+    for line in ("n manager apt", "n apt_packages installed:a config-files:b half-installed:c "):
+        reader.line(line)
+    facts = replace(assumed("debian"), installed_packages=reader.facts().installed_packages)
+    packages = [Packages(names=(name,), manager="apt") for name in ("a", "a=2", "b", "c", "d")]
+    monkeypatch.setattr(tasks, "resources_of", lambda *_: packages)
+    monkeypatch.setattr(package_removals, "foresee", foresee := Mock())
+    cluster = load_inventory(Path("inventory.yaml"))
+    package_removals.with_packages(cluster, cluster.hosts[0], facts, Mock())
+    assert foresee.call_args.args[1] == packages[1:]
