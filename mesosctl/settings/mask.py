@@ -13,6 +13,7 @@ from urllib.parse import quote
 
 from mesosctl.model import Cluster
 from mesosctl.settings.references import masks
+from mesosctl.support.substrings import Substrings
 
 HIDDEN = "********"
 
@@ -151,13 +152,12 @@ class Mask:
 
     def __init__(self, cluster: Cluster) -> None:
         spellings = {spelling for value in masks(cluster) if value for spelling in _spellings(cluster, value)}
-        # the longest first: a spelling may contain a shorter one
-        self._spellings = sorted(spellings, key=len, reverse=True)
+        self._spellings = Substrings(spellings)
         # socat's file of credentials has nothing but `user:password`
         user = re.escape(cluster.proxy.username or "")
         self._login = re.compile(rf"(?m)^([-+ ]?{user}:).+$") if user else None
         self._thread = threading.local()
-        # Both the secrets and some diffs grow with the number of hosts, and most hosts report the same texts.
+        # Some diffs grow with the number of hosts, and most hosts report the same texts.
         self._without_values = functools.lru_cache(maxsize=1024)(self._hide_values)
         self._without_keys = functools.lru_cache(maxsize=256)(hide_keys)
         self._turn = threading.Lock()
@@ -168,7 +168,7 @@ class Mask:
 
     def _hide_values(self, text: str) -> str:
         # A pattern of all spellings would take long to compile: each host adds keys and passwords.
-        if text and (present := [spelling for spelling in self._spellings if spelling in text]):
+        if present := self._spellings.found_in(text):  # the longest first: a spelling may contain a shorter one
             text = re.sub("|".join(map(re.escape, present)), HIDDEN, text)
         if self._login:
             text = self._login.sub(rf"\1{HIDDEN}", text)

@@ -1,0 +1,13 @@
+"""The search that masking relies on misses nothing."""
+
+from string import ascii_letters
+
+from mesosctl.support.substrings import PIECE, Substrings
+
+
+def test_strings_of_any_length_are_found_at_any_position():
+    strings = [ascii_letters[:length] for length in range(3 * PIECE, 0, -1)]
+    search = Substrings(strings)
+    for index, string in enumerate(strings):
+        for offset in range(2 * PIECE):
+            assert search.found_in("." * offset + string) == strings[index:]
