@@ -47,7 +47,7 @@ class Basis:
 
 
 @frozen(kw_only=True)
-class Finding:
+class StageFinding:
     """What a look found in one stage of a host. It has no resources: those of a large cluster take too much memory."""
 
     basis: Basis
@@ -70,7 +70,7 @@ class Look:
         self._run = run
         self._steps = steps
         self._mode = mode
-        self._findings: dict[str, dict[int, Finding]] = {host.name: {} for host in run.hosts}
+        self._findings: dict[str, dict[int, StageFinding]] = {host.name: {} for host in run.hosts}
         self._notified: dict[str, frozenset[str]] = dict.fromkeys(self._findings, frozenset())
 
     def narrow(self, position: int, cluster: Cluster) -> list[Host]:
@@ -88,7 +88,7 @@ class Look:
         run.on_hosts(stage.name, others, lambda host: self._report(host, stage.name, findings[host.name]))
         return [host for host in hosts if host.name in due]
 
-    def _needs_visit(self, finding: Finding) -> bool:
+    def _needs_visit(self, finding: StageFinding) -> bool:
         return self._mode.write and finding.differs and not finding.error
 
     def _is_known(self, host: Host, position: int, cluster: Cluster) -> bool:
@@ -113,7 +113,7 @@ class Look:
         )
         sections = {first: self._resources(host, first, basis)}
         if not sections[first]:
-            findings[first] = Finding(basis=basis)
+            findings[first] = StageFinding(basis=basis)
             return
         sections |= {later: self._resources(host, later, basis) for later in self._open_after(host, first, cluster)}
         mode = Mode(write=False, before_writing=True) if self._mode.write else self._mode
@@ -139,7 +139,7 @@ class Look:
         resources = self._steps[position].resources(basis.cluster, basis.cluster.host(host.name), basis.facts)
         return sorted(resources, key=is_shared) if self._mode.write else resources
 
-    def _report(self, host: Host, stage: str, finding: Finding) -> None:
+    def _report(self, host: Host, stage: str, finding: StageFinding) -> None:
         self._run.add_results(host, stage, finding.results, finding.notes)
         self._notified[host.name] |= finding.notified
         if finding.error:
@@ -148,7 +148,7 @@ class Look:
 
 def _findings(
     sections: Mapping[int, Sequence[Resource]], reader: ResultReader, basis: Basis, error: TransportError | None
-) -> Iterator[tuple[int, Finding]]:
+) -> Iterator[tuple[int, StageFinding]]:
     """Divide the answer of one program among the steps whose resources it has checked."""
     start = 0
     for position, resources in sections.items():
@@ -157,7 +157,7 @@ def _findings(
         results = [reader.results[index] for index in indices if index in reader.results]
         is_checked = len(results) == len(resources) and all(result.status is not Status.FAILED for result in results)
         pending = [item for item, result in zip(resources, results, strict=False) if result.status is Status.PENDING]
-        finding = Finding(
+        finding = StageFinding(
             basis=basis,
             results=[*results, *_skipped(resources[len(results) :])],
             notes=[note for index, note in reader.indexed_notes if index in indices],

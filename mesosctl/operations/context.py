@@ -61,7 +61,7 @@ class Ledger:
     unreachable: dict[str, HostFailure] = field(default_factory=dict)
     survey: Run | None = None
     """The survey while its facts still hold. Runs use them and its connections instead of asking again."""
-    verdict: gate.Verdict | None = None
+    verdict: gate.GateVerdict | None = None
     """The gate's latest. It ends with the survey."""
     reports: list[Report] = field(default_factory=list)
     """Everything that was written."""

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 
 @frozen(kw_only=True)
-class Verdict:
+class GateVerdict:
     """What the checks have found. An operation's check, its dry run and its first run usually ask the same."""
 
     inputs: Sequence[object]
@@ -52,8 +52,8 @@ def admit(
     servers: Sequence[Host],
     accepted: Accepted,
     source: BundleSource | None,
-    earlier: Verdict | None,
-) -> Verdict:
+    earlier: GateVerdict | None,
+) -> GateVerdict:
     """Raise RefusedError unless the run's hosts may take these steps.
 
     `servers` are those outside the run. No host is asked for anything that the operation's survey still has, and
@@ -83,6 +83,6 @@ def admit(
             servers=outside,
             changes_members=changes_members,
         )
-        verdict = Verdict(inputs=inputs, survey=survey, problems=safety_checks.judge(checks, survey))
+        verdict = GateVerdict(inputs=inputs, survey=survey, problems=safety_checks.judge(checks, survey))
     refuse(verdict.problems, accepted)
     return verdict

@@ -7,9 +7,11 @@ from unittest.mock import Mock
 import pytest
 import yaml
 
+from mesosctl.engine.run import Run
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.inspection import status
 from mesosctl.operations.upgrade import steps
+from mesosctl.resources.types import Archive
 from mesosctl.tasks.status import HostStatus
 from mesosctl.tasks.zookeeper.package import HOME
 from tests.unit.fake_hosts import FakeHosts
@@ -57,14 +59,23 @@ def declare(version, digit, **more):
     Path("inventory.yaml").write_text(yaml.safe_dump(document | more))
 
 
-def test_the_canary_has_the_new_version_before_another_host_is_touched(mesosctl, hosts):
+def test_the_canary_has_the_new_version_before_another_host_is_touched(mesosctl, hosts, monkeypatch):
+    apply, of_canary = Run.apply, {}
+
+    def watched(*arguments, **options):
+        of_canary[len(hosts.written)] = dict(hosts["m1"].resources)
+        apply(*arguments, **options)
+
+    monkeypatch.setattr(Run, "apply", watched)
     screen = mesosctl("bootstrap -y").out
     assert "→ 3.9.3" in screen
     assert "Canary: m1." in screen
     of_the_record, later = hosts.written[: len(SERVERS)], hosts.written[len(SERVERS) :]
     assert sorted(of_the_record) == sorted(SERVERS), "every run stores the cluster's record first"
     others_begin = next(step for step, name in enumerate(later) if name != "m1")
-    assert others_begin > 5
+    archives = {item for item in hosts["m1"].resources.values() if isinstance(item, Archive)}
+    assert not archives.issubset(of_canary[len(SERVERS)].values())
+    assert archives.issubset(of_canary[len(SERVERS) + others_begin].values())
     assert all(KEPT in hosts[name].resources for name in SERVERS)
     assert hosts.locked == []
 
