@@ -31,7 +31,7 @@ from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service, is_shared
 from mesosctl.security import vault
 from mesosctl.settings.mask import Mask
-from mesosctl.tasks import safety_checks, settle
+from mesosctl.tasks import safety_checks
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.components import removing_lost_roles
 from mesosctl.tasks.proxy import tools as proxy
@@ -216,7 +216,7 @@ class HostComponents:
             self._complete(facts)  # with what other processes have learned meanwhile
             self._notes += origins.notes(self._cluster.origins.left_out)
             if write:
-                settle.remember(self._cluster)
+                cache.remember(self._cluster)
             cluster = completion.for_run(self._survey(facts), names, store=write)
             return self._revised(cluster, names, facts, write=write) if record.configures(names) else cluster
 

@@ -68,12 +68,20 @@ class Session(Events):
         """Fetch what other control machines have changed. Operations need not, because their survey does it."""
         from mesosctl.inspection.catch_up import catch_up, is_behind
 
+        self._leave_namesake()
         if only_if_behind and (self._has_caught_up or not is_behind(self.cluster)):
             return None
         self._has_caught_up = True
         if newest := catch_up(self.cluster):
             self.reload()
         return newest
+
+    def _leave_namesake(self) -> None:
+        from mesosctl.inspection.catch_up import leave_namesake
+
+        if note := leave_namesake(self.cluster):
+            self.warn(f"note: {note}")
+            self.reload()
 
     def _context_of(self, cluster: Cluster) -> Context:
         options = self.options
@@ -119,6 +127,7 @@ class Session(Events):
         return present(view, perform, dry_run=dry_run, shared_fields=lambda: self._fields(dry_run=dry_run))
 
     def _identify(self, *, dry_run: bool) -> None:
+        self._leave_namesake()
         # The survey needs the name and the host keys, which the servers may know.
         if self.cluster.origins.is_unnamed or not all(host.host_keys for host in self.cluster.hosts):
             self.catch_up(only_if_behind=True)

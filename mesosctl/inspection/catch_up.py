@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
+
 from mesosctl.engine.run import Run
-from mesosctl.model import Cluster
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host
 from mesosctl.model.record import Record, read_cached
 from mesosctl.model.state import ClusterState
+from mesosctl.support.text import some
 from mesosctl.tasks import identity
-from mesosctl.tasks.record import cache, recall
+from mesosctl.tasks.record import cache, folder, recall
 from mesosctl.tasks.safety_checks import identity as identity_checks
 
 
@@ -26,16 +30,42 @@ def catch_up(cluster: Cluster) -> Record | None:
 
     None if no server answers, or if they are another cluster's. The command itself then says what is wrong.
     """
+    facts = _ask(cluster, identity.servers(cluster))
+    if not facts:
+        return None
+    cluster = recall.recalled(cache.under_recorded_name(cluster, facts) or cluster, facts)
+    if identity_checks.refusals(cluster, facts):
+        return None
+    cache.refresh(cluster, facts)
+    return cluster.record
+
+
+def leave_namesake(cluster: Cluster) -> str:
+    """If the inventory has led to the folder of another cluster with the same name, give it its own.
+
+    Returns what the operator should know, or "" if it stays. Otherwise the inventory has to be read again.
+    """
+    facts = _ask(cluster, cluster.hosts) if folder.is_in_doubt(cluster) else {}
+    if not folder.must_move(cluster, facts):
+        return ""
+    others = some(sorted(folder.other_servers(cluster, facts)), "servers")
+    note = (
+        f"this machine knows another cluster named {cluster.name} ({others}), so this one keeps its passwords and "
+        f"keys in {folder.move(cluster, facts)}"
+    )
+    if any(host.enabled for host in facts.values()) or folder.is_rebuilt(cluster, facts):
+        return note
+    return f"{note}. They will be new, unless you first run: mesosctl state import FILE"
+
+
+def _ask(cluster: Cluster, hosts: Sequence[Host]) -> Mapping[str, Facts]:
+    """The facts of those hosts that can be verified, and that answer."""
     from mesosctl.transport import ssh  # importing Paramiko takes longer than many commands
     from mesosctl.transport.host_key_scan import verifiable
 
-    servers = verifiable(cluster, identity.servers(cluster))
-    if not servers:
-        return None
-    with Run(cluster, ssh.SshTransport(cluster), action="read the record", hosts=servers) as run:
+    known = verifiable(cluster, hosts)
+    if not known:
+        return {}
+    with Run(cluster, ssh.SshTransport(cluster), action="read the record", hosts=known) as run:
         run.gather()
-    cluster = recall.recalled(cache.under_recorded_name(cluster, run.facts) or cluster, run.facts)
-    if not run.facts or identity_checks.refusals(cluster, run.facts):
-        return None
-    cache.refresh(cluster, run.facts)
-    return cluster.record
+    return run.facts

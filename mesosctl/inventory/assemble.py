@@ -10,11 +10,11 @@ from typing import Any
 from mesosctl.errors import MesosctlError, Severity
 from mesosctl.inventory import editions, host_settings, spec_lists
 from mesosctl.inventory.spec import OWN
-from mesosctl.model import Cluster, Host, Keys, Mesos, NoProxy, Proxy, Role, Secret, Ssh, Tls
+from mesosctl.model import Cluster, Host, Keys, Mesos, NoProxy, Proxy, Role, Secret, Ssh, Tls, folders
 from mesosctl.model.distribution import Capability, Clusterd
 from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.origins import Origins
-from mesosctl.model.state import ClusterState, state_home
+from mesosctl.model.state import ClusterState
 from mesosctl.settings.reader import ANY, SettingsReader
 from mesosctl.settings.references import named_file
 from mesosctl.support.text import read_text
@@ -38,7 +38,7 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Clus
     name = values.pop("name", None) or _provisional_name(path, declared)
     ssh = values.pop("ssh", Ssh())
     ids = _provisional_ids(declared) if has_lists else _zookeeper_ids(declared, reader)
-    folder = state_home() / name
+    folder = _folder(name, path, ssh, declared)
     _check_format(ClusterState(folder), reader)
     stored = _known_hosts(folder, reader)
     hosts = tuple(
@@ -90,6 +90,16 @@ def _provisional_name(path: Path, declared: Mapping[str, dict[str, Any]]) -> str
 
     masters = (given.get("address", name) for name, given in declared.items() if Role.MASTER in given.get("roles", ()))
     return provisional_name(path, masters)
+
+
+def _folder(name: str, path: Path, shared: Ssh, declared: Mapping[str, dict[str, Any]]) -> Path:
+    first, *others = folders.namesakes(name)
+    if not others:
+        return first.folder
+    from mesosctl.model.record import likeliest_folder  # only here: every command reads an inventory
+
+    ways = ((given.get("address", host), replace(shared, **given.get("ssh", {}))) for host, given in declared.items())
+    return likeliest_folder(name, {folders.route(address, ssh.address, ssh.jump) for address, ssh in ways}, path).folder
 
 
 def _with_exceptions(proxy: Proxy, no_proxy: NoProxy, reader: SettingsReader) -> Proxy:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from mesosctl.errors import MesosctlError
 from mesosctl.inventory import edit
-from mesosctl.model import Cluster, named_servers
+from mesosctl.model import Cluster, folders
 from mesosctl.model.private_files import state_folder, write_private
-from mesosctl.model.state import ClusterState
+from mesosctl.model.state import ClusterState, lines_of
 
 
 def claim(cluster: Cluster, *, is_new: bool = False) -> str:
@@ -15,9 +15,9 @@ def claim(cluster: Cluster, *, is_new: bool = False) -> str:
     `is_new` says that another edit has just written the name. Returns what the operator should know, or "". Several
     processes may call this at once. Raises MesosctlError if the cluster's state cannot be written.
     """
-    state, servers = ClusterState(cluster.state_dir), named_servers.of(cluster)
+    state, servers = ClusterState(cluster.state_dir), folders.server_routes(cluster)
     is_new = is_new or cluster.origins.is_unnamed
-    if not is_new and (not state.members.exists() or named_servers.read(state) == servers):
+    if not is_new and (not state.members.exists() or set(lines_of(state.members)) == servers):
         return ""
     with state_folder(state):
         try:

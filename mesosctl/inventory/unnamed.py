@@ -25,7 +25,7 @@ def provisional_name(path: Path, masters: Iterable[str]) -> str:
     for noted in sorted(state_home().glob(f"*/{ClusterState(Path()).inventories.name}")):
         record = read_cached(ClusterState(noted.parent)) if place in lines_of(noted) else None
         if record and any(member.is_server and member.address in addresses for member in record.members):
-            return noted.parent.name
+            return noted.parent.name.partition("+")[0]
     seed = os.fsencode("\n".join((_machine_id(), place, *addresses)))
     names = (f"mesos-{hashlib.sha256(b'%d %s' % (attempt, seed)).hexdigest()[:10]}" for attempt in count())
     return next(name for name in names if not _has_other_servers(ClusterState(state_home() / name), addresses))

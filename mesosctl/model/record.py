@@ -12,8 +12,10 @@ from __future__ import annotations
 import functools
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import field, replace
+from pathlib import Path
 from typing import Any
 
+from mesosctl.model import folders
 from mesosctl.model.origins import Learned
 from mesosctl.model.state import ClusterState, lines_of
 from mesosctl.model.vault import Issued, Revocation, merge_revocations, unrevoked
@@ -39,9 +41,8 @@ class Member:
 
     @property
     def route(self) -> str:
-        """Its address, and the way to it: two networks may use the same addresses."""
         ssh = self.settings.get("ssh", {})
-        return " via ".join(filter(None, (self.address, ssh.get("address"), ssh.get("jump"))))
+        return folders.route(self.address, ssh.get("address"), ssh.get("jump"))
 
 
 @frozen(kw_only=True)
@@ -171,3 +172,24 @@ def parse_record(text: str | bytes) -> Record | None:
 def read_cached(state: ClusterState) -> Record | None:
     """The control machine's copy."""
     return parse_record("".join(lines_of(state.record)))
+
+
+def known_routes(state: ClusterState) -> set[str]:
+    """The routes to the hosts of the cluster that a folder belongs to."""
+    record = read_cached(state)
+    return {*lines_of(state.members), *(member.route for member in (record.members if record else ()))}
+
+
+def likeliest_folder(name: str, routes: set[str], inventory: Path) -> ClusterState:
+    """The folder of this name that knows most of these hosts. Among equals, the one that the inventory has used."""
+
+    def evidence(state: ClusterState) -> tuple[int, bool, bool]:
+        is_imported, is_used = (folders.is_noted(inventory, note) for note in (state.imported, state.inventories))
+        return len(known_routes(state) & routes), is_imported, is_used
+
+    return max(folders.namesakes(name), key=evidence)
+
+
+def folder_with_id(name: str, ids: Collection[str]) -> ClusterState | None:
+    """The folder of this name that belongs to one of these clusters."""
+    return next((state for state in folders.namesakes(name) if (own := read_cached(state)) and own.id in ids), None)

@@ -58,7 +58,7 @@ class ClusterState:
 
     @property
     def imported(self) -> Path:
-        """Exists from an import into an unused folder until its first contact with a cluster."""
+        """The path of the inventory that an import was made for, until the next contact with a cluster."""
         return self.folder / ".imported"
 
     @property
@@ -68,7 +68,7 @@ class ClusterState:
 
     @property
     def members(self) -> Path:
-        """How the servers are reached, one a line. Only a cluster that was named by mesosctl has this file."""
+        """How the servers are reached, one a line. Only a namesake, or a cluster that mesosctl named, has it."""
         return self.folder / "members"
 
     @property

@@ -11,7 +11,6 @@ from mesosctl.operations.access import key_files, secret_key_file
 from mesosctl.security import users, vault
 from mesosctl.tasks.earlier_releases import shared_login
 from mesosctl.tasks.marathon import secret_keys
-from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.record.recall import recalled
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.settle import settled
@@ -23,7 +22,7 @@ _CONFIGURED = frozenset({"zookeeper", "mesos", "marathon"})
 
 def completed(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     """Return the cluster with what its hosts know about it. Plans and checks see only this one. Changes nothing."""
-    return logins.with_users_of_servers(settled(recalled(cluster, facts), facts), facts)
+    return settled(recalled(cluster, facts), facts)
 
 
 def for_run(survey: SurveyedRun, components: Collection[str], *, store: bool, makes_ssh_keys: bool = True) -> Cluster:

@@ -22,7 +22,6 @@ from mesosctl.operations.dependents.rule import Dependents
 from mesosctl.operations.refusals import SafetyRefusal, refuse
 from mesosctl.problems.accepted import Accepted
 from mesosctl.settings.mask import Mask
-from mesosctl.tasks import settle
 from mesosctl.tasks.record import cache
 from mesosctl.tasks.safety_checks import authority
 
@@ -126,7 +125,7 @@ def _present(
 
 def _leave_unchanged(plan: P, context: Context, *, dry_run: bool) -> Performed[P, R]:
     if not dry_run:
-        settle.remember(context.cluster)
+        cache.remember(context.cluster)
     if plan.report:
         context.ledger.reports.append(plan.report)
     _warn_of_unmatched(context)
@@ -191,7 +190,7 @@ def _remember(context: Context) -> None:
     """Note on this machine what later commands need. That comes last, so that a refused run leaves no trace."""
     cluster = context.ledger.declared or context.cluster
     try:
-        settle.remember(cluster)
+        cache.remember(cluster)
         if note := naming.claim(cluster, is_new=context.cluster.origins.is_unnamed):
             context.events.warn(f"note: {note}")
     except MesosctlError as error:  # it must not hide the operation's own result

@@ -10,8 +10,6 @@ from collections.abc import Iterator, Mapping
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Names, Role, learned
 from mesosctl.model.origins import Learned, Unsupported
-from mesosctl.model.private_files import state_folder, write_private
-from mesosctl.model.state import ClusterState
 from mesosctl.tasks.ingress.service import can_run_haproxy
 from mesosctl.tasks.names import service as names
 from mesosctl.tasks.zookeeper import ids
@@ -23,14 +21,6 @@ def settled(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     """The cluster as these facts complete it. For hosts without facts, what was learned before still holds."""
     unsupported = tuple(item for host in cluster.hosts for item in _unsupported(cluster, host, facts.get(host.name)))
     return learned.applied(cluster, Learned(zookeeper=ids.given_out(cluster, facts), unsupported=unsupported))
-
-
-def remember(cluster: Cluster) -> None:
-    """Keep what a settled cluster has learned for later commands. Raises MesosctlError."""
-    state = ClusterState(cluster.state_dir)
-    if learned.read(state) != cluster.origins.learned:
-        with state_folder(state):
-            write_private(state.learned, learned.as_text(cluster.origins.learned))
 
 
 def _unsupported(cluster: Cluster, host: Host, facts: Facts | None) -> Iterator[Unsupported]:

@@ -148,7 +148,7 @@ class Machine:
 
     def import_(self, contents):
         self._enter()
-        control_machine.apply(list(control_machine.changes(contents, self.inventory)), contents)
+        control_machine.apply(list(control_machine.changes(contents, self.inventory)), contents, self.inventory)
 
     def _enter(self):
         self._monkeypatch.chdir(self._home)

@@ -22,6 +22,9 @@ from mesosctl.support.text import host_list
 
 NAMES_SHOWN = 60
 """Characters of host names in a message."""
+needless_yes = click.option(
+    "-y", "--yes", is_flag=True, expose_value=False, help="For scripts; nothing is asked anyway."
+)
 
 
 @click.group()
@@ -37,6 +40,7 @@ def keys() -> None:
 @keys.command()
 @inventory_option
 @dry_run_option
+@needless_yes
 @run_options
 def push(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCode:
     """Create the keys if they do not exist, and install them on the hosts.
@@ -50,6 +54,7 @@ def push(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCode:
 @keys.command()
 @inventory_option
 @dry_run_option
+@needless_yes
 @run_options
 def rotate(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCode:
     """Replace both keys with new ones, without locking you out.

@@ -25,6 +25,7 @@ from mesosctl.support.text import host_list
 from mesosctl.tasks import Stage
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.configuration import agent_flags
+from mesosctl.tasks.record import recall
 
 SHORTEST_PASSWORD = 12
 _DOCS = "docs/users.md"
@@ -143,7 +144,7 @@ def current_users(context: Context) -> Users:
         run.gather()
     if not run.facts:
         context.events.warn("warning: no server can be reached, so changes from other control machines are missing")
-    return logins.with_users_of_servers(cluster, run.facts).users
+    return recall.with_users(cluster, run.facts).users
 
 
 def _require_enforcement(cluster: Cluster) -> None:

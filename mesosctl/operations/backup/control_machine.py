@@ -23,12 +23,12 @@ from msgspec.structs import replace
 from mesosctl.engine.lock import LocalLock, owner
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory.load import Loaded, read_bytes
-from mesosctl.model import Cluster
+from mesosctl.model import Cluster, folders
 from mesosctl.model.private_files import keep_copy, state_folder, write_private
-from mesosctl.model.record import read_cached
+from mesosctl.model.record import folder_with_id, known_routes, likeliest_folder, parse_record, read_cached
 from mesosctl.model.report import new_run_id
 from mesosctl.model.secret_keys import format_keys, merge_keys, parse_keys
-from mesosctl.model.state import ClusterState, state_home
+from mesosctl.model.state import ClusterState
 from mesosctl.model.users import Users, format_users, merge_users, parse_users
 from mesosctl.model.vault import Vault
 from mesosctl.operations.backup import revisions
@@ -77,9 +77,31 @@ def collect(inventory: Path, loaded: Loaded, cluster: Cluster, data: Data | None
     return replace(contents, state={**contents.state, REVISIONS: notes})
 
 
-def remember(contents: Contents) -> None:
-    """Note which revisions this machine has exported or imported. Raises MesosctlError."""
-    state = ClusterState(state_home() / contents.cluster)
+def folder_for(contents: Contents, inventory: Path | None = None) -> ClusterState:
+    """The folder on this machine of an export's cluster, or of the namesake that `inventory` is known to describe."""
+    name = contents.cluster
+    if inventory and inventory.exists():
+        cluster = read_bytes(inventory.read_bytes(), inventory, require_secrets=False).cluster
+        if (
+            cluster
+            and cluster.name == name
+            and known_routes(ClusterState(cluster.state_dir)) & folders.routes(cluster.hosts)
+        ):
+            return ClusterState(cluster.state_dir)
+    first = folders.namesakes(name)[0]
+    record = parse_record(_text(dict(contents.state), first.record.name))
+    if not record:
+        servers = _text(dict(contents.state), first.members.name).splitlines()
+        return likeliest_folder(name, set(servers), inventory or Path())
+    if own := folder_with_id(name, [record.id]):
+        return own
+    # A folder without a record may be this cluster's, from an earlier release. If it is not, its authority is refused.
+    return next(state for state in folders.further(name) if not known_routes(state)) if read_cached(first) else first
+
+
+def remember(contents: Contents, inventory: Path | None = None) -> None:
+    """Note which revisions this machine has exported, or has imported for `inventory`. Raises MesosctlError."""
+    state = folder_for(contents, inventory)
     with state_folder(state):
         noted = _noted(state)
         known = {name: revision for name, revision in noted.items() if revision.number}
@@ -87,9 +109,11 @@ def remember(contents: Contents) -> None:
 
 
 @contextmanager
-def locked(cluster: str) -> Iterator[None]:
+def locked(contents: Contents, inventory: Path) -> Iterator[None]:
     """Keep operations from using this machine's files of a cluster. Raises RefusedError if one is running."""
-    placeholder = Cluster(name=cluster, hosts=(), path=Path(), state_dir=state_home() / cluster)
+    placeholder = Cluster(
+        name=contents.cluster, hosts=(), path=inventory, state_dir=folder_for(contents, inventory).folder
+    )
     lock = LocalLock(placeholder, new_run_id(), "state import")
     try:
         yield
@@ -118,7 +142,8 @@ def summary(contents: Contents, inventory: Path, loaded: Loaded) -> Iterator[str
     if contents.files:
         yield f"files that it refers to: {', '.join(contents.files)}"
     keys = [name for name in contents.state if name.endswith("ed25519")]
-    yield f"from {state_home() / contents.cluster}: {len(keys)} keys, and {len(contents.state) - len(keys)} other files"
+    folder = (loaded.cluster and loaded.cluster.state_dir) or folder_for(contents).folder
+    yield f"from {folder}: {len(keys)} keys, and {len(contents.state) - len(keys)} other files"
     if loaded.cluster and loaded.cluster.vault and not loaded.cluster.vault.signer:
         yield (
             "not the key of the certificate authority, which this machine lacks. On new hosts the cluster "
@@ -163,7 +188,7 @@ def changes(contents: Contents, inventory: Path, accepted: Collection[str] = ())
             where=str(inventory),
             fix="choose another file with --inventory",
         )
-    state = ClusterState(state_home() / contents.cluster)
+    state = folder_for(contents, inventory)
     news = _news(contents, _noted(state))
     # An inventory is not valid either while the secrets that it needs are damaged.
     is_damaged = bool(loaded and not loaded.cluster and not _is_damaged(state))
@@ -174,15 +199,14 @@ def changes(contents: Contents, inventory: Path, accepted: Collection[str] = ())
         if path.is_relative_to(folder):
             yield from _edited(path, file, "file of the inventory", is_news=f"./{name}" in news)
     yield from _vault_files(state, contents, may_replace=vault_merge.OTHER_AUTHORITY in accepted)
-    yield from _state(contents, has_newer_hosts=state.known_hosts.name in news)
+    yield from _state(state, contents, has_newer_hosts=state.known_hosts.name in news)
 
 
-def apply(files: Sequence[ImportedFile], contents: Contents) -> None:
+def apply(files: Sequence[ImportedFile], contents: Contents, inventory: Path) -> None:
     """Write the files. Each is whole at any time, so that an interrupted import can be run again. Raises OSError."""
-    state = ClusterState(state_home() / contents.cluster)
+    state = folder_for(contents, inventory)
     with state_folder(state):
-        if not (state.record.exists() or state.secrets.exists()):
-            write_private(state.imported, "")
+        write_private(state.imported, f"{os.path.realpath(inventory)}\n")
         for change in files:
             if change.path == state.operator_public:
                 write_private(state.borrowed_key, change.file.content)
@@ -191,7 +215,7 @@ def apply(files: Sequence[ImportedFile], contents: Contents) -> None:
                 keep_copy(change.path, KEPT)
             write_private(change.path, change.file.content)
             os.utime(change.path, (change.file.modified, change.file.modified))
-    remember(contents)
+    remember(contents, inventory)
 
 
 def kept(contents: Contents, inventory: Path, written: Collection[Path]) -> list[Path]:
@@ -307,9 +331,8 @@ def _vault_files(state: ClusterState, contents: Contents, *, may_replace: bool) 
             )
 
 
-def _state(contents: Contents, *, has_newer_hosts: bool) -> Iterator[ImportedFile]:
+def _state(state: ClusterState, contents: Contents, *, has_newer_hosts: bool) -> Iterator[ImportedFile]:
     """Everything in the state folder but the vault."""
-    state = ClusterState(state_home() / contents.cluster)
     theirs = dict(contents.state)
     revoked = {key_of(line) for line in _merged_lines(state.replaced_keys, _text(theirs, state.replaced_keys.name))}
     if record := read_cached(state):

@@ -42,7 +42,7 @@ class ImportState(LocalOperation[StateImportPlan, StateImported]):
     @contextmanager
     def scope(self, *, dry_run: bool) -> Iterator[None]:
         try:
-            with nullcontext() if dry_run else control_machine.locked(self.contents.cluster):
+            with nullcontext() if dry_run else control_machine.locked(self.contents, self.inventory):
                 yield
         except OSError as error:
             fix = "correct it, and run this again"
@@ -57,8 +57,8 @@ class ImportState(LocalOperation[StateImportPlan, StateImported]):
         )
 
     def apply(self, plan: StateImportPlan) -> StateImported:
-        control_machine.apply(plan.files, self.contents)
+        control_machine.apply(plan.files, self.contents, self.inventory)
         return StateImported(missing=control_machine.absent(self.inventory))
 
     def leave_unchanged(self) -> None:
-        control_machine.remember(self.contents)
+        control_machine.apply([], self.contents, self.inventory)

@@ -20,7 +20,6 @@ from mesosctl.resources.program import Mode
 from mesosctl.support.text import host_list
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
-from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.tasks.status import HostStatus
@@ -54,7 +53,7 @@ class Rollback(Operation[RollbackPlan, Outcome]):
             )
         upgrade.refuse_rollback(former)
         hosts = [host for host in context.limit.hosts if host.name in former.releases or host.name not in before]
-        cluster = logins.with_users_of_servers(context.cluster, context.facts)
+        cluster = context.cluster
         steps = _steps(cluster, former, before)
         plan = planned(context.on(*hosts), steps, f"Roll back {context.cluster.name}?")
 

@@ -32,14 +32,13 @@ IDS = (
         IdKind.REFUSAL,
         "copied-inventory",
         meaning="The inventory has the name of a cluster that this machine manages, but none of its servers or hosts.",
-        advice="In a copy for another cluster, delete or change `name`. If all hosts were replaced, accept it.",
+        advice="For another cluster, change `name`. If all hosts were replaced, run `state import`, then accept it.",
     ),
     declare(
         IdKind.REFUSAL,
         "shared-secrets",
-        meaning="Two clusters use the same folder on this machine, or have the same authority and passwords.",
-        advice="[Rename one](../hosts.md#hosts-know-their-cluster), then run `secure --rotate` and `keys rotate` for "
-        "both.",
+        meaning="A warning: two clusters on this machine have the same authority and passwords, or SSH keys.",
+        advice="Run `secure --rotate` and `keys rotate` for both.",
     ),
     declare(
         IdKind.REFUSAL,

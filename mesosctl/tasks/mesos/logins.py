@@ -10,8 +10,7 @@ from __future__ import annotations
 import functools
 import hashlib
 import json
-from collections.abc import Iterator, Mapping
-from dataclasses import replace
+from collections.abc import Iterator
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role, Secret
@@ -65,13 +64,6 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         else FileReverted(path=path)
         for path, content in contents.items()
     ]
-
-
-def with_users_of_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """The cluster with the changes that other control machines have made. Root on an agent must not add users."""
-    servers = (of_host for name, of_host in facts.items() if cluster.has_host(name) and cluster.host(name).is_server)
-    users = merge_users(cluster.users, *{of_host.mesos.users for of_host in servers})
-    return cluster if users == cluster.users else replace(cluster, users=users)
 
 
 @once_per_cluster

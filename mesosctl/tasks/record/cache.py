@@ -7,16 +7,24 @@ import re
 import secrets
 from collections.abc import Mapping
 from dataclasses import replace
+from itertools import chain
 from pathlib import Path
 
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster, learned, named_servers
+from mesosctl.model import Cluster, folders, learned
 from mesosctl.model.known_hosts import KnownHosts, known_name
 from mesosctl.model.private_files import state_folder, write_private
-from mesosctl.model.record import Record, diverged, format_record, merge_records, read_cached
+from mesosctl.model.record import (
+    Record,
+    diverged,
+    folder_with_id,
+    format_record,
+    known_routes,
+    merge_records,
+    read_cached,
+)
 from mesosctl.model.state import ClusterState, lines_of
 from mesosctl.security import users, vault
-from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.record import recall
 
 
@@ -27,7 +35,7 @@ def refresh(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
     state, copies = ClusterState(cluster.state_dir), recall.copies(cluster, facts)
     if not diverged(copies):  # the cached copy may be the only evidence of that
         keep(cluster, max(copies, key=lambda copy: (len(copy.changes), copy.revision)))
-    users.keep(logins.with_users_of_servers(cluster, facts))
+    users.keep(cluster)
     trusted = {authority for host in facts.values() for authority in host.identity.authorities}
     if cluster.vault and (not trusted or trusted & set(cluster.vault.authorities)):
         with state_folder(state):
@@ -54,14 +62,22 @@ def under_recorded_name(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster
     folder. Once the record is kept there, reading the inventory finds the name."""
     found = recall.on_servers(cluster, facts) if cluster.origins.is_unnamed else []
     record = merge_records(found) if found else None
-    if not record or record.name == cluster.name or record.routes != named_servers.of(cluster):
+    if not record or record.name == cluster.name or record.routes != folders.server_routes(cluster):
         return None
     if not re.fullmatch(r"\w[\w.-]*", record.name):
         return None
-    state = ClusterState(cluster.state_dir.with_name(record.name))
-    cached = read_cached(state)
-    is_available = cached.id == record.id if cached else not state.secrets.exists()
-    return replace(cluster, name=record.name, state_dir=state.folder) if is_available else None
+    candidates = chain(folders.namesakes(record.name)[:1], folders.further(record.name))
+    unused = (state for state in candidates if not (known_routes(state) or state.secrets.exists()))
+    state = folder_with_id(record.name, [record.id]) or next(unused)
+    return replace(cluster, name=record.name, state_dir=state.folder)
+
+
+def remember(cluster: Cluster) -> None:
+    """Keep what a settled cluster has learned for later commands. Raises MesosctlError."""
+    state = ClusterState(cluster.state_dir)
+    if learned.read(state) != cluster.origins.learned:
+        with state_folder(state):
+            write_private(state.learned, learned.as_text(cluster.origins.learned))
 
 
 def forget(cluster: Cluster) -> None:

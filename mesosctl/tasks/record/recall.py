@@ -8,9 +8,10 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster, learned, named_servers
+from mesosctl.model import Cluster, folders, learned
 from mesosctl.model.record import Record, merge_records, read_cached
 from mesosctl.model.state import ClusterState
+from mesosctl.model.users import merge_users
 from mesosctl.model.vault import Vault, fingerprint, merge_revocations
 from mesosctl.security import held, vault, vault_merge
 from mesosctl.security.secured import secured
@@ -21,7 +22,7 @@ from mesosctl.tasks.sections.ingress import Ingress
 
 
 def recalled(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """The cluster with its newest record, and with the host keys, passwords and certificates that this machine lacks.
+    """The cluster with its newest record, and the users, host keys, passwords and certificates that this machine lacks.
 
     Writes nothing. Raises MesosctlError if the state folder cannot be read.
     """
@@ -31,7 +32,7 @@ def recalled(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
         replace(host, host_keys=vouched[host.address]) if host.address in vouched and not host.host_keys else host
         for host in cluster.hosts
     )
-    cluster = replace(cluster, record=record, hosts=hosts)
+    cluster = with_users(replace(cluster, record=record, hosts=hosts), facts)
     cached = read_cached(ClusterState(cluster.state_dir))
     if record.revision > (cached.revision if cached else 0):  # otherwise this machine has learned as much, or more
         cluster = learned.applied(cluster, record.learned)
@@ -44,6 +45,13 @@ def recalled(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
         current = vault.with_new_authority(current, cluster)
     current = vault.completed(current, cluster, cluster.settings(Ingress).domains)
     return cluster if current == cluster.vault else secured(cluster, current)
+
+
+def with_users(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
+    """The cluster with the changes that other control machines have made. Root on an agent must not add users."""
+    servers = (of_host for name, of_host in facts.items() if cluster.has_host(name) and cluster.host(name).is_server)
+    users = merge_users(cluster.users, *{of_host.mesos.users for of_host in servers})
+    return cluster if users == cluster.users else replace(cluster, users=users)
 
 
 def servers(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Facts]:
@@ -66,7 +74,7 @@ def copies(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Record]:
     if found:
         return [*found, cached] if cached.id == found[0].id else found
     is_known = any(host.identity.record and host.identity.record.id == cached.id for host in facts.values())
-    return [cached] if is_known or cached.routes & named_servers.of(cluster) else []
+    return [cached] if is_known or cached.routes & folders.server_routes(cluster) else []
 
 
 def current_vault(cluster: Cluster, own: Vault | None, facts: Mapping[str, Facts]) -> Vault | None:

@@ -13,7 +13,8 @@ from dataclasses import dataclass, field
 
 from mesosctl.facts import Facts
 from mesosctl.facts.identity import addresses_in
-from mesosctl.model import Cluster
+from mesosctl.model import Cluster, folders
+from mesosctl.model.record import likeliest_folder
 from mesosctl.problems import Problem
 from mesosctl.problems.accepted import Accepted
 from mesosctl.support.text import some
@@ -169,9 +170,10 @@ def _other_members(
 def _other_names(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     recorded = {name: of_host.identity.record.name for name, of_host in facts.items() if of_host.identity.record}
     for other in sorted(set(recorded.values()) - {cluster.name}):
+        former = likeliest_folder(other, folders.routes(cluster.hosts), cluster.path)
         fix = (
             "check the inventory and the addresses in it. To rename the cluster, first copy the files of "
-            f"{cluster.state_dir.with_name(other)} to {cluster.state_dir}"
+            f"{former.folder} to {cluster.state_dir}"
         )
         if cluster.origins.is_unnamed:
             fix = f"if these are the right hosts, write `name: {other}` into the inventory"

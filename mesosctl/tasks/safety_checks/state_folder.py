@@ -1,6 +1,7 @@
 """Keeps two clusters from sharing a folder on the control machine, and with it their secrets.
 
-The folder is chosen by the cluster's name, which is easily copied. The cached record says whose folder it is.
+A command moves a cluster out of a namesake's folder before it comes here, unless the hosts that could tell are down. An
+Ansible role sees only one host, and moves none.
 """
 
 from __future__ import annotations
@@ -8,76 +9,54 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster, named_servers
+from mesosctl.model import Cluster
 from mesosctl.model.record import read_cached
 from mesosctl.model.state import ClusterState, lines_of
 from mesosctl.problems import Problem, Severity
 from mesosctl.support.text import some
-from mesosctl.tasks import identity
-from mesosctl.tasks.earlier_releases import without_record as earlier
-from mesosctl.tasks.record import recall
+from mesosctl.tasks.record import folder
+from mesosctl.tasks.ssh_keys import key_of
 
 COPIED_INVENTORY = "copied-inventory"
 SHARED_SECRETS = "shared-secrets"
-ROTATE = "run `mesosctl secure --rotate` and `mesosctl keys rotate` for each of the two clusters"
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    others = _other_servers(cluster, facts) if facts else set()
+    others = folder.other_servers(cluster, facts) if facts else set()
     if not others:
         return
-    state = ClusterState(cluster.state_dir)
-    taken = f"{cluster.name} is the name of a cluster with other servers ({some(sorted(others), 'servers')})"
-    trusted = {authority for host in facts.values() for authority in host.identity.authorities}
-    if not any(host.identity.record or host.enabled for host in facts.values()):
-        # An import was made for these hosts, unless it is the line that mesosctl wrote which came along in a copy.
-        if not state.imported.exists() or state.members.exists():
-            fix = (
-                "if this inventory is a copy for another cluster, delete its `name`, or choose another. If these "
-                "hosts replace all of those, it is the same cluster"
-            )
-            what = f"{taken}, whose passwords and keys these hosts would get"
-            yield Problem(COPIED_INVENTORY, (), what, fix, may_be_accepted=True)
-    elif recall.on_servers(cluster, facts) or state.record.exists():
+    what = (
+        f"{cluster.name} is the name of a cluster with other servers ({some(sorted(others), 'servers')}), whose "
+        "passwords and keys these hosts would get"
+    )
+    if not folder.is_rebuilt(cluster, facts):
         fix = (
-            "give this cluster another `name`, and run: mesosctl bootstrap --accept cluster-name. To keep both names, "
-            "set MESOSCTL_STATE to another folder for one of them"
+            "for a separate cluster, choose another `name`, or run `mesosctl plan` while all hosts are up. If these "
+            "hosts replace all of those, first run `mesosctl state import FILE` with a backup or an export"
         )
-        what = f"{taken} on this machine, and both would use the keys in {state.folder}"
-        if not trusted or (cluster.vault and trusted & set(cluster.vault.authorities)):
-            what = f"{taken}, and the two share the secrets in {state.folder}"
-            fix = (
-                f"give this cluster another `name`, copy that folder to {state.folder.with_name('NAME')}, and run "
-                f"`mesosctl bootstrap --accept cluster-name`. Then {ROTATE}"
-            )
-        yield Problem(SHARED_SECRETS, (), what, fix, may_be_accepted=True)
+        yield Problem(COPIED_INVENTORY, (), what, fix)
+    elif ClusterState(cluster.state_dir).inventories.exists():  # the import may have been meant for those servers
+        fix = "for a separate cluster, choose another `name`. If these hosts replace all of those, it is the same one"
+        yield Problem(COPIED_INVENTORY, (), what, fix, may_be_accepted=True)
 
 
 def twins(cluster: Cluster) -> Iterator[Problem]:
-    """Warns of other clusters on this machine that have the same authority, as after a folder was copied."""
+    """Warns of other clusters on this machine that have the same secrets, as earlier releases gave to namesakes."""
     state = ClusterState(cluster.state_dir)
-    record, authorities = read_cached(state), lines_of(state.authorities)
-    if not (record and authorities):
-        return
-    for path in sorted(state.folder.parent.glob(f"*/{state.authorities.name}")):
-        other = read_cached(ClusterState(path.parent)) if lines_of(path) == authorities else None
-        if other and other.id != record.id:
-            what = f"{cluster.name} and {other.name} have the same certificate authority and passwords"
-            yield Problem(SHARED_SECRETS, (), what, ROTATE, severity=Severity.WARNING, title="shared secrets")
+    record = cluster.record or read_cached(state)
+    for path in sorted(state.folder.parent.glob(f"*/{state.record.name}")):
+        theirs = ClusterState(path.parent)
+        shared = dict(_shared(state, theirs)) if theirs != state else {}
+        if shared and record and (other := read_cached(theirs)) and other.id != record.id:
+            servers = some(sorted(other.routes), "servers")
+            what = f"this cluster and {other.name} ({servers}) have {', and '.join(shared)}"
+            fix = f"run {' and '.join(shared.values())} for each of the two clusters"
+            yield Problem(SHARED_SECRETS, (), what, fix, severity=Severity.WARNING, title="shared secrets")
 
 
-def _other_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:
-    """The servers of the cluster that the folder belongs to; none if that is this one, or if it is unused."""
-    state = ClusterState(cluster.state_dir)
-    own = {*named_servers.of(cluster), *cluster.lost_hosts}
-    if cached := read_cached(state):
-        ids = {host.identity.record.id for host in facts.values() if host.identity.record}
-        ids.update(copy.id for copy in recall.on_servers(cluster, facts))
-        is_renamed = cached.name != cluster.name and bool(ids)
-        return set() if cached.id in ids or is_renamed or cached.routes & own else cached.routes
-    if any(identity.own_addresses(host) for host in facts.values()):
-        return set()  # the folder is from before the record, and the servers may all have changed since
-    if named := named_servers.read(state):
-        return set() if named & own else named
-    certified = earlier.certified_servers(state)
-    return set() if certified & {host.address for host in cluster.hosts} else certified
+def _shared(one: ClusterState, other: ClusterState) -> Iterator[tuple[str, str]]:
+    """The secrets that are in both folders, each with the command that replaces it."""
+    if (authorities := lines_of(one.authorities)) and authorities == lines_of(other.authorities):
+        yield "the same certificate authority and passwords", "`mesosctl secure --rotate`"
+    if {*map(key_of, lines_of(one.node_public))} & {*map(key_of, lines_of(other.node_public))}:
+        yield "the same SSH keys", "`mesosctl keys rotate`"

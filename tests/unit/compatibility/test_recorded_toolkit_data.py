@@ -70,7 +70,7 @@ def test_a_backup_or_export_sets_up_a_new_control_machine(
     assert (opened.data is None) == (name == "state.export")
 
     monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path / "state"))
-    control_machine.apply(list(control_machine.changes(opened, inventory)), opened)
+    control_machine.apply(list(control_machine.changes(opened, inventory)), opened, inventory)
     cluster = read(inventory).cluster
     assert cluster
     assert cluster.proxy.password

@@ -56,7 +56,7 @@ class Machine:
         """Import, and return the names of the files that were written."""
         self._patch.setenv("MESOSCTL_STATE", str(self.folder / "state"))
         found = list(control_machine.changes(contents, self.inventory, accepted))
-        control_machine.apply(found, contents)
+        control_machine.apply(found, contents, self.inventory)
         assert not list(control_machine.changes(contents, self.inventory)), "a second import changes nothing"
         return [change.path.name for change in found]
 
@@ -239,6 +239,9 @@ def test_unrelated_authorities_are_a_conflict(anna: Machine, bea: Machine) -> No
 
 def test_an_import_does_not_run_beside_an_operation(anna: Machine) -> None:
     lock = LocalLock(anna.cluster, "run", "secure")
-    with pytest.raises(RefusedError, match="another mesosctl is working"), control_machine.locked("c1"):
+    with (
+        pytest.raises(RefusedError, match="another mesosctl is working"),
+        control_machine.locked(anna.export(), anna.inventory),
+    ):
         pass
     lock.release()

@@ -197,7 +197,7 @@ def test_a_backup_takes_them_to_another_machine(
 ) -> None:
     contents = control_machine.collect(inventory, read(inventory), cluster)
     monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path / "other"))
-    control_machine.apply(list(control_machine.changes(contents, inventory)), contents)
+    control_machine.apply(list(control_machine.changes(contents, inventory)), contents, inventory)
     assert load_inventory(inventory).vault == cluster.vault
 
 

@@ -1,6 +1,5 @@
 """A team and its CI share an inventory, and the cluster's record keeps them from undoing each other's work."""
 
-import shutil
 from dataclasses import replace
 from datetime import timedelta
 
@@ -10,7 +9,7 @@ from mesosctl.facts.mesos import MesosFacts
 from mesosctl.model.vault import fingerprint
 from mesosctl.security import vault
 from mesosctl.tasks.record.revision import NAMES, PASSWORDS, RECORD
-from tests.unit.team import CONF, OPERATORS, SERVERS, Team, inventory
+from tests.unit.team import CONF, NODE_KEY, OPERATORS, SERVERS, Team, inventory
 
 GROWN = inventory(("a1", "a2"))
 STAGING = inventory(("a7",), ("s7",))
@@ -199,25 +198,75 @@ def test_a_cluster_without_a_record_gets_one_and_nothing_else(team):
     }
 
 
-@pytest.mark.parametrize("has_record", [True, False])
-def test_a_copy_with_the_same_name_gets_no_secrets(team, has_record):
+def secrets_on(team, host):
+    files = team.hosts.files(host)
+    return {files[f"{CONF}/ca.pem"], files[OPERATORS], files[NODE_KEY], vault.parse(files[PASSWORDS]).zookeeper}
+
+
+@pytest.mark.parametrize(("has_record", "options"), [(True, "--accept copied-inventory"), (False, "")])
+def test_a_copy_with_the_same_name_gets_secrets_of_its_own(team, has_record, options):
+    anna, printed = team.anna, team.anna.state.password.read_text()
     if not has_record:
-        team.anna.state.record.unlink()
+        anna.state.record.unlink()
+    anna.check_out(STAGING)
+    assert "shop+2" in anna.run(f"bootstrap -y {options}").text
+    assert secrets_on(team, "s7").isdisjoint(secrets_on(team, "s1"))
+    assert anna.state.password.read_text() == printed
+    for text in (inventory(), STAGING, STAGING.removeprefix("name: shop\n")):
+        team.check_out(text)
+        anna.run("plan")
+        team.ci.run("plan")
+
+
+def test_a_copy_whose_server_is_down_gets_no_secrets(team):
     team.anna.check_out(STAGING)
-    assert "[copied-inventory]" in refused(team, team.anna, "bootstrap -y")
+    team.hosts["s7"].is_up = False
+    assert "[copied-inventory]" in refused(team, team.anna, "bootstrap -y --accept copied-inventory")
+
+
+def test_exports_of_namesakes_stay_apart(team):
+    team.ben.import_(team.anna.export())
+    team.anna.check_out(STAGING)
+    team.anna.run("bootstrap -y")
+    team.ben.inventory.unlink()
+    team.ben.import_(team.anna.export())
+    for text in (inventory(("a7", "a8"), ("s7",)), GROWN):
+        team.ben.check_out(text)
+        team.ben.run("bootstrap -y")
+
+
+def test_a_cluster_keeps_its_folder_when_the_way_to_all_hosts_changes(team):
+    team.anna.check_out(inventory() + "ssh: {jump: bastion}\n")
+    team.anna.run("bootstrap -y")
+    assert list(team.anna.state.folder.parent.iterdir()) == [team.anna.state.folder]
+
+
+@pytest.mark.parametrize("has_planned", [False, True])
+def test_new_hosts_get_the_secrets_that_were_imported_for_them(team, has_planned):
+    anna, backup = team.anna, team.anna.export()
+    anna.check_out(STAGING)
+    if has_planned:
+        assert "state import" in anna.run("plan", 2).text
+    anna.import_(backup)
+    anna.check_out(STAGING)
+    if not has_planned:
+        assert "[copied-inventory]" in refused(team, anna, "bootstrap -y")
+    anna.run("bootstrap -y --accept copied-inventory")
+    assert team.hosts.files("s7")[PASSWORDS] == team.hosts.files("s1")[PASSWORDS]
 
 
 def test_clusters_that_share_secrets_are_reported_and_can_be_separated(team):
     anna = team.anna
+    anna.import_(anna.export())
     anna.check_out(STAGING)
     anna.run("bootstrap -y --accept copied-inventory")
     anna.check_out(inventory())
-    assert "[shared-secrets]" in refused(team, anna, "bootstrap -y")
-    shutil.copytree(anna.state.folder, anna.state.folder.with_name("live"))
-    anna.check_out(inventory(name="live"))
-    assert "the same certificate authority" in anna.run("bootstrap -y --accept cluster-name").text
+    assert "the same certificate authority and passwords, and the same SSH keys" in anna.run("plan").text
     anna.run("secure --rotate -y")
-    assert "the same certificate authority" not in anna.run("plan").text
+    anna.run("keys rotate -y")
+    assert secrets_on(team, "s7").isdisjoint(secrets_on(team, "s1"))
+    anna.check_out(STAGING)
+    assert "the same" not in anna.run("plan").text
 
 
 def test_a_file_without_its_name_finds_its_cluster(team):

@@ -1,0 +1,44 @@
+"""Finds a cluster's folder on the control machine. Each cluster has its own, even if several have the same name.
+
+The first cluster of a name has the folder NAME, which earlier releases read too. Its namesakes have NAME+2, NAME+3 and
+so on. An inventory has no id, so its hosts lead to the folder. If they lead to none, the choice is only a guess until
+the hosts have told their id (`mesosctl.tasks.record.folder`).
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Iterator
+from itertools import count
+from pathlib import Path
+
+from mesosctl.model import Cluster, Host
+from mesosctl.model.state import ClusterState, lines_of, state_home
+
+
+def route(address: str, ssh_address: str | None, jump: str | None) -> str:
+    """A host's address, and the way to it: two networks may use the same addresses."""
+    return " via ".join(filter(None, (address, ssh_address, jump)))
+
+
+def routes(hosts: Iterable[Host]) -> set[str]:
+    return {route(host.address, host.ssh.address, host.ssh.jump) for host in hosts}
+
+
+def server_routes(cluster: Cluster) -> set[str]:
+    return routes(host for host in cluster.hosts if host.is_server)
+
+
+def namesakes(name: str) -> list[ClusterState]:
+    """The folders of all clusters with this name. The first is NAME, which need not exist."""
+    return [ClusterState(folder) for folder in (state_home() / name, *sorted(state_home().glob(f"{name}+*")))]
+
+
+def further(name: str) -> Iterator[ClusterState]:
+    """The folders that a further cluster of this name could have, without end. No cluster has `+` in its name."""
+    return (ClusterState(state_home() / f"{name}+{number}") for number in count(2))
+
+
+def is_noted(inventory: Path, note: Path) -> bool:
+    """Whether a list of inventories has this one."""
+    return os.path.realpath(inventory) in lines_of(note)
