@@ -109,7 +109,14 @@ class ClusterApis:
         dial = self._forwarder.dial if self._forwarder else None
         authorities = endpoints.authorities(self.cluster)
         advice = {} if self._ca_file else endpoints.advice(self.cluster)
-        return HttpServer(url, login=login, ca_file=self._ca_file, authorities=authorities, dial=dial, advice=advice)
+        renew = functools.partial(self._renewed, self.cluster, url, login)
+        return HttpServer(
+            url, login=login, ca_file=self._ca_file, authorities=authorities, dial=dial, advice=advice, renew=renew
+        )
+
+    def _renewed(self, former: Cluster, url: str, login: Login | None) -> HttpServer | None:
+        """A server with newer secrets than those of `former`. There are none after an operation's survey."""
+        return None
 
     @functools.cached_property
     def _forwarder(self) -> Forwarder | None:

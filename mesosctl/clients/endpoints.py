@@ -77,6 +77,11 @@ def login(cluster: Cluster, role: Role = Role.MARATHON) -> Login | None:
     return Login(principal, secret.reveal())
 
 
+def logins(cluster: Cluster, url: str) -> tuple[Login | None, ...]:
+    """The credentials for a URL if it is Marathon's, a master's, and an agent's."""
+    return login(cluster), login(cluster, Role.MASTER), agent_login(cluster, url)
+
+
 def agent_login(cluster: Cluster, agent_url: str) -> Login | None:
     """The credential for the agent at a URL. Root there can read it, so it is one that is valid nowhere else, unless
     the host has had the secrets of servers anyway."""

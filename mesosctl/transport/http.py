@@ -76,9 +76,11 @@ class HttpServer:
         authorities: str = "",
         dial: Dial | None = None,
         advice: Mapping[str, str] | None = None,
+        renew: Callable[[], HttpServer | None] = lambda: None,
     ) -> None:
         """`ca_file`: the only trusted authorities, in PEM. None: `authorities`, as PEM, or else the system's.
-        `advice` replaces the fixes of failures, by their cause.
+        `advice` replaces the fixes of failures, by their cause. `renew` is asked once if the certificate is not
+        trusted, and may return the same server with newer authorities and a newer login.
 
         Raises UsageError, MesosctlError.
         """
@@ -100,6 +102,7 @@ class HttpServer:
         self._tls = _context(ca_file, authorities) if parts.scheme == "https" else None
         self._dial = dial or _direct
         self._advice = advice or {}
+        self._renew = renew
         self._connection: http.client.HTTPConnection | None = None
 
     @property
@@ -131,7 +134,7 @@ class HttpServer:
         TransportError: unresolvable, unreachable, refused, timeout, certificate, connection-lost; and what `dial`
         raises.
         """
-        headers = {"Accept": "application/json, text/plain;q=0.5", **self._authorization, **(headers or {})}
+        headers = {"Accept": "application/json, text/plain;q=0.5", **(headers or {})}
         data = None
         if body is not None:
             data = json.dumps(body).encode()
@@ -197,7 +200,7 @@ class HttpServer:
             connection = http.client.HTTPConnection(self._host, self._port)
             connection.sock = self._connect()
             self._connection = connection
-        self._connection.request(method, target, data, dict(headers))
+        self._connection.request(method, target, data, {**self._authorization, **headers})
         answer = self._connection.getresponse()
         body = answer.read()
         if answer.will_close:
@@ -205,6 +208,16 @@ class HttpServer:
         return HttpAnswer(answer.status, {name.lower(): value for name, value in answer.getheaders()}, body)
 
     def _connect(self) -> socket.socket:
+        try:
+            return self._open_socket()
+        except ssl.SSLCertVerificationError:  # nothing has been sent yet
+            renewed, self._renew = self._renew(), lambda: None
+            if not renewed:
+                raise
+        self._tls, self._authorization = renewed._tls, renewed._authorization
+        return self._open_socket()
+
+    def _open_socket(self) -> socket.socket:
         connection = self._dial(self._host, self._port)
         connection.settimeout(ANSWER_SECONDS)
         if self._tls is None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import os
+import threading
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -75,6 +76,8 @@ class ClusterConnection(ClusterApis):
         self._user = selection.user
         self._ask_password = ask_password
         self._find_dev = find_dev
+        self._catching_up = threading.Lock()
+        self._newest: Cluster | None = None
         url = find_marathon(selection.url) or self._dev_url()
         super().__init__(None, url=url, ca_file=selection.ca_file, via_ssh=selection.via_ssh)
 
@@ -96,12 +99,37 @@ class ClusterConnection(ClusterApis):
                 fix="pass --marathon http://HOST:8080 or -i FILE, or set MESOSCTL_MARATHON",
             ) from None
         cluster = load_inventory(path, require_secrets=self._via_ssh)
-        if cluster.vault and not self._ca_file and not ClusterState(cluster.state_dir).secrets.exists():
-            from mesosctl.inspection.catch_up import catch_up
-
-            if catch_up(cluster):
-                return load_inventory(path, require_secrets=self._via_ssh)
+        # During a rotation the certificates stay trusted, but the password may have changed.
+        if cluster.vault and (cluster.vault.rotating or not ClusterState(cluster.state_dir).secrets.exists()):
+            return self._caught_up(cluster)
         return cluster
+
+    def _caught_up(self, cluster: Cluster) -> Cluster:
+        """The cluster with the secrets that its masters have now, if SSH reaches one. They are asked only once."""
+        from mesosctl.inspection.catch_up import catch_up, leave_namesake
+        from mesosctl.inventory.load import load_inventory
+
+        if self._ca_file or not cluster.vault:
+            return cluster
+        reload = functools.partial(load_inventory, cluster.path, require_secrets=self._via_ssh)
+        with self._catching_up:  # agents are asked by several threads
+            if not self._newest:
+                own = reload() if leave_namesake(cluster) else cluster
+                self._newest = reload() if catch_up(own) else own
+            return self._newest
+
+    def _renewed(self, former: Cluster, url: str, login: Login | None) -> HttpServer | None:
+        """Follows a rotation that another control machine has made. A login of --user stays."""
+        from mesosctl.clients import endpoints
+
+        current = self._caught_up(former)
+        if endpoints.authorities(current) == endpoints.authorities(former):
+            return None
+        self.cluster = current
+        if self._user is None:
+            self.login = endpoints.login(current)
+        successors = dict(zip(endpoints.logins(former, url), endpoints.logins(current, url), strict=True))
+        return self._server(url, login and successors.get(login, login))
 
     def require_inventory(self) -> Cluster:
         """Raises UsageError, which names what has selected a Marathon instead."""
