@@ -24,6 +24,7 @@ that was replaced is in the cluster's record, and is never installed again.
 
 from __future__ import annotations
 
+import os
 import re
 from collections import Counter
 from collections.abc import Mapping
@@ -74,8 +75,16 @@ def completed(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool) -> K
 
 def needs_own_key(cluster: Cluster) -> bool:
     """Whether this machine's operator's key came with an import, or has been revoked."""
-    unusable = [*lines_of(ClusterState(cluster.state_dir).borrowed_key), *_with_recorded(cluster).splitlines()]
-    return bool(cluster.keys.operator_public) and key_of(cluster.keys.operator_public) in map(key_of, unusable)
+    return is_borrowed(cluster) or _is_among(cluster, _with_recorded(cluster).splitlines())
+
+
+def is_borrowed(cluster: Cluster) -> bool:
+    """Whether this machine's operator's key came with an import."""
+    return _is_among(cluster, lines_of(ClusterState(cluster.state_dir).borrowed_key))
+
+
+def _is_among(cluster: Cluster, lines: list[str]) -> bool:
+    return bool(cluster.keys.operator_public) and key_of(cluster.keys.operator_public) in map(key_of, lines)
 
 
 def stage_own(cluster: Cluster) -> Keys:
@@ -170,15 +179,21 @@ def revoked(cluster: Cluster) -> Keys:
     return Keys(replaced="\n".join(filter(None, (keys.replaced, keys.operator_public, keys.node_public))))
 
 
+def public_key(key: str) -> str:
+    """The line of a public key that is given as text or as a file. Raises UsageError."""
+    path = Path(key)
+    text = (path.read_text(encoding="utf-8", errors="replace") if os.path.isfile(path) else key).strip()
+    if "\n" in text or not re.fullmatch(r"[\w.@-]+ AAAA\S+", key_of(text)):
+        raise UsageError("--operator is not an SSH public key", fix="copy its line from authorized_keys on a host")
+    return text
+
+
 def revoke_operator(cluster: Cluster, key: str, *, store: bool = True) -> Keys:
     """The cluster's keys, with the public key of another operator as a replaced one.
 
     `key` is its text or a file; `store` also records here that it was replaced.
     """
-    path = Path(key)
-    text = (path.read_text(encoding="utf-8", errors="replace") if path.is_file() else key).strip()
-    if "\n" in text or not re.fullmatch(r"[\w.@-]+ AAAA\S+", key_of(text)):
-        raise UsageError("--operator is not an SSH public key", fix="copy its line from authorized_keys on a host")
+    text = public_key(key)
     state = ClusterState(cluster.state_dir)
     if key_of(text) == key_of(_public(state.operator_key)):
         fix = "if a colleague has a copy of it from an export, replace it: mesosctl keys rotate"

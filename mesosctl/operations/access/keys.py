@@ -18,6 +18,7 @@ from mesosctl.operations.context import Context
 from mesosctl.operations.preconditions import all_hosts_selected
 from mesosctl.resources.program import APPLY
 from mesosctl.support.text import host_list
+from mesosctl.tasks.ssh_keys import key_of
 
 ACCESS = tasks.stage("access")
 STEPS = [Step(ACCESS, partial(tasks.resources_of, ACCESS))]
@@ -63,6 +64,10 @@ class RotateKeys(Operation[Plan, RotatedKeys]):
         return [all_hosts_selected("keys are rotated on all hosts at once")]
 
     def plan(self, context: Context) -> Plan:
+        if key_files.is_borrowed(context.cluster):
+            context.events.warn(
+                "warning: the operator's key came with an import, so the machine that exported it will lose it too"
+            )
         old = context.cluster.keys
         replaced = "\n".join(filter(None, (old.replaced, old.operator_public, old.node_public)))
         return _preview(context, replace(key_files.TO_BE_MADE, replaced=replaced))
@@ -86,7 +91,18 @@ class RevokeOperator(Operation[Plan, Outcome]):
     action = "keys revoke"
 
     def plan(self, context: Context) -> Plan:
-        return _preview(context, self._keys(context, store=False))
+        keys = self._keys(context, store=False)
+        installed = (
+            line for host in context.facts.values() for lines in host.ssh.operator_keys.values() for line in lines
+        )
+        if key_of(key_files.public_key(self.key)) not in map(key_of, installed):
+            context.events.warn("warning: none of the hosts that answered has this key in mesosctl's block")
+        context.events.warn(
+            "warning: keys outside mesosctl's block of authorized_keys stay, such as the personal one that its owner "
+            "first logged in with. To lock them out, take that off the hosts too, and run `mesosctl keys rotate`"
+            + (" and `mesosctl secure --rotate`" if context.cluster.vault else "")
+        )
+        return _preview(context, keys)
 
     def impact(self, plan: Plan, context: Context) -> Impact:
         return Impact(is_watched=False)

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations import hooks, membership, workflow
-from mesosctl.operations.access import agent_logins
+from mesosctl.operations.access import agent_logins, key_files
 from mesosctl.operations.base import Operation, Plan, planned, with_dry_run
 from mesosctl.operations.context import Context, expect
 from mesosctl.operations.preconditions import data_intact
@@ -61,6 +61,8 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
             )
         _warn_of_unknown_names(context)
         membership.announce(context)
+        if key_files.is_borrowed(context.cluster):
+            context.events.warn("note: this machine's SSH key came with an import. To get its own: mesosctl keys push")
         for problem in (*authority.postponed(context.cluster, context.facts), *state_folder.twins(context.cluster)):
             context.events.warn(f"warning: {problem}; {problem.fix}")
         if not (_installs(context) and implicit.is_possible(context)):

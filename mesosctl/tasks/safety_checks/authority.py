@@ -104,8 +104,11 @@ def without_key(cluster: Cluster, hosts: Collection[str]) -> Iterator[Problem]:
 
 
 def postponed(cluster: Cluster, hosts: Collection[str]) -> Iterator[Problem]:
-    """Warns of the renewals that have to wait for another control machine."""
+    """Warns of an unfinished rotation, and of the renewals that have to wait for another control machine."""
     yield from (replace(problem, severity=Severity.WARNING) for problem in rotation_without_key(cluster))
+    if cluster.vault and cluster.vault.rotating and cluster.vault.newest.authority.key:
+        what, fix = "a rotation is unfinished", "to finish it, run: mesosctl secure --rotate"
+        yield Problem(AUTHORITY_KEY, (), what, fix, severity=Severity.WARNING)
     if due := _beyond_this_machine(cluster, hosts, RENEWED):
         what = f"its certificate is due for renewal, but {_NO_KEY}"
         fix = "run `mesosctl bootstrap` on a machine that has it"

@@ -1,14 +1,19 @@
 """A team and its CI share an inventory, and the cluster's record keeps them from undoing each other's work."""
 
+import io
+import ssl
 from dataclasses import replace
 from datetime import timedelta
+from unittest.mock import Mock
 
 import pytest
 
 from mesosctl.facts.mesos import MesosFacts
-from mesosctl.model.vault import fingerprint
+from mesosctl.inspection.apps.connection import ClusterConnection, MarathonSelection
+from mesosctl.model.vault import OPERATOR, fingerprint
 from mesosctl.security import vault
 from mesosctl.tasks.record.revision import NAMES, PASSWORDS, RECORD
+from mesosctl.transport.http import HttpServer, Login
 from tests.unit.team import CONF, NODE_KEY, OPERATORS, SERVERS, Team, inventory
 
 GROWN = inventory(("a1", "a2"))
@@ -281,6 +286,28 @@ def test_a_clone_revokes_an_operator_and_leaves_the_nodes_key(team):
     assert team.hosts.files("a1") == before | {OPERATORS: ""}
 
 
+def test_a_personal_key_is_not_passed_off_as_revoked(team):
+    text = team.anna.run(f"keys revoke --operator 'ssh-rsa {'A' * 540} ben@laptop'").text
+    assert "none of the hosts that answered has this key" in text
+    assert "keys outside mesosctl's block of authorized_keys stay" in text
+
+
+def test_app_commands_follow_a_rotation(team, monkeypatch):
+    team.ben.run("secure --rotate -y")
+    current, sent = vault.read(team.ben.state), []
+
+    def handshake(server):
+        if server._tls.get_ca_certs(binary_form=True) != [ssl.PEM_cert_to_DER_cert(current.trusted)]:
+            raise ssl.SSLCertVerificationError
+        answer = io.BytesIO(b'HTTP/1.0 200 OK\r\n\r\n{"apps": []}')
+        return Mock(sendall=sent.append, makefile=lambda mode: answer)
+
+    monkeypatch.setattr(HttpServer, "_open_socket", handshake)
+    monkeypatch.setenv("MESOSCTL_STATE", str(team.anna.state.folder.parent))
+    assert not ClusterConnection(MarathonSelection(inventory=str(team.anna.inventory))).marathon.apps()
+    assert Login(OPERATOR, current.passwords[OPERATOR]).header.encode() in sent[0]
+
+
 def test_a_clone_recovers_from_a_lost_key_although_a_host_waits_for_its_certificate(team):
     team.check_out(GROWN)
     assert "mesosctl recover secrets" in refused(team, team.ci, "bootstrap -y")
@@ -290,6 +317,7 @@ def test_a_clone_recovers_from_a_lost_key_although_a_host_waits_for_its_certific
 
 def test_a_colleague_gets_a_key_that_stays_revoked(team):
     team.ben.import_(team.anna.export())
+    assert "mesosctl keys push" in team.ben.run("plan").text
     team.ben.run("keys push")
     annas, bens = (machine.state.operator_public.read_text() for machine in (team.anna, team.ben))
     assert team.hosts.files("a1")[OPERATORS] == annas + bens

@@ -54,7 +54,7 @@ class SharedCluster(RuleBasedStateMachine):
             assert (self.hosts.snapshot(), machine.inventory.read_text()) == (before, text), done.text
         if done.code == ExitCode.OK and configures:
             self.commits.append(machine.inventory.read_text())
-            self.every_plan_is_empty()
+            self.every_plan_is_empty(machine)
 
     def is_all_up(self):
         return all(host.is_up for host in self.hosts.values())
@@ -66,12 +66,16 @@ class SharedCluster(RuleBasedStateMachine):
         issues = len(own.generations) > 1 and own.generations[0] is own.newest and own.signer
         return issues or not is_up_to(shared, own) or (shared.rotating and not own.rotating)
 
-    def every_plan_is_empty(self):
+    def every_plan_is_empty(self, last):
         for machine in self.team.machines:
             own = machine.inventory.read_text()
             machine.check_out(self.commits[-1])
             done = machine.run("plan", None)
-            assert done.code == ExitCode.OK or self.is_ahead_in_a_rotation(machine), done.text
+            if done.code != ExitCode.OK:
+                assert machine is not last, done.text
+                assert done.code == ExitCode.CHANGES_PENDING, done.text
+                assert "a rotation is unfinished" in done.text
+                assert self.is_ahead_in_a_rotation(machine), done.text
             machine.check_out(own)
 
     @rule(who=machines, agent=agents, pulls=st.booleans(), interruption=interruptions)
