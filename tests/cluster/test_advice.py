@@ -9,6 +9,7 @@ from __future__ import annotations
 import ipaddress
 import json
 import re
+import shutil
 
 import pytest
 
@@ -174,6 +175,33 @@ def test_the_lock_of_a_lost_control_machine_is_released(running):
     )
     follow(running, running.mesosctl("start-cluster", expect=ExitCode.REFUSED).stderr, "--yes")
     running.mesosctl("start-cluster")
+
+
+def test_a_cluster_is_renamed_with_a_copy_of_its_folder(running):
+    keys = {name: [running.sh(name, "cut -d' ' -f1,2 /etc/ssh/ssh_host_ed25519_key.pub").strip()] for name in ROLES}
+    for name in ROLES:  # the trusted ones are in the folder of the old name
+        running.edit(lambda document, name=name: document["hosts"][name].update(host_keys=keys[name]))
+    for name in ("renamed", running.lab.name):
+        running.edit(lambda document, name=name: document.update(name=name))
+        [(old, new)] = re.findall(r"copy the files of (\S+) to (\S*\w)", refusal(running, "cluster-name", *BOOTSTRAP))
+        shutil.copytree(old, new, dirs_exist_ok=True)
+        running.mesosctl(*BOOTSTRAP, "--accept", "cluster-name")
+    assert_healthy(running)
+
+
+def test_secrets_that_no_master_shares_are_imported(running, tmp_path, monkeypatch):
+    file = str(tmp_path / "export")
+    running.sh("h1", "rm /var/lib/mesosctl/passwords.json")  # an earlier release writes none
+    with monkeypatch.context() as elsewhere:
+        elsewhere.setenv("MESOSCTL_STATE", str(tmp_path / "state"))
+        running.mesosctl("hosts", "trust", "--yes")
+        fix = refusal(running, "cluster-secrets", *BOOTSTRAP)
+    follow(running, fix, *PASSPHRASE, FILE=file)
+    with monkeypatch.context() as elsewhere:
+        elsewhere.setenv("MESOSCTL_STATE", str(tmp_path / "state"))
+        follow(running, fix, *PASSPHRASE, "--yes", step=1, FILE=file)
+        running.mesosctl(*BOOTSTRAP)
+    running.mesosctl("plan")
 
 
 def test_a_run_continues_once_the_disk_has_room(running):

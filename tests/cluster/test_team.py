@@ -6,14 +6,13 @@ The tests run in this order. The job follows the recipe in docs/teams.md.
 from __future__ import annotations
 
 import shutil
-from dataclasses import dataclass, replace
-from pathlib import Path
+from dataclasses import replace
 
 import pytest
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
-from tests.cluster.conftest import Cluster
+from tests.cluster.accounts import Account, new_account
 from tests.cluster.labs import initialize, released
 
 pytestmark = pytest.mark.slow
@@ -21,25 +20,6 @@ WITHOUT_RECORD = "6d2a280a"
 CONF = "/usr/local/etc/mesos"
 CERTIFICATES = f"sha256sum {CONF}/certificate.pem /etc/mesos-ingress/cluster.pem /usr/local/marathon/conf/keystore.p12"
 REVOKED = f"cat {CONF}/revoked-certificates"
-
-
-@dataclass
-class Account(Cluster):
-    home: Path = Path()
-
-    def environment(self) -> dict[str, str]:
-        own = {"HOME": str(self.home), "MESOSCTL_STATE": str(self.home / "state"), "PASSPHRASE": "correct horse"}
-        return super().environment() | own
-
-
-def new_account(anna: Account, name: str) -> Account:
-    """An empty home that knows the host key of the first master."""
-    home = anna.home.with_name(name)
-    shutil.rmtree(home, ignore_errors=True)
-    (home / ".ssh").mkdir(parents=True)
-    trusted = (anna.home / "state" / anna.lab.name / "known_hosts").read_text().splitlines()
-    (home / ".ssh" / "known_hosts").write_text(f"{trusted[0]}\n")
-    return replace(anna, home=home)
 
 
 def add_h3(account: Account, roles: str) -> None:
