@@ -265,7 +265,7 @@ def _with_copy_of_host(document: Document, old: str, new: HostEntry, zookeeper_i
     def rewrite(text: str) -> str:
         text = "".join(_without_key(text.splitlines(keepends=True), "host_keys"))
         text = re.sub(r"""(\baddress:\s*)("[^"]*"|'[^']*'|[^\s,}#]+)""", rf"\g<1>{new.address}", text, count=1)
-        return re.sub(r"(\bzookeeper_id:\s*)\d+", rf"\g<1>{zookeeper_id}", text, count=1)
+        return re.sub(r"""(\bzookeeper_id:\s*)["']?\d+["']?""", rf"\g<1>{zookeeper_id}", text, count=1)
 
     return document.with_sibling(("hosts", old), new.name or new.address, settings, rewrite, keep=keep)
 

@@ -15,7 +15,8 @@ from tests.cluster.labs import initialize
 pytestmark = pytest.mark.slow
 RECORD = "cat /var/lib/mesosctl/record.json"
 SECRETS = (
-    "sha256sum /usr/local/etc/mesos/ca.pem /var/lib/mesosctl/passwords.json; grep mesosctl- ~/.ssh/authorized_keys"
+    "sha256sum /usr/local/etc/mesos/ca.pem /var/lib/mesosctl/passwords.json; "
+    "sed -n '/^# BEGIN/,/^# END/p' /root/.ssh/authorized_keys | grep -o 'AAAA[^ ]*'"
 )
 
 

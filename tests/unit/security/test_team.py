@@ -137,6 +137,17 @@ def test_a_swapped_server_can_be_replaced(team):
     team.anna.run("plan")
 
 
+def test_a_deleted_entry_of_hosts_can_be_replaced(team):
+    entries = (
+        f"  {member.name}: {{address: {member.address}, roles: [{', '.join(member.roles)}]}}\n"
+        for member in team.hosts.record("s1").members
+        if member.name != "s3"
+    )
+    team.anna.check_out(f"name: shop\ndefaults: 1\nhosts:\n{''.join(entries)}")
+    team.anna.run("replace s3 s4=192.0.2.14 -y")
+    assert "zookeeper_id: 4" in team.anna.inventory.read_text()
+
+
 def test_a_deleted_agent_with_a_volume_needs_consent(team):
     grow(team, team.anna)
     team.hosts["a2"].facts = replace(team.hosts["a2"].facts, mesos=MesosFacts(volume_paths=("/volumes/db",)))
