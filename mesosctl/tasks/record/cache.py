@@ -103,7 +103,8 @@ def _unknown_keys(record: Record, known: KnownHosts) -> list[str]:
         names = dict.fromkeys((member.address, member.name))
         port = int(member.settings.get("ssh", {}).get("port", 22))
         if not any(known.entries(name, port) for name in names):
-            lines += [f"{','.join(known_name(name, port) for name in names)} {key}" for key in member.host_keys]
+            # Not under its name, which a copy of the inventory gives to another host.
+            lines += [f"{known_name(member.address, port)} {key}" for key in member.host_keys]
     return lines
 
 

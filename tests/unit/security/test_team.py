@@ -55,7 +55,7 @@ def test_a_clone_changes_nothing_installs_no_key_and_learns_the_password(team):
     team.ci.run("bootstrap -y")
     assert team.hosts.snapshot() == before
     assert team.ci.state.password.read_text() == team.anna.state.password.read_text()
-    assert "192.0.2.21" in team.ci.state.known_hosts.read_text()
+    assert "192.0.2.21" in team.ci.state.known_hosts.read_text().split()
     assert not team.ci.state.operator_key.exists()
 
 
