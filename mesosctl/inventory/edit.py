@@ -115,6 +115,21 @@ def with_member(path: Path, data: bytes, member: Member) -> bytes:
     return document.data
 
 
+def require_zookeeper_ids(cluster: Cluster, data: bytes, members: Sequence[Member]) -> None:
+    """Refuse an inventory whose ids follow the order of its hosts: deleting a server may have renumbered the rest."""
+    servers = cluster.with_role(Role.ZOOKEEPER)
+    with _or_by_hand(cluster.path, "put the deleted hosts back into it, and run this again"):
+        document = Document(data)
+        if cluster.origins.has_lists or all(document.value(("hosts", host.name, "zookeeper_id")) for host in servers):
+            return
+    recorded = {member.address: member.settings.get("zookeeper_id") for member in members}
+    ids = ", ".join(f"{host.name}: {recorded.get(host.address) or 'an unused one'}" for host in servers)
+    raise RefusedError(
+        "ZooKeeper's ids follow the order of the hosts, from which a server was deleted",
+        fix=f"first set zookeeper_id explicitly for each host ({ids})",
+    )
+
+
 def with_lost_host(path: Path, data: bytes, address: str) -> bytes:
     """The inventory with one more of the `lost_hosts`."""
     with _or_by_hand(path, f"add {address} to lost_hosts"):

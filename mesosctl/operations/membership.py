@@ -46,6 +46,8 @@ def relisted(cluster: Cluster, record: Record, name: str) -> tuple[bytes, list[M
     if all(member.name != name for member in unlisted):
         return None
     text = edit.read(cluster.path)
+    if any(Role.ZOOKEEPER in member.roles for member in unlisted):
+        edit.require_zookeeper_ids(cluster, text, record.members)
     for member in unlisted:
         text = edit.with_member(cluster.path, text, member)
     return text, unlisted

@@ -1,6 +1,7 @@
 """A team and its CI share an inventory, and the cluster's record keeps them from undoing each other's work."""
 
 import io
+import re
 import ssl
 from dataclasses import replace
 from datetime import timedelta
@@ -141,10 +142,12 @@ def test_a_deleted_entry_of_hosts_can_be_replaced(team):
     entries = (
         f"  {member.name}: {{address: {member.address}, roles: [{', '.join(member.roles)}]}}\n"
         for member in team.hosts.record("s1").members
-        if member.name != "s3"
+        if member.name != "s1"
     )
     team.anna.check_out(f"name: shop\ndefaults: 1\nhosts:\n{''.join(entries)}")
-    team.anna.run("replace s3 s4=192.0.2.14 -y")
+    assert "(s2: 2, s3: 3)" in refused(team, team.anna, "replace s1 s4=192.0.2.14 -y")
+    team.anna.check_out(re.sub(r"s(\d): \{", r"\g<0>zookeeper_id: \1, ", team.anna.inventory.read_text()))
+    team.anna.run("replace s1 s4=192.0.2.14 -y")
     assert "zookeeper_id: 4" in team.anna.inventory.read_text()
 
 
