@@ -10,11 +10,11 @@ from typing import Any
 from mesosctl.errors import MesosctlError, Severity
 from mesosctl.inventory import editions, host_settings, spec_lists
 from mesosctl.inventory.spec import OWN
-from mesosctl.model import Cluster, Host, Keys, Mesos, NoProxy, Proxy, Role, Secret, Ssh, Tls, folders
+from mesosctl.model import Cluster, Host, Keys, Mesos, NoProxy, Proxy, Role, Secret, Ssh, Tls
 from mesosctl.model.distribution import Capability, Clusterd
 from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.origins import Origins
-from mesosctl.model.state import ClusterState
+from mesosctl.model.state import ClusterState, namesakes
 from mesosctl.settings.reader import ANY, SettingsReader
 from mesosctl.settings.references import named_file
 from mesosctl.support.text import read_text
@@ -93,10 +93,11 @@ def _provisional_name(path: Path, declared: Mapping[str, dict[str, Any]]) -> str
 
 
 def _folder(name: str, path: Path, shared: Ssh, declared: Mapping[str, dict[str, Any]]) -> Path:
-    first, *others = folders.namesakes(name)
+    first, *others = namesakes(name)
     if not others:
         return first.folder
-    from mesosctl.model.record import likeliest_folder  # only here: every command reads an inventory
+    from mesosctl.model import folders  # only here: every command reads an inventory
+    from mesosctl.model.record import likeliest_folder
 
     ways = ((given.get("address", host), replace(shared, **given.get("ssh", {}))) for host, given in declared.items())
     return likeliest_folder(name, {folders.route(address, ssh.address, ssh.jump) for address, ssh in ways}, path).folder

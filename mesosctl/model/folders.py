@@ -29,11 +29,6 @@ def server_routes(cluster: Cluster) -> set[str]:
     return routes(host for host in cluster.hosts if host.is_server)
 
 
-def namesakes(name: str) -> list[ClusterState]:
-    """The folders of all clusters with this name. The first is NAME, which need not exist."""
-    return [ClusterState(folder) for folder in (state_home() / name, *sorted(state_home().glob(f"{name}+*")))]
-
-
 def further(name: str) -> Iterator[ClusterState]:
     """The folders that a further cluster of this name could have, without end. No cluster has `+` in its name."""
     return (ClusterState(state_home() / f"{name}+{number}") for number in count(2))

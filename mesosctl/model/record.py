@@ -17,7 +17,7 @@ from typing import Any
 
 from mesosctl.model import folders
 from mesosctl.model.origins import Learned
-from mesosctl.model.state import ClusterState, lines_of
+from mesosctl.model.state import ClusterState, lines_of, namesakes
 from mesosctl.model.vault import Issued, Revocation, merge_revocations, unrevoked
 from mesosctl.support.frozen import frozen
 
@@ -187,9 +187,9 @@ def likeliest_folder(name: str, routes: set[str], inventory: Path) -> ClusterSta
         is_imported, is_used = (folders.is_noted(inventory, note) for note in (state.imported, state.inventories))
         return len(known_routes(state) & routes), is_imported, is_used
 
-    return max(folders.namesakes(name), key=evidence)
+    return max(namesakes(name), key=evidence)
 
 
 def folder_with_id(name: str, ids: Collection[str]) -> ClusterState | None:
     """The folder of this name that belongs to one of these clusters."""
-    return next((state for state in folders.namesakes(name) if (own := read_cached(state)) and own.id in ids), None)
+    return next((state for state in namesakes(name) if (own := read_cached(state)) and own.id in ids), None)

@@ -150,3 +150,8 @@ class ClusterState:
     @property
     def lock(self) -> Path:
         return self.folder / "lock"
+
+
+def namesakes(name: str) -> list[ClusterState]:
+    """The folders of all clusters with this name. The first is NAME, which need not exist."""
+    return [ClusterState(folder) for folder in (state_home() / name, *sorted(state_home().glob(f"{name}+*")))]

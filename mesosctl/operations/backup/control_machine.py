@@ -28,7 +28,7 @@ from mesosctl.model.private_files import keep_copy, state_folder, write_private
 from mesosctl.model.record import folder_with_id, known_routes, likeliest_folder, parse_record, read_cached
 from mesosctl.model.report import new_run_id
 from mesosctl.model.secret_keys import format_keys, merge_keys, parse_keys
-from mesosctl.model.state import ClusterState
+from mesosctl.model.state import ClusterState, namesakes
 from mesosctl.model.users import Users, format_users, merge_users, parse_users
 from mesosctl.model.vault import Vault
 from mesosctl.operations.backup import revisions
@@ -88,7 +88,7 @@ def folder_for(contents: Contents, inventory: Path | None = None) -> ClusterStat
             and known_routes(ClusterState(cluster.state_dir)) & folders.routes(cluster.hosts)
         ):
             return ClusterState(cluster.state_dir)
-    first = folders.namesakes(name)[0]
+    first = namesakes(name)[0]
     record = parse_record(_text(dict(contents.state), first.record.name))
     if not record:
         servers = _text(dict(contents.state), first.members.name).splitlines()

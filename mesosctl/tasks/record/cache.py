@@ -23,7 +23,7 @@ from mesosctl.model.record import (
     merge_records,
     read_cached,
 )
-from mesosctl.model.state import ClusterState, lines_of
+from mesosctl.model.state import ClusterState, lines_of, namesakes
 from mesosctl.security import users, vault
 from mesosctl.tasks.record import recall
 
@@ -66,7 +66,7 @@ def under_recorded_name(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster
         return None
     if not re.fullmatch(r"\w[\w.-]*", record.name):
         return None
-    candidates = chain(folders.namesakes(record.name)[:1], folders.further(record.name))
+    candidates = chain(namesakes(record.name)[:1], folders.further(record.name))
     unused = (state for state in candidates if not (known_routes(state) or state.secrets.exists()))
     state = folder_with_id(record.name, [record.id]) or next(unused)
     return replace(cluster, name=record.name, state_dir=state.folder)

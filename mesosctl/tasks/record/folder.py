@@ -13,7 +13,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, folders
 from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.record import folder_with_id, read_cached
-from mesosctl.model.state import ClusterState, lines_of
+from mesosctl.model.state import ClusterState, lines_of, namesakes
 from mesosctl.tasks import identity
 from mesosctl.tasks.earlier_releases import without_record
 from mesosctl.tasks.record import recall
@@ -60,7 +60,7 @@ def must_move(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
 def move(cluster: Cluster, facts: Mapping[str, Facts]) -> Path:
     """Make the inventory lead to the folder with its hosts' id, or to a new one. Raises MesosctlError."""
     servers = "".join(f"{server}\n" for server in sorted(folders.server_routes(cluster)))
-    with state_folder(folders.namesakes(cluster.name)[0]):
+    with state_folder(namesakes(cluster.name)[0]):
         if own := folder_with_id(cluster.name, _ids(cluster, facts)):
             write_private(own.members, servers)
             return own.folder
