@@ -14,7 +14,7 @@ beside() {
 }
 
 look_up() {
-	_addresses= _previous=
+	_addresses='' _previous=''
 	for _word in $(timeout 5 getent ahosts "$1"); do
 		[ "$_word" != STREAM ] || _addresses="$_addresses$_previous "
 		_previous=$_word
