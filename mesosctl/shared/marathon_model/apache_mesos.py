@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 
 from mesosctl.shared.marathon_model.answers.verdict import Code
@@ -10,7 +9,7 @@ from mesosctl.shared.marathon_model.app import App
 from mesosctl.shared.marathon_model.errors import Violation
 from mesosctl.shared.marathon_model.group import RunSpec
 from mesosctl.shared.marathon_model.mistakes.notice import Notice
-from mesosctl.shared.marathon_model.names import DOMAIN, VIP_DOMAIN, port_field, vip_labels
+from mesosctl.shared.marathon_model.names import port_field, uses_names, vip_labels
 from mesosctl.shared.marathon_model.secrets import secret_uses
 
 _NO_FILES = "a secret can be a file only with the bundled runtime; pass it to a command or a pod as a variable"
@@ -19,7 +18,6 @@ _NOT_IN_DOCKER = (
     "a command or a pod, or mount a file of the host"
 )
 _SHOWN = "would show in the state of the masters of Apache Mesos or Clusterd; remove `executor`"
-_CLUSTER_NAME = re.compile(rf"\.({re.escape(DOMAIN)}|{re.escape(VIP_DOMAIN)})\b")
 
 
 def unsupported_secrets(spec: RunSpec) -> Iterator[Violation]:
@@ -48,26 +46,9 @@ def _exposed_secrets(spec: RunSpec) -> Iterator[Notice]:
 
 def _unserved_names(spec: RunSpec) -> Iterator[Notice]:
     """Warnings about VIPs and names of apps. They are no mistakes, because another program may serve them."""
-    for vip in vip_labels(spec)[0]:
+    vips, _ = vip_labels(spec)
+    for vip in vips:
         message = f"the VIP {vip.path}:{vip.port} will not be served, because VIPs need the bundled runtime"
         yield Notice(Code.NO_EFFECT, f"{port_field(spec, vip.port_index)}/labels", message)
-    for field, value in _settings(spec):
-        if isinstance(value, str) and (name := _CLUSTER_NAME.search(value)):
-            message = f"uses a name in {name[1]}, which mesosctl serves only with the bundled runtime"
-            yield Notice(Code.NO_EFFECT, field, message)
-
-
-def _settings(spec: RunSpec) -> Iterator[tuple[str, object]]:
-    """The fields that can tell a task the address of another app."""
-    if isinstance(spec, App):
-        yield "/cmd", spec.cmd
-        yield "/args", " ".join(spec.args or ())
-        yield from ((f"/env({name})", value) for name, value in spec.env.items())
-        return
-    yield from ((f"/environment({name})", value) for name, value in spec.environment.items())
-    for index, container in enumerate(spec.containers):
-        place = f"/containers({index})"
-        yield from ((f"{place}/environment({name})", value) for name, value in container.environment.items())
-        if container.exec:
-            command = container.exec.command
-            yield f"{place}/exec", command.shell or " ".join(command.argv or ())
+    if not vips and uses_names(spec):
+        yield Notice(Code.NO_EFFECT, "/", "mentions a name of an app or a VIP, which only the bundled runtime serves")

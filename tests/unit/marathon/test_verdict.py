@@ -476,7 +476,7 @@ def test_a_name_of_an_app_gets_a_warning_where_none_resolves(name: str) -> None:
     definition = {"id": "/client", "cmd": "x", "env": {"DATABASE": f"{name}:5432"}}
     assert not previewed(definition, services=ClusterServices()).warnings
     (warning,) = previewed(definition, services=ClusterServices(apache_mesos=True)).warnings
-    assert (warning.code, warning.field) == ("no-effect", "/env(DATABASE)")
+    assert warning.code == "no-effect"
 
 
 def test_a_secret_of_a_command_gets_a_warning_on_apache_mesos() -> None:
