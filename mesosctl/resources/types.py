@@ -228,8 +228,8 @@ class Service(Resource):
     """A service that runs now and after a reboot.
 
     It is restarted if a resource that notifies it has changed since its process was started, also if an earlier,
-    interrupted run made the change. `ready` is a sh command that succeeds once the service is ready. It is tried four
-    times a second for `ready_timeout` seconds after a start.
+    interrupted run made the change. `ready` is a sh command that succeeds once the service is ready. It is tried up to
+    four times a second for `ready_timeout` seconds after a start.
     """
 
     name: str
