@@ -89,6 +89,7 @@ def enter_and_measure(cluster: Cluster) -> None:
 
 def export_and_import(cluster: Cluster) -> None:
     file, before = str(cluster.inventory.with_name("site.tar")), _in_volume(cluster, SITE, "cat index.html")
+    assert _volume(cluster, SITE)["used_by"]
     _shown(cluster, "volume", "export", SITE["id"], file, "--yes")
     _in_volume(cluster, SITE, "echo newer >index.html")
     said = _shown(cluster, "volume", "import", SITE["id"], file, "--yes")
@@ -98,7 +99,10 @@ def export_and_import(cluster: Cluster) -> None:
 
 
 def back_up_and_restore(cluster: Cluster) -> None:
-    """One volume is lost, and the other is replaced."""
+    """One volume is lost, the other is replaced, and a task without any keeps running."""
+    steady = {"id": "/moved/steady", "cmd": "exec sleep 100000", "cpus": 0.1, "mem": 32}
+    cluster.mesosctl("app", "apply", _file(cluster, steady), "--yes", "--stable", "0")
+    (task,) = cluster.report("tasks", steady["id"])["tasks"]
     file, page = str(cluster.inventory.with_name("own.backup")), _in_volume(cluster, SITE, "cat index.html")
     starts = _starts(cluster)
     _with_backup(cluster, "backup", file, "--volumes")
@@ -107,6 +111,7 @@ def back_up_and_restore(cluster: Cluster) -> None:
     eventually(lambda: not cluster.report("volume", "list", WORKER["id"])["volumes"])
     assert "/volumes/previous/" in _with_backup(cluster, "restore", file, "--replace-volume", SITE["id"])
     eventually(lambda: _page(cluster) == page)
+    assert [kept["id"] for kept in cluster.report("tasks", steady["id"])["tasks"]] == [task["id"]]
     eventually(lambda: _starts(cluster) == [*starts, PASSWORD])
 
 

@@ -266,8 +266,7 @@ def _volume_fates(volumes: Sequence[SavedVolume], plan: RestorePlan, replaced: S
 
 
 def _arrival_lines(arrival: Arrival) -> Iterator[str]:
-    for difference in (*arrival.lost_features, *arrival.gained_rights):
-        yield click.style(str(difference), fg="yellow")
+    """The runner shows the differences, as it does every refusal that was accepted."""
     if arrival.suspended:
         yield f"{', '.join(arrival.suspended)}: will be scaled to 0 until you apply a corrected definition"
     if arrival.unscheduled:

@@ -54,10 +54,11 @@ if [ -n "$heir" ] && [ "$owner" = 0 ]; then
 elif [ -n "$heir" ]; then
   chown -hR --from="+$owner" "$heir" incoming || exit 2
 fi
+sync -f .
 """
+# Nothing slow may come before the renames: an interrupted client releases the instance without waiting for them.
 _UNINTERRUPTED = """\
 [ -d incoming ] || { echo 'another command has filled it meanwhile' >&2; exit 2; }
-sync -f . || exit 2
 trap '' HUP INT TERM PIPE
 """
 _SWAP_DIRECTORY = """\
