@@ -46,6 +46,8 @@ class StoredVolume(Volume):
     claim: str = ""
     """Of an entry: the next volume on its disk whose id begins like this starts with its data."""
     empty: bool = False
+    used_by: tuple[str, ...] = ()
+    """The executors that hold it."""
 
     @property
     def is_over_size(self) -> bool:
@@ -147,8 +149,10 @@ class Trash:
     def _in_detail(self, report: AgentReport, measure: bool) -> Holdings:
         volumes = tuple(StoredVolume(**asdict(volume)) for volume in report.volumes)
         plain = Holdings(report.host, report.tasks, volumes, error=report.error)
-        if report.error or not self._cluster.can(Capability.TRASH):
+        if report.error:
             return plain
+        if not self._cluster.can(Capability.TRASH):
+            return self._with_holders(plain) if plain.volumes and plain.tasks else plain
         try:
             listing = self._ask(report.host, "GET", "/volumes?measure=true" if measure else "/volumes")
         except NotFoundOnAgent:  # an earlier release
@@ -160,9 +164,34 @@ class Trash:
         )
         return replace(plain, volumes=volumes, trash=trash, retention=listing["retention"])
 
+    def _with_holders(self, plain: Holdings) -> Holdings:
+        """Apache's `/state` adds up the resources of a task. Only the operator API names its volumes."""
+        try:
+            state = self._ask(plain.host, "POST", "/api/v1", {"type": "GET_STATE"})["get_state"]
+        except MesosctlError as error:
+            return replace(plain, error=error)
+        holders = volume_holders(state)
+        return replace(plain, volumes=tuple(replace(item, used_by=holders.get(item.id, ())) for item in plain.volumes))
+
     def _ask(self, host: str, method: str, path: str, body: object = None) -> Json:
         with closing(self._connect(endpoints.url(self._cluster, self._cluster.host(host), Role.AGENT))) as server:
             return agent_json(server, host, method, path, body)
+
+
+def volume_holders(state: Json) -> dict[str, tuple[str, ...]]:
+    """The executors that hold each volume, by its id, in an agent's answer to GET_STATE."""
+    tasks, executors = state.get("get_tasks", {}), state.get("get_executors", {}).get("executors", ())
+    users = [
+        *(task for kind in ("pending_tasks", "queued_tasks", "launched_tasks") for task in tasks.get(kind, ())),
+        *(executor["executor_info"] for executor in executors),
+    ]
+    holders: dict[str, set[str]] = {}
+    for user in users:
+        executor = (user.get("executor_id") or user["task_id"])["value"]
+        for resource in user.get("resources", ()):
+            if persistence := resource.get("disk", {}).get("persistence"):
+                holders.setdefault(persistence["id"], set()).add(executor)
+    return {id: tuple(sorted(names)) for id, names in holders.items()}
 
 
 def _stored(host: str, view: Json) -> StoredVolume:

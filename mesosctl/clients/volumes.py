@@ -50,8 +50,6 @@ class Volume:
     """The space that is reserved for it."""
     framework_id: str = ""
     """Of the Marathon that has reserved it; "" if that is unknown."""
-    used_by: tuple[str, ...] = ()
-    """The executors that hold it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,10 +113,8 @@ def agent_json(server: HttpServer, host: str, method: str, path: str, body: obje
 def report_of(host: str, state: Json, work_dir: str) -> AgentReport:
     """Read an agent's `/state`. `work_dir` is used if the agent does not show its flags."""
     work_dir = (state.get("flags") or {}).get("work_dir") or work_dir
-    frameworks = state.get("frameworks") or ()
-    executors = [executor.get("id", "") for framework in frameworks for executor in framework.get("executors") or ()]
     volumes = (
-        _volume(host, role, resource, work_dir, executors)
+        _volume(host, role, resource, work_dir)
         for role, resources in (state.get("reserved_resources_full") or {}).items()
         for resource in resources
         if (resource.get("disk") or {}).get("persistence")
@@ -168,7 +164,7 @@ def _app(match: re.Match[str] | None) -> str:
     return "/" + match[1].replace("_", "/") if match else ""
 
 
-def _volume(host: str, role: str, resource: Json, work_dir: str, executors: Sequence[str]) -> Volume:
+def _volume(host: str, role: str, resource: Json, work_dir: str) -> Volume:
     disk = resource["disk"]
     persistence_id, source = disk["persistence"]["id"], disk.get("source") or {}
     if mount := (source.get("mount") or {}).get("root"):
@@ -176,8 +172,6 @@ def _volume(host: str, role: str, resource: Json, work_dir: str, executors: Sequ
     else:
         root = (source.get("path") or {}).get("root") or ""
         path = PurePosixPath(work_dir, root, "volumes", "roles", role.replace("/", " "), persistence_id)
-    # `/state` does not list an executor's volumes, but Marathon names executor and reservation after their instance.
-    instance = re.search(rf"{_UUID}(?!.*{_UUID})", _label(resource, "marathon_task_id"))
     return Volume(
         host=host,
         app=app_of_volume(persistence_id),
@@ -186,16 +180,14 @@ def _volume(host: str, role: str, resource: Json, work_dir: str, executors: Sequ
         container_path=(disk.get("volume") or {}).get("container_path", ""),
         role=role,
         megabytes=(resource.get("scalar") or {}).get("value", 0.0),
-        framework_id=_label(resource, "marathon_framework_id"),
-        used_by=tuple(executor for executor in executors if instance and instance[0] in executor),
+        framework_id=_reserved_by(resource),
     )
 
 
-def _label(resource: Json, key: str) -> str:
-    """A label of the resource's reservation; "" if it has none."""
+def _reserved_by(resource: Json) -> str:
     reservation = (resource.get("reservations") or [resource.get("reservation") or {}])[-1]
     labels = (reservation.get("labels") or {}).get("labels") or ()
-    return next((label.get("value", "") for label in labels if label.get("key") == key), "")
+    return next((label.get("value", "") for label in labels if label.get("key") == "marathon_framework_id"), "")
 
 
 def _tasks(host: str, state: Json) -> Iterator[Task]:

@@ -83,7 +83,7 @@ def await_volume(context: Context, persistence_id: str, host: str = "") -> Store
 
     def is_unused() -> bool:
         nonlocal listed
-        volumes = (volume for agent in apis.trash().holdings(hosts) for volume in agent.volumes)
+        volumes = (volume for agent in apis.trash().holdings(hosts) if not agent.error for volume in agent.volumes)
         listed = next((volume for volume in volumes if volume.id == persistence_id), None)
         return listed is not None and not listed.used_by
 

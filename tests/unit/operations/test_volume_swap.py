@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.clients.volumes import Volume, report_of
+from mesosctl.clients.trash import volume_holders
+from mesosctl.clients.volumes import Volume
 from mesosctl.operations.storage.volume_swap import SET_ASIDE, Swap, host_accounts, place_of_previous
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
-UUID = "53b04e4d-0000-4000-8000-000000000001"
-ID = f"db#data#{UUID}"
+ID = "db#data#53b04e4d-0000-4000-8000-000000000001"
 OLD, NEW = {"rows": "old", ".hidden": "old too"}, {"rows": "new", "-n": "new too"}
 
 
@@ -113,8 +113,11 @@ def test_only_commands_and_pods_have_accounts_of_the_host():
 
 
 def test_apaches_state_shows_which_executor_holds_a_volume():
-    labels = {"labels": [{"key": "marathon_task_id", "value": f"db.{UUID}.1"}]}
-    resource = {"disk": {"persistence": {"id": ID}}, "reservations": [{"labels": labels}]}
-    executors = [{"id": f"db.{UUID}.3"}, {"id": f"db.{UUID[:-1]}2.3"}]
-    state = {"reserved_resources_full": {"marathon": [resource]}, "frameworks": [{"executors": executors}]}
-    assert report_of("h1", state, "/work").volumes[0].used_by == (f"db.{UUID}.3",)
+    def holding(id):
+        return {"resources": [{"name": "cpus"}, {"name": "disk", "disk": {"persistence": {"id": id}}}]}
+
+    running, ended = ({"task_id": {"value": id}, **holding("of db")} for id in ("db.2", "db.1"))
+    pod = {"executor_info": {"executor_id": {"value": "pod.1"}, **holding("of pod")}}
+    tasks = {"launched_tasks": [running], "completed_tasks": [ended]}
+    holders = volume_holders({"get_tasks": tasks, "get_executors": {"executors": [pod]}})
+    assert holders == {"of db": ("db.2",), "of pod": ("pod.1",)}
