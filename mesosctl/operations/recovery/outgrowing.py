@@ -1,8 +1,8 @@
 """Fits a backup of a cluster with the bundled runtime to a new one with Apache Mesos or Clusterd.
 
 Marathon is the same on both, so its state is restored as usual. But the old cluster may still run, so nothing that acts
-by itself may arrive active. And the new agents would start some definitions wrongly, for example with an empty
-password, so those arrive scaled to 0.
+by itself may arrive active. And the new agents cannot run some definitions, such as a Docker app with a
+secret, so those arrive scaled to 0.
 """
 
 from __future__ import annotations

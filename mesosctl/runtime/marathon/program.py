@@ -101,7 +101,8 @@ async def _lead(context: Context) -> None:
         )
         effects = Effects(scheduler, writer, context.bus, prober)
         keys = partial(read_keys, flags.secret_keys) if flags.secret_keys else None
-        marathon = Marathon(options(flags), LoopClock(), effects, secrets=SecretStore(writer.archive.secrets, keys))
+        secrets = SecretStore(writer.archive.secrets, keys, apache_mesos=flags.apache_mesos)
+        marathon = Marathon(options(flags), LoopClock(), effects, secrets=secrets)
         effects.probed = marathon.probed
         marathon.start(writer.archive.snapshot())
         await stack.enter_async_context(scheduler)

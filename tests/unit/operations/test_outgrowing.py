@@ -9,6 +9,7 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.operations.backup import instances, trees
 from mesosctl.operations.backup.contents import Data, SavedVolume, Znode
 from mesosctl.operations.recovery import outgrowing
+from mesosctl.runtime.marathon.core.secrets import SecretStore, UnavailableSecretError
 from mesosctl.runtime.marathon.store.records import write
 from mesosctl.shared.marathon_model import parse_app, parse_pod
 
@@ -93,6 +94,14 @@ def test_an_app_that_arrives_stopped_still_gets_its_data(cluster):
     fitted = instances.fitted(arrived.data, EMPTY, trees.NOT_ASKED, instances.Filling(reason="it", saved={"db"}))
     instance = trees.records(fitted)["instance:db"]
     assert (instance["goal"], instance["hold"], "task" in instance) == ("Stopped", {"reason": "it"}, False)
+
+
+def test_scaling_it_up_starts_no_task_with_an_empty_secret():
+    store = SecretStore(keys=lambda: [b"k" * 32], apache_mesos=True)
+    store.sealed = {"key": store.seal("key", b"value", 0, None)}
+    assert store.resolve(app(**SECRET)["app:/db@v1"])
+    with pytest.raises(UnavailableSecretError, match="would be empty"):
+        store.resolve(app(container=DOCKER, **SECRET)["app:/db@v1"])
 
 
 def test_what_stays_behind_is_listed(cluster):

@@ -25,6 +25,7 @@ from mesosctl.shared.marathon_model import (
     secret_sources,
     secret_uses,
 )
+from mesosctl.shared.marathon_model.apache_mesos import unsupported_secrets
 
 SecretValues = Mapping[str, Secret]
 """The values for one definition, by the local names of its `secrets`."""
@@ -82,16 +83,23 @@ class SecretStore:
     """`keys` gives the present keys, of which the first encrypts; it may raise UnavailableSecretError."""
 
     def __init__(
-        self, sealed: Mapping[str, SealedSecret] | None = None, keys: Callable[[], Sequence[bytes]] | None = None
+        self,
+        sealed: Mapping[str, SealedSecret] | None = None,
+        keys: Callable[[], Sequence[bytes]] | None = None,
+        *,
+        apache_mesos: bool = False,
     ) -> None:
         self.sealed: Mapping[str, SealedSecret] = {} if sealed is None else sealed
         """By name. Whoever stores the secrets keeps it up to date."""
         self.more_users: Callable[[], Iterable[RunSpec]] = tuple
         """Definitions besides those of apps and pods that keep a secret from being removed."""
         self._keys = keys
+        self._apache_mesos = apache_mesos
 
     def resolve(self, spec: RunSpec) -> SecretValues:
         """The values that a task of this definition is launched with. Raises UnavailableSecretError."""
+        if unsupported := self._unsupported(spec):
+            raise UnavailableSecretError(unsupported[0].message)
         return {
             local: Secret(type=Secret.Type.VALUE, value=Secret.Value(self._value(spec, secret_name(secret.source))))
             for local, secret in spec.secrets.items()
@@ -99,11 +107,17 @@ class SecretStore:
 
     def violations(self, spec: RunSpec) -> Iterator[Violation]:
         """Why a task of this definition could not be launched now."""
+        yield from self._unsupported(spec)
         for path, name in secret_sources(spec):
             try:
                 self._value(spec, name)
             except UnavailableSecretError as error:
                 yield Violation(path, str(error))
+
+    def _unsupported(self, spec: RunSpec) -> list[Violation]:
+        """Admission refuses these, but a restore can bring them from a cluster with the bundled runtime."""
+        uses = unsupported_secrets(spec) if self._apache_mesos else ()
+        return [Violation("/secrets", f"{use.path}: {use.message}") for use in uses]
 
     def problem(self, name: str) -> str | None:
         """Why a secret cannot be read."""
