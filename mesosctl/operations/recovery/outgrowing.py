@@ -117,7 +117,7 @@ def arrival(cluster: Cluster, backup: Data, saved: Collection[SavedVolume], logi
     agents = [agent_flags(cluster, host) for host in cluster.with_role(Role.AGENT)]
     rights = [(item.name, what) for item in definitions for what in _rights(item.spec, cluster, agents)]
     obstacles = [(item.name, what) for item in definitions for what in _obstacles(item, agents, setup)]
-    lacking = [(item.name, what) for item in definitions for what in _lacking_services(item, cluster)]
+    lacking = [(item.name, what) for item in definitions for what in _shortcomings(item, cluster)]
     suspended = sorted({name for name, _ in obstacles} & trees.apps(backup).keys())
     changes = {**_inactive_jobs(records), **_scaled_to_zero(records, suspended), trees.SUBSCRIBERS: None}
     return Arrival(
@@ -184,12 +184,15 @@ def _obstacles(definition: _Definition, agents: Sequence[Flags], setup: Setup) -
             yield "an image of the type MESOS needs the agents' flag image_providers; use the type DOCKER"
 
 
-def _lacking_services(definition: _Definition, cluster: Cluster) -> Iterator[str]:
+def _shortcomings(definition: _Definition, cluster: Cluster) -> Iterator[str]:
+    """What a definition that does start has to do without."""
     dependent = Dependent(definition.spec.id, definition.name, definition.json)
     if uses_names(dependent):
         yield "names and VIPs will not resolve; use a service port of the ingress"
     if has_urls(dependent) and not cluster.with_role(Role.INGRESS):
         yield "no URL will be served, because no host has the role ingress"
+    if isinstance(definition.spec, App) and definition.spec.secrets and not _is_in_docker(definition.spec):
+        yield "every account on the agent can see the secrets with ps, unless this runs as a pod"
     if _is_in_docker(definition.spec) and definition.spec.resident:
         yield "each start gives a volume's top directory to root, or to `user`; other users cannot write to it"
 
