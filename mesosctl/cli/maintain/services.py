@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import secrets
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -21,14 +20,13 @@ from mesosctl.cli.layout import tell
 from mesosctl.cli.output import status_table
 from mesosctl.cli.output.plan_view import ReportView
 from mesosctl.cli.session import Session
-from mesosctl.errors import ExitCode, UsageError
+from mesosctl.errors import ExitCode
 from mesosctl.inspection.logs import service_named
 from mesosctl.inspection.status import once_settled
-from mesosctl.operations.base import Impact, Outcome, Plan, StepsOperation
+from mesosctl.operations.base import Outcome, Plan
+from mesosctl.operations.hosts.stop_and_restart import restarting, stopping
 from mesosctl.operations.runner import Performed
-from mesosctl.operations.setup import services
 from mesosctl.operations.setup.start_cluster import StartCluster
-from mesosctl.support.text import host_list
 
 
 @click.command(short_help="Start the services of the cluster.")
@@ -64,11 +62,7 @@ def stop_cluster(inventory: Path, dry_run: bool, yes: bool, options: RunOptions)
     again after a reboot. Tasks keep running for a while without their agent, as after a failure.
     """
     session = Session(inventory, options)
-    question = f"Stop these services of {session.cluster.name}? Tasks will keep running."
-    operation = StepsOperation(
-        action="stop-cluster", steps=services.stop_steps(), question=question, known_impact=Impact(is_watched=False)
-    )
-    return session.perform(operation, ReportView(session), yes=yes, dry_run=dry_run)
+    return session.perform(stopping(session.cluster), ReportView(session), yes=yes, dry_run=dry_run)
 
 
 @click.command(short_help="Restart a service on all its hosts, without an outage.")
@@ -86,14 +80,7 @@ def restart(service: str, inventory: Path, dry_run: bool, diff: bool, yes: bool,
     """
     component = service_named(service)
     session = Session(inventory, options)
-    hosts = [host.name for host in session.limit.hosts if host.has(component.role)]
-    if not hosts:
-        raise UsageError(f"no selected host runs {component.service}")
-    operation = StepsOperation(
-        action=f"restart {component.service}",
-        steps=[services.restart_step(component, secrets.token_hex(4))],
-        question=f"Restart {component.service} on {host_list(hosts, 60)}?",
-    )
+    operation = restarting(component, session.limit.hosts)
     return session.perform(operation, ServiceRestartView(session, dry_run, diff=diff), yes=yes, dry_run=dry_run)
 
 

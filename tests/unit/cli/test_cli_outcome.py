@@ -1,5 +1,6 @@
 """What commands that change something report: one document, a record in the audit log, and the next step."""
 
+import io
 import socket
 from contextlib import nullcontext
 from pathlib import Path
@@ -94,6 +95,15 @@ def test_the_plan_lists_the_apps(line, cli, document, master, writes, monkeypatc
 def test_a_dry_run_reports_the_plan_of_each_run(line, runs, document, master, monkeypatch):
     monkeypatch.setattr(replace, "scan", lambda *_: [])
     assert [run["counts"]["pending"] for run in document(f"{line} -n", 2)["runs"]] == [1] * runs
+
+
+@pytest.mark.parametrize(("typed", "code", "result"), [("n\n", 4, "refused"), ("", 130, "interrupted")])
+def test_a_question_stays_out_of_the_document_which_keeps_the_plan(typed, code, result, document, master, monkeypatch):
+    planned = document("drain a1 -n", 2)
+    monkeypatch.setattr("sys.stdin", io.StringIO(typed))
+    monkeypatch.setattr("mesosctl.cli.questions.has_terminal", lambda: True)
+    ended = document("drain a1", code)
+    assert (ended["result"], ended["apps"], ended.keys()) == (result, planned["apps"], planned.keys())
 
 
 def test_the_result_has_no_plans(document, master):
