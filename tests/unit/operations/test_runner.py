@@ -67,6 +67,7 @@ def test_nothing_is_written_if_a_check_of_a_written_stage_refuses(line, mesosctl
     """Fake hosts cannot reboot. The recoveries are held to the same rule in their own tests."""
     prepare(line)
     monkeypatch.setattr("mesosctl.cli.maintain.services.once_settled", Mock())
+    monkeypatch.setattr("mesosctl.cli.maintain.services.status_table", Mock())
     monkeypatch.setattr("mesosctl.inspection.status.works", lambda host: True)
     if line == "rollback -y":
         former = upgrade.Former(releases={"m1": "old"}, zookeepers={}, packages={}, obstacles=[], lacks=())
