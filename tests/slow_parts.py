@@ -62,7 +62,10 @@ MATRICES = {
         "cluster/test_other_hosts",
     ),
     "versions": ("integration/test_floors", "integration/test_zookeeper_lines", "versions/*"),
-    "apache": ("integration/test_native_driver",),
+    "apache": (
+        "cluster/test_apache",
+        "integration/test_native_driver",
+    ),
     "kernels": ("machines/*",),
     "tooling": ("bench/*", "integration/test_lab"),
     "simulations": ("unit/*",),

@@ -35,6 +35,7 @@ $home/bin/zkServer.sh start
 
 # Add & Configure Mesos, HA
 tar -xzf /root/mesos.tar.gz -C /usr/local --strip-components=1 --no-same-owner
+ldconfig
 conf=/usr/local/etc/mesos
 printf '%s\n' "$addresses" | tr ' ' '\n' >$conf/masters
 cat >$conf/mesos-master-env.sh <<END
