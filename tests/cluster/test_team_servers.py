@@ -24,7 +24,7 @@ SECRETS = (
 def anna(make_lab, tmp_path_factory):
     home = tmp_path_factory.mktemp("servers") / "anna"
     home.mkdir()
-    anna = Account(make_lab("team-servers", 5, ImageKind.BAKED), home / "inventory.yaml", home=home)
+    anna = Account(make_lab("team-servers", 6, ImageKind.BAKED), home / "inventory.yaml", home=home)
     initialize(anna, {"h1": "zookeeper master marathon agent", "h2": "zookeeper", "h3": "zookeeper"})
     anna.mesosctl("bootstrap", "--yes")
     anna.mesosctl("start-cluster")
@@ -37,17 +37,6 @@ def ben(anna):
     anna.mesosctl("state", "export", *export)
     ben.mesosctl("state", "import", *export)
     return ben
-
-
-def test_a_copy_for_staging_gets_secrets_of_its_own(anna):
-    staging = replace(anna, inventory=shutil.copy(anna.inventory, anna.home / "staging.yaml"))
-    only = {"address": anna.lab.host("h5").address}
-    staging.edit(lambda document: document.update(hosts={"h5": document["hosts"]["h1"] | only}))
-    staging.mesosctl("hosts", "trust", "--yes")
-    assert f"{anna.lab.name}+2" in staging.mesosctl("bootstrap", "--yes").stderr
-    assert set(anna.sh("h1", SECRETS).splitlines()).isdisjoint(anna.sh("h5", SECRETS).splitlines())
-    anna.mesosctl("plan")
-    staging.mesosctl("reset", "--yes")
 
 
 def test_a_server_that_was_off_learns_of_a_colleagues_host(anna, ben):
@@ -67,6 +56,13 @@ def test_a_server_that_was_off_learns_of_a_colleagues_host(anna, ben):
     anna.mesosctl("plan")
 
 
+def test_app_commands_follow_a_colleagues_rotation(anna, ben):
+    ben.mesosctl("secure", "--rotate", "--yes")
+    anna.mesosctl("app", "list")
+    anna.mesosctl("plan")
+    anna.green_status()
+
+
 def test_a_server_is_replaced_after_its_line_was_deleted(anna, ben):
     anna.edit(lambda document: document["hosts"].pop("h3"))
     anna.mesosctl("replace", "h3", f"h5={anna.lab.host('h5').address}", "--yes")
@@ -74,8 +70,11 @@ def test_a_server_is_replaced_after_its_line_was_deleted(anna, ben):
     ben.mesosctl("plan")
 
 
-def test_app_commands_follow_a_colleagues_rotation(anna, ben):
-    ben.mesosctl("secure", "--rotate", "--yes")
-    anna.mesosctl("app", "list")
+def test_a_copy_for_staging_gets_secrets_of_its_own(anna):
+    staging = replace(anna, inventory=shutil.copy(anna.inventory, anna.home / "staging.yaml"))
+    only = {"address": anna.lab.host("h6").address}
+    staging.edit(lambda document: document.update(hosts={"h6": document["hosts"]["h1"] | only}))
+    staging.mesosctl("hosts", "trust", "--yes")
+    assert f"{anna.lab.name}+2" in staging.mesosctl("bootstrap", "--yes").stderr
+    assert set(anna.sh("h1", SECRETS).splitlines()).isdisjoint(anna.sh("h6", SECRETS).splitlines())
     anna.mesosctl("plan")
-    anna.green_status()

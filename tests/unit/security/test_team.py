@@ -2,6 +2,7 @@
 
 import io
 import re
+import shutil
 import ssl
 from dataclasses import replace
 from datetime import timedelta
@@ -286,6 +287,25 @@ def test_clusters_that_share_secrets_are_reported_and_can_be_separated(team):
     assert secrets_on(team, "s7").isdisjoint(secrets_on(team, "s1"))
     anna.check_out(STAGING)
     assert "the same" not in anna.run("plan").text
+
+
+def test_the_advice_for_a_new_name_leads_out(team):
+    team.anna.check_out(inventory(name="live"))
+    [(old, new)] = re.findall(r"copy the files of (\S+) to (\S*\w)", refused(team, team.anna, "bootstrap -y"))
+    shutil.copytree(old, new, dirs_exist_ok=True)
+    before = secrets_on(team, "s1")
+    team.anna.run("bootstrap -y --accept cluster-name")
+    assert secrets_on(team, "s1") == before
+    assert "the same" not in team.anna.run("plan").text
+
+
+def test_the_advice_for_secrets_that_no_master_shares_leads_out(team):
+    for name in SERVERS:
+        del team.hosts[name].resources[NAMES[PASSWORDS]]
+    assert "[cluster-secrets] run `mesosctl state export" in refused(team, team.ben, "bootstrap -y")
+    team.ben.import_(team.anna.export())
+    team.ben.run("bootstrap -y")
+    team.anna.run("plan")
 
 
 def test_a_file_without_its_name_finds_its_cluster(team):
