@@ -37,7 +37,7 @@ _CANNOT_RUN = {
 
 
 class DockerSession:
-    """A `task_session.Session` in the container with this name. It closes the transport."""
+    """An `AttachableSession` in the container with this name. It closes the transport."""
 
     def __init__(self, transport: SshTransport, host: Host, container: str, *, docker: Sequence[str]) -> None:
         """`docker` is the command line of Docker's client on the host."""

@@ -153,7 +153,7 @@ class TaskAgent:
         return SessionError(said or f"its agent answered with status {status}", where=self.host, fix=fix)
 
 
-class Session(Protocol):
+class AttachableSession(Protocol):
     """A command in a task's container. `feed` and `interrupt` may be called from other threads."""
 
     def start(self, command: Sequence[str], size: Size | None, variables: Mapping[str, str]) -> None: ...
@@ -170,7 +170,7 @@ class Session(Protocol):
 
 
 class TaskSession:
-    """A `Session` that the task's agent runs."""
+    """An `AttachableSession` that the task's agent runs."""
 
     def __init__(self, agent: TaskAgent, parent: ContainerId) -> None:
         self._agent = agent

@@ -15,7 +15,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from mesosctl.clients.task_session import Input, Session, Size
+    from mesosctl.clients.task_session import AttachableSession, Input, Size
 
 
 _STDIN, _STDOUT, _STDERR = 0, 1, 2
@@ -28,7 +28,7 @@ def has_terminal() -> bool:
     return os.isatty(_STDIN) and os.isatty(_STDOUT)
 
 
-def attach(session: Session, command: Sequence[str], *, terminal: bool) -> int:
+def attach(session: AttachableSession, command: Sequence[str], *, terminal: bool) -> int:
     """Run the command, and return its exit code. Raises MesosctlError, and KeyboardInterrupt for a second Ctrl-C."""
     resized, report_resize = os.pipe()
     os.set_blocking(report_resize, False)

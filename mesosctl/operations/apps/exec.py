@@ -8,9 +8,9 @@ from functools import partial
 from mesosctl.clients import specs
 from mesosctl.clients.task_session import (
     SHELL,
+    AttachableSession,
     CannotRunError,
     ContainerId,
-    Session,
     SessionError,
     TaskAgent,
     TaskSession,
@@ -31,7 +31,7 @@ class ExecTarget:
     place: str
     """`container db of /shop, instance 3f41f5bb on h1`."""
     had_choice: bool
-    open: Callable[[], Session]
+    open: Callable[[], AttachableSession]
 
 
 def exec_target(
@@ -57,7 +57,7 @@ def exec_target(
     return ExecTarget(place=place, had_choice=had_choice, open=partial(TaskSession, agent, running[task]))
 
 
-def _over_ssh(cluster: Cluster, hostname: str, container: ContainerId) -> Callable[[], Session]:
+def _over_ssh(cluster: Cluster, hostname: str, container: ContainerId) -> Callable[[], AttachableSession]:
     """Opens a session at the Docker engine of an agent's host. Other tasks are entered without these imports."""
     from mesosctl.clients.docker_session import DockerSession
     from mesosctl.engine.command import PATH
