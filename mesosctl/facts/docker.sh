@@ -73,7 +73,7 @@ docker_engine() {
 	note docker_package "$_package"
 	! command -v "$_client" >/dev/null || note docker_client "$_client"
 	if recorded "package ${_package%% *}"; then note docker_ours 1; fi
-	[ ! -e "$S/docker-restart" ] && [ ! -e "$S/docker-tasks" ] || note docker_restarting 1
+	if [ -e "$S/docker-restart" ] || [ -e "$S/docker-tasks" ]; then note docker_restarting 1; fi
 	_pid=
 	if [ -d /run/systemd/system ] && [ "$_service" = docker ]; then
 		_pid=$docker_main_pid

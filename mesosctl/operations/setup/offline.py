@@ -37,7 +37,6 @@ from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, Delivery, File, Packages, Resource, SentFile
 from mesosctl.support.atomic_files import replacing
 from mesosctl.support.text import plural
-from mesosctl.tasks import apt_key
 from mesosctl.tasks.docker.repository import source as docker_source
 from mesosctl.tasks.mesos.python import platform_of, runs_bundled
 from mesosctl.tasks.zookeeper.package import archive_file
@@ -393,7 +392,7 @@ def _adds_repository(item: Resource) -> bool:
     """Whether a resource gives the host a repository or fetches its key. The host could reach neither."""
     if isinstance(item, File):
         return item.path.startswith(("/etc/apt/sources.list.d/", "/etc/yum.repos.d/"))
-    return isinstance(item, Command) and apt_key.FOLDER in item.check
+    return isinstance(item, Command) and item.name.startswith("signing key of ")
 
 
 def _wanted(steps: Sequence[Step], cluster: Cluster, host: Host, facts: Facts) -> list[tuple[str, Packages]]:

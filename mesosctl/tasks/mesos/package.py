@@ -304,8 +304,7 @@ def _packages(cluster: Cluster, source: MesosPackages, host: Host, facts: Facts)
         return [*_no_packages(facts), packages]
     key = source.gpg_key or ""
     if facts.package_manager != "apt":
-        is_fetched = key and not cluster.bundle
-        renewal = [rpm_key.renewal(cluster, "signing key of Mesos' packages", address=key)] if is_fetched else []
+        renewal = [rpm_key.renewal(cluster, "signing key of Mesos' packages", address=key)] if key else []
         return [File(path=REPO, content=render(REPO[1:], Repository(source.repository, key))), *renewal, packages]
     prerequisites: list[Resource] = []
     if "https://" in (source.repository + key):

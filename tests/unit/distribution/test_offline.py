@@ -218,7 +218,7 @@ class TestOnAHost:
 
     @pytest.mark.parametrize(
         ("system", "address", "dropped"),
-        [(SYSTEM, "debian bookworm stable", 4), (ROCKY, "centos/9/$basearch/stable", 2)],
+        [(SYSTEM, "debian bookworm stable", 4), (ROCKY, "centos/9/$basearch/stable", 3)],
     )
     def test_repositories_go_into_the_bundle_instead(self, system: TargetSystem, address: str, dropped: int) -> None:
         mesos = MesosPackages(("mesos",), "https://mirror.example", "https://mirror.example/key")
