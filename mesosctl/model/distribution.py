@@ -171,7 +171,7 @@ class Capability(Enum):
     DOMAINS_OF_AGENTS_ALONE = auto()
     """Masters without a fault domain accept agents that have one."""
     SET_ASIDE = auto()
-    """Agents list the records that they cannot read."""
+    """Masters and agents list the records that they cannot read."""
     TLS_WITHOUT_SETUP = auto()
     """Programs have modern ciphers and show no certificate as clients, and executors need none of their own."""
     EXECUTOR_TOKENS = auto()

@@ -24,6 +24,7 @@ from mesosctl.cli.session import Session
 from mesosctl.clients import endpoints
 from mesosctl.errors import ExitCode
 from mesosctl.model import Cluster, Role
+from mesosctl.model.distribution import Capability
 from mesosctl.model.report import Report
 from mesosctl.model.users import LEVELS, Level, UserRecord
 from mesosctl.operations.access.users import AddUser, RemoveUser, UserPlan, current_users
@@ -167,6 +168,8 @@ def list_(inventory: Path, options: RunOptions) -> ExitCode:
             for account in users
         )
         table([("NAME", "LEVEL", "GROUPS", "CHANGED (UTC)"), *rows])
+    elif not session.cluster.can(Capability.USERS):
+        echo(f"{session.cluster.name} has no users, which need the bundled runtime")
     else:
         echo(f"{session.cluster.name} has no users. Add one: mesosctl user add NAME --level LEVEL")
     return conclude(ExitCode.OK, lambda: {"cluster": session.cluster.name, "users": list(map(_document, users))})

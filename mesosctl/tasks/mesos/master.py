@@ -10,6 +10,7 @@ from urllib.parse import quote, unquote
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.distribution import Capability
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Resource
 from mesosctl.shared.marathon_model.answers.set_aside import SetAside
@@ -103,6 +104,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 def ask(cluster: Cluster, host: Host) -> str:
     """Only the leading master knows agents, frameworks and tasks."""
+    unreadable = packed(service.master_set_aside(cluster, host)) if cluster.can(Capability.SET_ASIDE) else ":"
     return f"""\
 _standing=$({service.standing(cluster, host)})
 tell standing "$_standing"
@@ -111,7 +113,7 @@ if [ "$_standing" = leader ]; then
 	printf '%s\\n' "$_metrics" | metrics 'master/[sft][a-z]*_[a-z]*'
 	printf '%s\\n' "$_metrics" | metrics 'master/frameworks/[^/"]*/[^/"]*/subscribed'
 	tell slaves "$({packed(service.agents(cluster, host))})"
-	tell master_set_aside "$({packed(service.master_set_aside(cluster, host))})"
+	tell master_set_aside "$({unreadable})"
 elif [ -n "$_standing" ]; then
 	tell follows "$({service.leader(cluster, host)})"
 fi
