@@ -34,6 +34,7 @@ def unsupported_secrets(spec: RunSpec) -> Iterator[Violation]:
 
 def apache_warnings(spec: RunSpec) -> Iterator[Notice]:
     yield from _exposed_secrets(spec)
+    yield from _ignored_user(spec)
     yield from _unserved_names(spec)
 
 
@@ -42,6 +43,15 @@ def _exposed_secrets(spec: RunSpec) -> Iterator[Notice]:
     if isinstance(spec, App) and any(secret_uses(spec)):
         message = "every account on the agent can read these in the process list, with Apache Mesos or Clusterd"
         yield Notice(Code.EXPOSED_SECRET, "/secrets", message, "the secrets of a pod do not show there")
+
+
+def _ignored_user(spec: RunSpec) -> Iterator[Notice]:
+    """Apache's Docker containerizer gives the sandbox to `user`, but does not pass it to Docker."""
+    container = spec.container if isinstance(spec, App) else None
+    docker = container.docker if container and container.type == "DOCKER" else None
+    if spec.user and docker and not any(parameter.key == "user" for parameter in docker.parameters):
+        message = "with Apache Mesos or Clusterd, the container will run as its image's user, which may be root"
+        yield Notice(Code.NO_EFFECT, "/user", message, "set Docker's parameter `user`")
 
 
 def _unserved_names(spec: RunSpec) -> Iterator[Notice]:
