@@ -1,5 +1,6 @@
-"""The ingress and secrets in a cluster of Apache Mesos or Clusterd."""
+"""The ingress, secrets and passwords in a cluster of Apache Mesos or Clusterd."""
 
+import json
 from dataclasses import replace
 from pathlib import Path
 
@@ -8,8 +9,11 @@ from mesosctl.inspection.check.defaults import ignored_secrets
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Role
 from mesosctl.resources.types import File
+from mesosctl.security import vault
+from mesosctl.security.secured import secured
 from mesosctl.tasks.ingress import service as ingress
 from mesosctl.tasks.marathon import configuration as marathon
+from mesosctl.tasks.mesos import logins, security
 from mesosctl.tasks.mesos.python import runs_bundled
 
 DEBIAN = assumed("debian")
@@ -46,3 +50,18 @@ def test_another_marathon_has_neither():
     assert not any(ignored_secrets(cluster, {"m": DEBIAN}))
     assert refusal.id == "ingress-system"
     assert "--secret_keys" not in written(marathon.resources(cluster, cluster.host("m"), OWN_MARATHON))
+
+
+def test_the_ingress_does_not_get_the_administrators_password():
+    cluster = cluster_with(ASKED)
+    cluster = secured(cluster, vault.completed(None, cluster))
+    assert [role for role in logins.FILES if logins.flags(cluster, role)] == [Role.MARATHON]
+    assert cluster.vault.passwords["operator"] not in written(ingress.resources(cluster, cluster.host("a"), DEBIAN))
+
+
+def test_a_rotation_gives_masters_only_the_passwords_in_use():
+    cluster = cluster_with("")
+    before = vault.completed(None, cluster)
+    cluster = secured(cluster, vault.with_successor(before, cluster))
+    entries = json.loads(security.files(cluster, cluster.host("m"))["credentials"])["credentials"]
+    assert {entry["principal"]: entry["secret"] for entry in entries} == before.passwords
