@@ -156,6 +156,8 @@ async def _answer(result: str, process: asyncssh.SSHServerProcess[str]) -> None:
 
 
 async def _serve(folder: Path, port: int, result: str) -> None:
+    # All hosts share this limit on pending logins. Releases of asyncssh without one ignore it only in a file.
+    (folder / "sshd_config").write_text("MaxStartups 1000\n")
     await asyncssh.listen(
         "",
         port,
@@ -163,6 +165,7 @@ async def _serve(folder: Path, port: int, result: str) -> None:
         authorized_client_keys=str(folder / "id_ed25519.pub"),
         process_factory=partial(_answer, result),
         kex_algs=["curve25519-sha256", "curve25519-sha256@libssh.org"],
+        config=[str(folder / "sshd_config")],
         backlog=1000,
         login_timeout=600,
     )
