@@ -52,6 +52,13 @@ class ProgramRun:
 
     def run_in(self, session: CommandSession) -> int:
         """Returns the exit status, or -1 if there is none. Raises what `CommandSession` raises."""
+        try:
+            return self._run_in(session)
+        finally:
+            # The idle session keeps this object. The programs and readers of a thousand hosts take hundreds of MB.
+            self._program, self._on_line = "", lambda line: None
+
+    def _run_in(self, session: CommandSession) -> int:
         is_shared = ends_itself(self._program)
         marker = f"{self._marker}\n" if is_shared else ""
         session.send(f"{marker}{self._greeting.command}\n{self._program}".encode())
