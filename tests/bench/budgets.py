@@ -44,9 +44,9 @@ class Cost:
 
 
 CLUSTER = {
-    ("bootstrap", "--yes"): Cost(processes=225, sessions=1, round_trips=4, sent=116_000),
-    ("plan",): Cost(processes=180, sessions=1, round_trips=2, sent=104_000),
-    ("start-cluster",): Cost(processes=400, sessions=2, round_trips=5, sent=90_000),
+    ("bootstrap", "--yes"): Cost(processes=220, sessions=1, round_trips=4, sent=114_000),
+    ("plan",): Cost(processes=175, sessions=1, round_trips=2, sent=103_000),
+    ("start-cluster",): Cost(processes=385, sessions=2, round_trips=5, sent=86_000),
     ("status",): Cost(processes=195, sessions=1, round_trips=1, sent=17_000),
 }
 """Budgets of a secured host that runs ZooKeeper, a master, an agent with names, and Marathon, if nothing changes."""
