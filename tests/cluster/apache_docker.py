@@ -13,7 +13,7 @@ from tests.waiting import eventually
 
 PROXY = "127.0.0.99:3128"
 APP = "/restarted"
-BYSTANDER = "mesos-bystander"
+BYSTANDER = "mesos-running-bystander"
 # Each container appends to a file of its host, which shows whether two ever ran together.
 WRITER = "trap 'echo stop >>/host/turns; exit 0' TERM QUIT; echo start >>/host/turns; sleep 100000 & wait"
 
