@@ -153,7 +153,7 @@ class DockerSession:
         with suppress(ValueError, KeyError):
             said = json.loads(said)["message"]
         raise SessionError(
-            f"Docker: {said}", where=self._host.name, fix="mesosctl doctor checks the engine and the app"
+            f"Docker: {said}", where=self._host.name, fix="`mesosctl doctor` checks the engine and the app"
         )
 
 
