@@ -37,6 +37,9 @@ if not CHANCE:
     # change with every edit, and with the tests that a worker happened to run before.
     providers._get_local_constants = Constants
 
+QUICK_JVM = "JVMFLAGS=-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
+"""Tests restart ZooKeeper before the optimizing compiler pays off. Vagrant's hosts and the benchmarks run without."""
+
 LabFactory = Callable[[str, int, ImageKind], Lab]
 
 
@@ -114,6 +117,8 @@ def temporary_lab(name: str, hosts: int, kind: ImageKind, release: Release = Rel
     full_name = f"t{os.getpid()}-{name}"
     try:
         made = lab.up(full_name, hosts, kind, release=release)
+        for host in made.hosts:
+            made.exec(host.name, ["systemctl", "set-environment", QUICK_JVM])
         with bystanders.living_on(made):
             yield made
     finally:
