@@ -39,6 +39,7 @@ PROVIDED_OTHERWISE = {
     "wget": "only asked about its proxy, if it is there",
     "flock": "without it, an unpacked release is merely not warmed up",
     "perl": "probes fall back on Python",
+    "gpg": "without it, an expired key of an rpm repository is not renewed, as the manual says",
     "git": "only asked about its proxy, if it is there",
 }
 CALL = re.compile(rf"""(?:^|[|;&("'!]|\b(?:then|do|if|exec|env|timeout \S+) )\s*({OFTEN_MISSING}) +[-"'$/{{]""", re.M)
