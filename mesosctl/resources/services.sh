@@ -162,6 +162,13 @@ is_settled() {
 		[ ! -L "/etc/systemd/system/$1.service" ] && [ ! -L "/run/systemd/system/$1.service" ] && ! may_restart "$1" 0
 }
 
+# is_untouched NAME: whether a unit was enabled here, which loaded it, and has since got neither a start, a change nor a
+# drop-in. Its first start needs no reload, which would cost half as much as the start itself.
+is_untouched() {
+	recorded "enabled $1" && ! recorded "started $1" && ! may_restart "$1" 0 &&
+		[ ! -d "/etc/systemd/system/$1.service.d" ] && [ ! -d "/run/systemd/system/$1.service.d" ]
+}
+
 # note_drop_ins INDEX NAME: names the drop-ins that override a unit of mesosctl. They stay: they are the administrator's.
 note_drop_ins() {
 	[ "$2" != docker ] || return 0
@@ -238,7 +245,7 @@ service() {
 		record "enabled $2" || unwritten "$1" $S/manifest
 		# systemctl also reloads the units for that
 		_out=$(control "$3" enable "$2" 2>&1) || fail "$1" "cannot enable" "$_out"
-	elif [ "$3" = systemd ] && [ -n "$stale$_do" ]; then
+	elif [ "$3" = systemd ] && [ -n "$stale$_do" ] && ! { [ "$stale$_do" = start ] && is_untouched "$2"; }; then
 		# systemd does not notice a first drop-in by itself, so NeedDaemonReload is not enough
 		systemctl daemon-reload
 	fi
