@@ -39,7 +39,10 @@ def test_the_bundle_of_the_hosts_platform() -> None:
     platform = platform_of(AGENT, DEBIAN)
     assert platform
     found = kinds(replace(CLUSTER, bundles={platform: Bundle(Path("b.tar.gz"), "a" * 64)}))
-    assert found[Archive] == Archive(source=Path("b.tar.gz"), sha256="a" * 64, path=f"/opt/mesos/{'a' * 12}")
+    warm_up = "lib/mesosctl/bin/python3 -I -m mesosctl.runtime.precompile mesos-agent"
+    assert found[Archive] == Archive(
+        source=Path("b.tar.gz"), sha256="a" * 64, path=f"/opt/mesos/{'a' * 12}", warm_up=warm_up
+    )
     assert found[Link] == Link(path="/opt/mesos/current", target="a" * 12, notify=("mesos-agent",)), (
         "and what runs is restarted"
     )
