@@ -44,6 +44,7 @@ LONGEST = (
     "cluster/test_shop",
     "cluster/test_roles",
     "integration/test_released_documents",
+    "cluster/test_strict_mesos",
     "cluster/test_killed",
     "integration/test_cli",
     "cluster/test_proxy",

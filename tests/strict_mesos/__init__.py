@@ -1,0 +1,53 @@
+"""A stand-in for Apache Mesos: the bundled master and agent, restricted to the routes and flags that Apache's have.
+
+The calls of the v1 APIs need no filter: `test_protocol_definitions.py` holds ours equal to the published ones.
+"""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+from mesosctl.distribution import bundled
+from mesosctl.lab import Lab
+from mesosctl.model.distribution import Platform
+
+FOLDER = "/usr/lib/strict-mesos"
+REFUSED = f"{FOLDER}/refused"
+"""On the host: a line for each request to a route that Apache's program lacks."""
+
+_GOLDEN = Path(__file__).parents[1] / "golden/mesos"
+_PLATFORM = Platform(interpreter="/usr/bin/python3.11", python=(3, 11), architecture="x86_64", libc="glibc 2.36")
+_UNRECORDED_ROUTES = {
+    "master": ("/", "/internal/agent"),  # the web page, and our counterpart of libprocess' messages from agents
+    "agent": ("/api/v1/executor",),
+}
+_FLAGS_WITH_TLS = {"master": (), "agent": ("authenticate_http_executors", "jwt_secret_key")}
+
+
+def interface(role: str) -> dict[str, list[str]]:
+    """The routes that answered in the recordings of a `master` or an `agent`, and its flags."""
+    lines = (line for file in _GOLDEN.glob(f"endpoints/{role}*.jsonl") for line in file.read_text().splitlines())
+    answered = (exchange for exchange in map(json.loads, lines) if exchange["response"]["status"] != 404)
+    return {
+        "routes": [
+            *{exchange["request"]["path"].partition("?")[0] for exchange in answered},
+            *_UNRECORDED_ROUTES[role],
+        ],
+        "flags": [*(_GOLDEN / f"flags/mesos-{role}.txt").read_text().split(), *_FLAGS_WITH_TLS[role]],
+    }
+
+
+def install(lab: Lab, host: str, scratch: Path) -> None:
+    """Put the programs where `distribution: preinstalled` expects them."""
+
+    def sh(script: str, stdin: bytes) -> None:
+        lab.exec(host, ["sh", "-ec", script], stdin=stdin).check_returncode()
+
+    release = bundled.bundle(_PLATFORM, scratch).path
+    sh(f"mkdir {FOLDER}; touch {REFUSED}; tar -xz -C {FOLDER} --strip-components=1", release.read_bytes())
+    sh(f"cat >{FOLDER}/program.py", Path(__file__).with_name("program.py").read_bytes())
+    for role in ("master", "agent"):
+        sh(f"cat >{FOLDER}/{role}.json", json.dumps(interface(role)).encode())
+        launcher = f'#!/bin/sh\nexec {FOLDER}/lib/mesosctl/bin/python3 -I {FOLDER}/program.py {role} "$@"\n'
+        sh(f"cd /usr/local/sbin; cat >mesos-{role}; chmod 755 mesos-{role}", launcher.encode())
