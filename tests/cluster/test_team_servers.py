@@ -65,9 +65,9 @@ def test_app_commands_follow_a_colleagues_rotation(anna, ben):
 
 def test_a_server_is_replaced_after_its_line_was_deleted(anna, ben):
     anna.edit(lambda document: document["hosts"].pop("h3"))
-    anna.mesosctl("replace", "h3", f"h5={anna.lab.host('h5').address}", "--yes")
+    ben.mesosctl("replace", "h3", f"h5={anna.lab.host('h5').address}", "--yes")
     anna.sh("h3", "! systemctl is-active zookeeper")
-    ben.mesosctl("plan")
+    anna.mesosctl("plan")
 
 
 def test_a_copy_for_staging_gets_secrets_of_its_own(anna):
