@@ -10,10 +10,11 @@ from __future__ import annotations
 from mesosctl.facts import Facts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.resources.types import AroundRestart, Obstacle, Resource, Service
+from mesosctl.tasks import runtime_programs
 from mesosctl.tasks.docker import containers, daemon_json
-from mesosctl.tasks.mesos.service import AGENT, work_dir
 from mesosctl.templates.filters import sh
 
+AGENT = runtime_programs.AGENT.service
 TASKS_RESTART = "restart of this agent's Docker tasks along with Docker, one agent at a time"
 TASKS_RELEASED = "old containers of tasks stopped, and the agent running again"
 
@@ -25,7 +26,8 @@ def resources(facts: Facts, *, fails_tasks: bool = False) -> list[Resource]:
     """
     engine = facts.docker_engine
     client = engine.client or "docker"
-    agent_dir = "".join(work_dir(facts.mesos.agent)) if fails_tasks else ""  # a new agent has none, and no tasks
+    agent = facts.mesos.agent  # None on a new host, which has no tasks
+    agent_dir = agent.flags.get("work_dir", "") if agent and fails_tasks else ""
     service = Service(
         name=engine.service,
         manager=facts.init,
