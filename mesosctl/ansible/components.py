@@ -24,8 +24,8 @@ from mesosctl.model.report import Result, Status
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
 from mesosctl.operations import completion, record
+from mesosctl.operations.parts import package_removals
 from mesosctl.operations.refusals import refuse
-from mesosctl.operations.setup import package_removals
 from mesosctl.problems.accepted import Accepted
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service, is_shared

@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 
 import click
 
-from mesosctl.cli.output import OWES_DOCUMENT, echo, text_hidden_by
+from mesosctl.cli.screen import OWES_DOCUMENT, echo, text_hidden_by
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inventory.find import find_inventory
 from mesosctl.support.frozen import frozen

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 from click.shell_completion import get_completion_class
 
-from mesosctl.cli.output import echo
+from mesosctl.cli.screen import echo
 
 WHERE = {
     "bash": "mesosctl completion bash > /etc/bash_completion.d/mesosctl",

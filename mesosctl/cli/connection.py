@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
-from mesosctl.cli.output import name_cluster
+from mesosctl.cli.screen import name_cluster
 from mesosctl.inspection.apps.connection import PASSWORD_VARIABLE, ClusterConnection, LocalCluster, MarathonSelection
 
 if TYPE_CHECKING:

@@ -14,7 +14,7 @@ from typing import Any
 import click
 
 from mesosctl.cli.common import output_option
-from mesosctl.cli.output import OWES_DOCUMENT, Fields, render, text_aside
+from mesosctl.cli.screen import OWES_DOCUMENT, Fields, render, text_aside
 from mesosctl.errors import ExitCode, MesosctlError
 
 _ACTION = "mesosctl.action"

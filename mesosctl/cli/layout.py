@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 import click
 
-from mesosctl.cli.output import echo, screen
+from mesosctl.cli.screen import echo, screen
 from mesosctl.support.text import printable
 
 GAP = "  "

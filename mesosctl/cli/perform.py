@@ -6,9 +6,9 @@ from contextlib import closing
 
 from mesosctl.cli.connection import announce
 from mesosctl.cli.envelope import conclude, reporting_errors
-from mesosctl.cli.output import Fields
 from mesosctl.cli.output.operation import OperationView
 from mesosctl.cli.questions import about, confirm
+from mesosctl.cli.screen import Fields
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.base import E, MarathonOperation, P, R

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from mesosctl.cli.envelope import conclude, reporting_errors
-from mesosctl.cli.output import Fields
 from mesosctl.cli.output.plan_view import PlanView
 from mesosctl.cli.questions import confirm
+from mesosctl.cli.screen import Fields
 from mesosctl.errors import ExitCode, RefusedError
 from mesosctl.operations.base import P, R
 from mesosctl.operations.local import LocalOperation

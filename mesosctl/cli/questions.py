@@ -7,7 +7,7 @@ from contextlib import redirect_stdout
 
 import click
 
-from mesosctl.cli.output import echo, screen
+from mesosctl.cli.screen import echo, screen
 from mesosctl.errors import RefusedError, UsageError
 
 

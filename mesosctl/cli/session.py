@@ -11,9 +11,10 @@ from typing import TYPE_CHECKING
 from mesosctl.cli import envelope, questions
 from mesosctl.cli.common import RunOptions
 from mesosctl.cli.layout import fitted, tell
-from mesosctl.cli.output import Fields, display, echo, name_cluster, summary
+from mesosctl.cli.output import display, summary
 from mesosctl.cli.output.plan_view import PlanView
 from mesosctl.cli.present import present
+from mesosctl.cli.screen import Fields, echo, name_cluster
 from mesosctl.engine.limit import Limit, parse
 from mesosctl.engine.run import Options, Run
 from mesosctl.errors import ExitCode
@@ -32,7 +33,7 @@ from mesosctl.transport.prompts import Purpose, current_prompts
 
 if TYPE_CHECKING:
     from mesosctl.inspection.status import ClusterStatus
-    from mesosctl.operations.setup.offline import BundleSource
+    from mesosctl.operations.bundles.offline import BundleSource
 
 STAGE_NAMES = tuple(stage.name for stage in STAGES)
 

@@ -7,8 +7,8 @@ from mesosctl.facts import assumed
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import File
 from mesosctl.tasks import certificate_expiry, components, ports, proxy_url
+from mesosctl.tasks.balancers import acme_packages
 from mesosctl.tasks.common import is_address
-from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.mesos import interpreter
 from mesosctl.tasks.proxy import tools as proxy
 from mesosctl.templates.filters import sh
@@ -36,7 +36,7 @@ def _prerequisites(cluster: Cluster, host: Host) -> str:
         "dnf_conf": proxy.dnf_conf(cluster),
         "repositories": _docker_repository(cluster, host, "docker"),
         "without_apt": _docker_repository(cluster, host, "auto"),
-        "from_epel": " ".join(acme.packages(cluster)) if host.has(Role.INGRESS) else "",
+        "from_epel": " ".join(acme_packages(cluster)) if host.has(Role.INGRESS) else "",
         "bundle": "1" if cluster.bundle else "",
         "data_folders": "\n".join(data_folders(cluster, host)),
         "docker": "1" if host.has(Role.AGENT) else "",

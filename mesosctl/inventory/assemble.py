@@ -14,7 +14,7 @@ from mesosctl.model import Cluster, Host, Keys, Mesos, NoProxy, Proxy, Role, Sec
 from mesosctl.model.distribution import Capability, Clusterd
 from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.origins import Origins
-from mesosctl.model.state import ClusterState, namesakes
+from mesosctl.model.state import ClusterState, namesakes, route
 from mesosctl.settings.reader import ANY, SettingsReader
 from mesosctl.settings.references import named_file
 from mesosctl.support.text import read_text
@@ -96,11 +96,10 @@ def _folder(name: str, path: Path, shared: Ssh, declared: Mapping[str, dict[str,
     first, *others = namesakes(name)
     if not others:
         return first.folder
-    from mesosctl.model import folders  # only here: every command reads an inventory
     from mesosctl.model.record import likeliest_folder
 
     ways = ((given.get("address", host), replace(shared, **given.get("ssh", {}))) for host, given in declared.items())
-    return likeliest_folder(name, {folders.route(address, ssh.address, ssh.jump) for address, ssh in ways}, path).folder
+    return likeliest_folder(name, {route(address, ssh.address, ssh.jump) for address, ssh in ways}, path).folder
 
 
 def _with_exceptions(proxy: Proxy, no_proxy: NoProxy, reader: SettingsReader) -> Proxy:

@@ -7,18 +7,11 @@ the hosts have told their id (`mesosctl.tasks.record.folder`).
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterable, Iterator
 from itertools import count
-from pathlib import Path
 
 from mesosctl.model import Cluster, Host
-from mesosctl.model.state import ClusterState, lines_of, state_home
-
-
-def route(address: str, ssh_address: str | None, jump: str | None) -> str:
-    """A host's address, and the way to it: two networks may use the same addresses."""
-    return " via ".join(filter(None, (address, ssh_address, jump)))
+from mesosctl.model.state import ClusterState, route, state_home
 
 
 def routes(hosts: Iterable[Host]) -> set[str]:
@@ -32,8 +25,3 @@ def server_routes(cluster: Cluster) -> set[str]:
 def further(name: str) -> Iterator[ClusterState]:
     """The folders that a further cluster of this name could have, without end. No cluster has `+` in its name."""
     return (ClusterState(state_home() / f"{name}+{number}") for number in count(2))
-
-
-def is_noted(inventory: Path, note: Path) -> bool:
-    """Whether a list of inventories has this one."""
-    return os.path.realpath(inventory) in lines_of(note)

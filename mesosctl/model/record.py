@@ -15,9 +15,8 @@ from dataclasses import field, replace
 from pathlib import Path
 from typing import Any
 
-from mesosctl.model import folders
 from mesosctl.model.origins import Learned
-from mesosctl.model.state import ClusterState, lines_of, namesakes
+from mesosctl.model.state import ClusterState, is_noted, lines_of, namesakes, route
 from mesosctl.model.vault import Issued, Revocation, merge_revocations, unrevoked
 from mesosctl.support.frozen import frozen
 
@@ -42,7 +41,7 @@ class Member:
     @property
     def route(self) -> str:
         ssh = self.settings.get("ssh", {})
-        return folders.route(self.address, ssh.get("address"), ssh.get("jump"))
+        return route(self.address, ssh.get("address"), ssh.get("jump"))
 
 
 @frozen(kw_only=True)
@@ -184,7 +183,7 @@ def likeliest_folder(name: str, routes: set[str], inventory: Path) -> ClusterSta
     """The folder of this name that knows most of these hosts. Among equals, the one that the inventory has used."""
 
     def evidence(state: ClusterState) -> tuple[int, bool, bool]:
-        is_imported, is_used = (folders.is_noted(inventory, note) for note in (state.imported, state.inventories))
+        is_imported, is_used = (is_noted(inventory, note) for note in (state.imported, state.inventories))
         return len(known_routes(state) & routes), is_imported, is_used
 
     return max(namesakes(name), key=evidence)

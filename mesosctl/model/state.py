@@ -155,3 +155,13 @@ class ClusterState:
 def namesakes(name: str) -> list[ClusterState]:
     """The folders of all clusters with this name. The first is NAME, which need not exist."""
     return [ClusterState(folder) for folder in (state_home() / name, *sorted(state_home().glob(f"{name}+*")))]
+
+
+def route(address: str, ssh_address: str | None, jump: str | None) -> str:
+    """A host's address, and the way to it: two networks may use the same addresses."""
+    return " via ".join(filter(None, (address, ssh_address, jump)))
+
+
+def is_noted(inventory: Path, note: Path) -> bool:
+    """Whether a list of inventories has this one."""
+    return os.path.realpath(inventory) in lines_of(note)

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
-from mesosctl.operations.access import key_files, secret_key_file
+from mesosctl.operations.parts import key_files, secret_key_file
 from mesosctl.security import users, vault
 from mesosctl.tasks.earlier_releases import shared_login
 from mesosctl.tasks.marathon import secret_keys

@@ -30,7 +30,7 @@ from mesosctl.transport import Transport
 
 if TYPE_CHECKING:
     from mesosctl.clients.apis import ClusterApis
-    from mesosctl.operations.setup.offline import BundleSource
+    from mesosctl.operations.bundles.offline import BundleSource
 
 CONTROL_MACHINE = "(control machine)"
 """Stands for a host where the audit log lists a changed inventory or key."""
@@ -148,7 +148,7 @@ class Context:
         """The bundle that packages come from, None if the hosts have package sources."""
         path, sources = self.cluster.bundle, self.ledger.sources
         if path and path not in sources:
-            from mesosctl.operations.setup.offline import BundleSource
+            from mesosctl.operations.bundles.offline import BundleSource
 
             sources[path] = BundleSource(path)
         return sources[path] if path else None

@@ -12,8 +12,8 @@ from mesosctl.engine.step import Step
 from mesosctl.facts.extras import Extra
 from mesosctl.model import Host
 from mesosctl.operations import hooks
+from mesosctl.operations.parts import package_removals
 from mesosctl.operations.refusals import refuse
-from mesosctl.operations.setup import package_removals
 from mesosctl.problems import Problem
 from mesosctl.problems.accepted import Accepted
 from mesosctl.support.frozen import frozen
@@ -22,7 +22,7 @@ from mesosctl.tasks.record.recall import recalled
 from mesosctl.tasks.safety_checks.check import SafetyCheck, SurveyedRun
 
 if TYPE_CHECKING:
-    from mesosctl.operations.setup.offline import BundleSource
+    from mesosctl.operations.bundles.offline import BundleSource
 
 
 @frozen(kw_only=True)

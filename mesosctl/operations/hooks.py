@@ -10,8 +10,7 @@ from mesosctl.engine.run import Run
 from mesosctl.engine.step import Step
 from mesosctl.model import Cluster, Role, TlsPhase
 from mesosctl.model.distribution import Capability
-from mesosctl.operations.access import principal
-from mesosctl.operations.hosts import ensemble
+from mesosctl.operations.parts import ensemble, principal
 from mesosctl.resources.program import Mode
 from mesosctl.tasks import Stage
 from mesosctl.tasks.zookeeper import members, tls

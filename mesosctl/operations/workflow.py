@@ -15,8 +15,7 @@ from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.operations import hooks
-from mesosctl.operations.hosts import ensemble
-from mesosctl.operations.setup import package_removals
+from mesosctl.operations.parts import ensemble, package_removals
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service
 from mesosctl.settings.mask import Mask

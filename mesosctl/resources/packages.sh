@@ -1,5 +1,5 @@
 # OS packages. A part of the prelude: see prelude.sh. The variable local_source may name the folder of a package source
-# that is used instead of the host's own (operations/setup/offline.sh).
+# that is used instead of the host's own (operations/bundles/offline.sh).
 
 # source_options MANAGER: prints the options that select local_source. Red Hat's plugins would call their servers, and
 # rewrite redhat.repo.

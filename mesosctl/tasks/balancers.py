@@ -12,12 +12,13 @@ from collections.abc import Collection
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Command, Packages, Resource
-from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.proxy_url import environment
 from mesosctl.tasks.runtime_programs import INGRESS, NAMES
+from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.templates.filters import sh
 
 TITLE = "Names and ingress"
+ACME_CLIENT = "dehydrated"
 
 _PACKAGE_UNITS = "unbound.service unbound-resolvconf.service"
 _TIMER = "unbound-anchor.timer"
@@ -34,6 +35,11 @@ def of_service(cluster: Cluster, role: Role, facts: Facts) -> list[Resource]:
     return [] if _come_first(facts) else _packages(cluster, [role], facts)
 
 
+def acme_packages(cluster: Cluster) -> tuple[str, ...]:
+    """What an ingress host needs to order certificates."""
+    return (ACME_CLIENT,) if cluster.settings(Ingress).acme else ()
+
+
 def _come_first(facts: Facts) -> bool:
     """Neither service can run without a release, so a host that has none has yet to pass the stage of the software."""
     return facts.package_manager == "apt" and not facts.releases
@@ -43,7 +49,7 @@ def _packages(cluster: Cluster, roles: Collection[Role], facts: Facts) -> list[R
     if not facts.package_manager or not (Role.NAMES in roles or Role.INGRESS in roles):
         return []
     resolver = _unbound(cluster, facts) if Role.NAMES in roles else []
-    for_acme = acme.packages(cluster) if Role.INGRESS in roles else ()
+    for_acme = acme_packages(cluster) if Role.INGRESS in roles else ()
     return [*resolver, *_haproxy(cluster, facts, *for_acme)]
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.operations.setup.offline import _never_pruned
+from mesosctl.operations.bundles.offline import _never_pruned
 from tests.integration.image_registry import Registry, registry
 from tests.integration.marathon import Marathon, alone, site
 from tests.logs import assert_no_traceback

@@ -48,7 +48,7 @@ def test_packages_come_with_their_dependencies(source: str, tmp_path: Path) -> N
         (place / name).write_bytes(path.read_bytes())
     index = base64.b64encode(gzip.compress(files["Packages"].read_bytes())).decode()
     program = (
-        script("operations/setup/offline.sh", {"folder": str(place), "index": index})
+        script("operations/bundles/offline.sh", {"folder": str(place), "index": index})
         + 'package_source apt "$folder" "$index"\n'
     )
     subprocess.run(["sh", "-e"], input=program, text=True, check=True, capture_output=True)

@@ -12,7 +12,7 @@ import pytest
 
 from mesosctl.engine.scripts import TELL, script
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.operations.setup import package_removals
+from mesosctl.operations.parts import package_removals
 from mesosctl.resources.program import assemble
 from tests.repositories import needs_dnf, rpm_repository
 
@@ -59,7 +59,7 @@ def run(root: Path, *body: str) -> PrintedValues:
 )
 def test_upgrades_are_foreseen_and_made_together(root: Path, name: str, upgraded: tuple[str], versions: str) -> None:
     foreseen = package_removals.read(
-        run(root, script("operations/setup/package_removals.sh", {"manager": "dnf", "names": f"{name} other"}))
+        run(root, script("operations/parts/package_removals.sh", {"manager": "dnf", "names": f"{name} other"}))
     )
     assert (foreseen.upgraded, foreseen.unforeseen) == (upgraded, ("other",))
     query = f"$(rpm -q --qf '%{{VERSION}} ' openssl-libs openssh-server)$(missing dnf {name})"
@@ -76,6 +76,8 @@ def test_a_bundle_must_have_openssh_to_upgrade_openssl(root: Path, rpms: Path, h
     values = {"manager": "dnf", "index": b64encode(index.getvalue()).decode(), "names": "python", "source": str(root)}
     # dnf would put the bundle's folders below its root
     (root / "root/tmp").symlink_to("/tmp")
-    answer = run(root, script("operations/setup/offline.sh", {}), script("operations/setup/offline_look.sh", values))
+    answer = run(
+        root, script("operations/bundles/offline.sh", {}), script("operations/bundles/offline_look.sh", values)
+    )
     assert ("openssh-server" in "\n".join(answer.all("table"))) is has_openssh
     assert len(answer.all("conflict")) == (0 if has_openssh else 1)

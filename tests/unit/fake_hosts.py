@@ -52,7 +52,7 @@ class FakeHosts(dict):
         monkeypatch.setattr(run, "HostProgram", self._program)
         monkeypatch.setattr(run.Run, "_upload", lambda *_: None)
         monkeypatch.setattr("mesosctl.distribution.bundled.ensure", lambda cluster, facts: cluster)
-        monkeypatch.setattr("mesosctl.operations.setup.package_removals.with_packages", self._adding("packages"))
+        monkeypatch.setattr("mesosctl.operations.parts.package_removals.with_packages", self._adding("packages"))
         monkeypatch.setattr("mesosctl.operations.gate.with_occupants", self._adding("occupants"))
         monkeypatch.setattr("mesosctl.operations.access.host_trust.scan", self._scan)
         monkeypatch.setattr("mesosctl.operations.setup.preflight.findings", lambda *_: self.check_results)

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import click
 
+from mesosctl.cli.cluster_view import ReportView
 from mesosctl.cli.common import RunOptions, dry_run_option, inventory_option, output_option, run_options, yes_option
-from mesosctl.cli.output import echo, render
-from mesosctl.cli.output.plan_view import ReportView
+from mesosctl.cli.screen import echo, render
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import click
 
+from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.common import (
     RunOptions,
     accept_option,
@@ -17,10 +18,10 @@ from mesosctl.cli.common import (
 )
 from mesosctl.cli.envelope import documented
 from mesosctl.cli.layout import tell
-from mesosctl.cli.output import Fields, summary
-from mesosctl.cli.output.plan_view import ClusterView
+from mesosctl.cli.output import summary
 from mesosctl.cli.output.rotation import pause_option, paused_lines
 from mesosctl.cli.output.status_table import login_lines
+from mesosctl.cli.screen import Fields
 from mesosctl.cli.session import STAGE_NAMES, Session
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.model import Cluster

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import click
 
+from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.common import (
     RunOptions,
     dry_run_option,
@@ -17,9 +18,8 @@ from mesosctl.cli.common import (
     yes_option,
 )
 from mesosctl.cli.envelope import conclude, documented
-from mesosctl.cli.output import Fields, echo
-from mesosctl.cli.output.plan_view import ClusterView
 from mesosctl.cli.output.summary import exit_code
+from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
 from mesosctl.clients import endpoints
 from mesosctl.errors import ExitCode
@@ -27,8 +27,9 @@ from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.model.report import Report
 from mesosctl.model.users import LEVELS, Level, UserRecord
-from mesosctl.operations.access.users import AddUser, RemoveUser, UserPlan, current_users
+from mesosctl.operations.access.users import AddUser, RemoveUser, UserPlan
 from mesosctl.operations.base import Outcome
+from mesosctl.operations.known_users import current_users
 from mesosctl.operations.runner import Performed
 from mesosctl.support.text import host_list
 

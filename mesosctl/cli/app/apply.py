@@ -10,12 +10,12 @@ from mesosctl.cli.app.options import force_option, release_options, rollback_opt
 from mesosctl.cli.common import yes_option
 from mesosctl.cli.envelope import documented
 from mesosctl.cli.layout import say
-from mesosctl.cli.output import Fields
 from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.jobs import ApplyJobsView
 from mesosctl.cli.output.verdict import accept_mistake_option, findings_document
 from mesosctl.cli.perform import perform
+from mesosctl.cli.screen import Fields
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.apply import ApplyApps, ApplyPlan, definitions_to_apply

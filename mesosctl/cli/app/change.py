@@ -8,11 +8,11 @@ from mesosctl.cli.app.options import deployment_options, force_option, release_o
 from mesosctl.cli.connection import complete_id, id_argument
 from mesosctl.cli.envelope import documented
 from mesosctl.cli.layout import say
-from mesosctl.cli.output import Fields
 from mesosctl.cli.output.apps import AppsView
 from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.verdict import accept_mistake_option
 from mesosctl.cli.perform import perform
+from mesosctl.cli.screen import Fields
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.instances import AwaitApps, KillInstance, KillPlan

@@ -9,10 +9,10 @@ from mesosctl.cli.common import yes_option
 from mesosctl.cli.connection import complete_id
 from mesosctl.cli.envelope import documented
 from mesosctl.cli.layout import say
-from mesosctl.cli.output import Fields
 from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.verdict import show_consequences
 from mesosctl.cli.perform import perform
+from mesosctl.cli.screen import Fields
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.destroy import DestroyApps, DestroyPlan

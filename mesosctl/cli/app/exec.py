@@ -10,7 +10,7 @@ from mesosctl.cli.app.terminal import attach, has_terminal
 from mesosctl.cli.common import dry_run_option
 from mesosctl.cli.connection import announce, connection_options, id_argument
 from mesosctl.cli.layout import say
-from mesosctl.cli.output import would
+from mesosctl.cli.screen import would
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.exec import SHELL, CannotRunError, exec_target

@@ -10,8 +10,8 @@ import click
 from mesosctl.cli.common import output_option, table
 from mesosctl.cli.connection import connection_options, id_argument
 from mesosctl.cli.layout import say
-from mesosctl.cli.output import render
 from mesosctl.cli.output.times import age_of
+from mesosctl.cli.screen import render
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.diff import contrast
 from mesosctl.inspection.apps.history import AppPast, SpecVersion, past_of

@@ -10,7 +10,7 @@ import click
 from mesosctl.cli.common import output_option, table
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.layout import say
-from mesosctl.cli.output import render
+from mesosctl.cli.screen import render
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.listing import ListedApp, list_apps
 from mesosctl.support.text import plural, printable

@@ -9,7 +9,7 @@ import click
 
 from mesosctl.cli.connection import connection_options, id_argument
 from mesosctl.cli.layout import say
-from mesosctl.cli.output import echo
+from mesosctl.cli.screen import echo
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.log_stream import LogLines, LogStream

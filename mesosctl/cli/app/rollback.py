@@ -11,12 +11,12 @@ from mesosctl.cli.common import yes_option
 from mesosctl.cli.connection import id_argument
 from mesosctl.cli.envelope import documented
 from mesosctl.cli.layout import say
-from mesosctl.cli.output import Fields
 from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.times import ago
 from mesosctl.cli.output.verdict import accept_mistake_option
 from mesosctl.cli.perform import perform
+from mesosctl.cli.screen import Fields
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.events import AppsOutcome

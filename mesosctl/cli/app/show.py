@@ -14,9 +14,9 @@ import click
 from mesosctl.cli.common import output_option, table
 from mesosctl.cli.connection import connection_options, id_argument
 from mesosctl.cli.layout import say
-from mesosctl.cli.output import render, yaml_text
 from mesosctl.cli.output.app_access import access_lines, excerpt_lines, warning_lines
 from mesosctl.cli.output.times import age_of, ago
+from mesosctl.cli.screen import render, yaml_text
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.details import AppDetails, details, stored_version, version_names
 

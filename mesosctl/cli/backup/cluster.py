@@ -10,6 +10,7 @@ from pathlib import Path
 import click
 
 from mesosctl.cli.backup.files import SaveView, contents_document, file_options, new_passphrase, opened, saved_document
+from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.common import (
     RunOptions,
     ask_login_option,
@@ -21,12 +22,11 @@ from mesosctl.cli.common import (
 )
 from mesosctl.cli.envelope import documented, reporting_errors
 from mesosctl.cli.layout import show_list
-from mesosctl.cli.output import Fields, echo
 from mesosctl.cli.output.orphaned_workloads import loss_lines, losses_document
-from mesosctl.cli.output.plan_view import ClusterView
 from mesosctl.cli.output.tasks_and_volumes import byte_size
 from mesosctl.cli.output.transfer import meter
 from mesosctl.cli.present import perform_locally
+from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.operations.backup import control_machine, instances, saving, sealed, secret_keys, trees

@@ -12,9 +12,9 @@ import click
 
 from mesosctl.cli.common import yes_option
 from mesosctl.cli.layout import show_list
-from mesosctl.cli.output import Fields, echo
 from mesosctl.cli.output.plan_view import PlanView
 from mesosctl.cli.questions import ask_secret
+from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import UsageError
 from mesosctl.model import Secret
 from mesosctl.operations.backup import contents, previous, sealed

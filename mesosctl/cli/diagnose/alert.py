@@ -13,8 +13,8 @@ import click
 
 from mesosctl.cli.common import RunOptions, inventory_option, run_options
 from mesosctl.cli.layout import wrapped
-from mesosctl.cli.output import Fields, echo, render
 from mesosctl.cli.output.summary import failures_document
+from mesosctl.cli.screen import Fields, echo, render
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection import alert_delivery

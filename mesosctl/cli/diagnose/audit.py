@@ -9,8 +9,8 @@ from typing import Any
 import click
 
 from mesosctl.cli.common import RunOptions, inventory_option, run_options, table
-from mesosctl.cli.output import echo, render
 from mesosctl.cli.output.summary import exit_code
+from mesosctl.cli.screen import echo, render
 from mesosctl.cli.session import Session
 from mesosctl.engine.audit import from_hosts, joined, records
 from mesosctl.errors import ExitCode, MesosctlError, UsageError

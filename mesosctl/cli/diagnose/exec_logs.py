@@ -20,9 +20,9 @@ from pathlib import Path
 import click
 
 from mesosctl.cli.common import RunOptions, dry_run_option, inventory_only_option, inventory_option, run_options
-from mesosctl.cli.output import Fields, echo, render, would
 from mesosctl.cli.output.run_log import log_line
 from mesosctl.cli.output.summary import exit_code, failures_document
+from mesosctl.cli.screen import Fields, echo, render, would
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection import logs as log

@@ -9,7 +9,7 @@ import textwrap
 
 import click
 
-from mesosctl.cli.output import echo
+from mesosctl.cli.screen import echo
 from mesosctl.problems import catalogue
 from mesosctl.problems.ids import Declaration, IdKind
 

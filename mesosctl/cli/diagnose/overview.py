@@ -11,7 +11,7 @@ import click
 from mesosctl.cli.common import output_option, table
 from mesosctl.cli.connection import complete_id, connection_options
 from mesosctl.cli.layout import say
-from mesosctl.cli.output import render
+from mesosctl.cli.screen import render
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.overview import (
     RESOURCES,

@@ -15,7 +15,8 @@ from pathlib import Path
 import click
 
 from mesosctl.cli.common import RunOptions, inventory_option, run_options
-from mesosctl.cli.output import Fields, echo, render, status_table
+from mesosctl.cli.output import status_table
+from mesosctl.cli.screen import Fields, echo, render
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.control_machine import misleads

@@ -6,8 +6,8 @@ import click
 
 from mesosctl.cli.common import output_option
 from mesosctl.cli.connection import connection_options
-from mesosctl.cli.output import render
 from mesosctl.cli.output.job_runs import history_document, jobs_document, show_history, show_jobs
+from mesosctl.cli.screen import render
 from mesosctl.definitions.jobs import job_id
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.job_runs import job_with_runs, list_jobs

@@ -9,7 +9,7 @@ import click
 
 from mesosctl import dev as cluster
 from mesosctl.cli.common import dry_run_option
-from mesosctl.cli.output import echo, would
+from mesosctl.cli.screen import echo, would
 from mesosctl.errors import ExitCode, MesosctlError
 
 

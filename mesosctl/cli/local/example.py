@@ -6,7 +6,7 @@ import importlib.resources
 
 import click
 
-from mesosctl.cli.output import echo
+from mesosctl.cli.screen import echo
 
 FOLDER = "distribution/prefix/marathon/examples"
 """They are also installed on hosts, next to Marathon."""

@@ -15,7 +15,7 @@ import click
 
 from mesosctl import lab as labs
 from mesosctl.cli.common import dry_run_option, output_option
-from mesosctl.cli.output import echo, render, would
+from mesosctl.cli.screen import echo, render, would
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.lab.state import Progress
 from mesosctl.support.text import plural

@@ -5,13 +5,14 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass
 from functools import partial
 
+from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.layout import tell
 from mesosctl.cli.maintain.draining import moves_document, show_moves
-from mesosctl.cli.output import Fields, echo, versions
-from mesosctl.cli.output.plan_view import ClusterView
+from mesosctl.cli.output import versions
 from mesosctl.cli.output.summary import exit_code
 from mesosctl.cli.output.tasks_and_volumes import holdings_document, task_lines
 from mesosctl.cli.output.volume_moves import volume_lines, volumes_document
+from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.model import Cluster, Role
 from mesosctl.operations.access.agent_logins import Revoked, revoked_with

@@ -6,16 +6,16 @@ from dataclasses import dataclass
 
 import click
 
+from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.common import RunOptions, dry_run_option, yes_option
 from mesosctl.cli.connection import connection_options, host_session
 from mesosctl.cli.envelope import documented
 from mesosctl.cli.maintain.draining import host_options, moves_document, show_moves, timeout_option
-from mesosctl.cli.output import Fields, echo
-from mesosctl.cli.output.plan_view import ClusterView
+from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.operations.agents.drain import DrainAgent, DrainPlan, UndrainAgent, agent_named
 from mesosctl.operations.base import Outcome, Plan
-from mesosctl.operations.hosts.drain import DrainAgent, DrainPlan, UndrainAgent, agent_named
 
 
 @click.command(short_help="Move all tasks of an agent to other agents.")

@@ -9,9 +9,9 @@ import click
 
 from mesosctl.cli.common import dry_run_option, run_options_without, yes_option
 from mesosctl.cli.connection import connection_options
-from mesosctl.cli.output import Fields, echo
+from mesosctl.cli.screen import Fields, echo
+from mesosctl.operations.agents.drain import TIMEOUT
 from mesosctl.operations.apps.drain_plan import Move, Moves
-from mesosctl.operations.hosts.drain import TIMEOUT
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 

@@ -8,12 +8,12 @@ from typing import Any
 
 import click
 
+from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.common import RunOptions, accept_option, dry_run_option, run_options_without, yes_option
 from mesosctl.cli.connection import connection_options, host_session
 from mesosctl.cli.envelope import documented
 from mesosctl.cli.maintain.draining import runs_document, timeout_option, unmoved_lines
-from mesosctl.cli.output import Fields, echo
-from mesosctl.cli.output.plan_view import ClusterView
+from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.model import Cluster, Role

@@ -9,8 +9,8 @@ from mesosctl.cli.connection import host_session
 from mesosctl.cli.envelope import documented
 from mesosctl.cli.maintain.departure_views import FinishDepartureView, RemoveView, ReplaceView
 from mesosctl.cli.maintain.draining import departure_options
-from mesosctl.cli.output import echo
 from mesosctl.cli.output.transfer import meter
+from mesosctl.cli.screen import echo
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import click
 
+from mesosctl.cli.cluster_view import ReportView
 from mesosctl.cli.common import (
     RunOptions,
     change_options,
@@ -18,7 +19,6 @@ from mesosctl.cli.common import (
 )
 from mesosctl.cli.layout import tell
 from mesosctl.cli.output import status_table
-from mesosctl.cli.output.plan_view import ReportView
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.logs import service_named

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import click
 
+from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.common import (
     RunOptions,
     accept_option,
@@ -17,9 +18,8 @@ from mesosctl.cli.common import (
     yes_option,
 )
 from mesosctl.cli.envelope import documented
-from mesosctl.cli.output import Fields, echo
-from mesosctl.cli.output.plan_view import ClusterView
 from mesosctl.cli.output.summary import failures_document
+from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
 from mesosctl.engine.lock_holder import by_run, locks_text
 from mesosctl.errors import ExitCode

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import click
 
+from mesosctl.cli.cluster_view import ReportView
 from mesosctl.cli.common import RunOptions, change_options, inventory_option, run_options
 from mesosctl.cli.layout import tell
 from mesosctl.cli.output import summary, versions
-from mesosctl.cli.output.plan_view import ReportView
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.model import Cluster

@@ -8,9 +8,9 @@ from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING
 
 from mesosctl.cli.layout import say
-from mesosctl.cli.output import screen
 from mesosctl.cli.output.app_access import excerpt_lines
 from mesosctl.cli.output.display import lively
+from mesosctl.cli.screen import screen
 from mesosctl.inspection.apps.logs import LogExcerpt
 from mesosctl.inspection.apps.waiting import Snapshot
 from mesosctl.shared.marathon_model.answers.diagnosis import WaitsFor

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from mesosctl.cli.layout import say
-from mesosctl.cli.output import Fields, echo
 from mesosctl.cli.output.app_access import access_lines, warning_lines
 from mesosctl.cli.output.app_progress import ProgressDisplay, show_excerpt
 from mesosctl.cli.output.operation import OperationView
 from mesosctl.cli.output.tasks_and_volumes import holdings_document, release_lines, task_lines
 from mesosctl.cli.output.times import age_of
 from mesosctl.cli.output.verdict import show_consequences, show_warnings, verdict_document
+from mesosctl.cli.screen import Fields, echo
 from mesosctl.inspection.apps.deployments import RunningDeployment
 from mesosctl.inspection.apps.waiting import Snapshot
 from mesosctl.operations.apps.events import (

@@ -13,8 +13,8 @@ from contextlib import closing, contextmanager
 from typing import TextIO
 
 from mesosctl.cli.common import RunOptions
-from mesosctl.cli.output import screen
 from mesosctl.cli.output.run_log import StageLog, VerboseLog
+from mesosctl.cli.screen import screen
 from mesosctl.model.report import ReportListener, Silent
 from mesosctl.tasks import Stage
 

@@ -7,7 +7,7 @@ import click
 from mesosctl.cli import questions
 from mesosctl.cli.common import table
 from mesosctl.cli.layout import GAP, fitted, width
-from mesosctl.cli.output import echo
+from mesosctl.cli.screen import echo
 from mesosctl.operations.access.host_trust import KeyDecision, KeyVerdict, TrustPlan
 
 ON_THE_HOST = "ssh-keygen -l -f /etc/ssh/ssh_host_{algorithm}_key.pub"

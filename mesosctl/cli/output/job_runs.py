@@ -11,8 +11,8 @@ import msgspec
 
 from mesosctl.cli.common import table
 from mesosctl.cli.layout import say
-from mesosctl.cli.output import echo, would
 from mesosctl.cli.output.operation import OperationView
+from mesosctl.cli.screen import echo, would
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.job_runs import ListedRun, last_result, runs_of, trouble
 from mesosctl.operations.apps.job_run import JobRunPlan, RunEvent, RunRemark, RunStarted

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from mesosctl.cli.output import Fields
+from mesosctl.cli.screen import Fields
 from mesosctl.support.text import host_list, plural
 
 if TYPE_CHECKING:

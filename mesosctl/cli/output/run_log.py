@@ -13,9 +13,9 @@ from dataclasses import replace
 import click
 
 from mesosctl.cli.layout import fitted
-from mesosctl.cli.output import echo
 from mesosctl.cli.output.changes import CHANGES, COLOURS, heading
 from mesosctl.cli.output.phrases import added_kind, on_hosts, phrase
+from mesosctl.cli.screen import echo
 from mesosctl.engine.run import FACTS_STAGE
 from mesosctl.model.report import HostFailure, Result, Status
 from mesosctl.operations import record

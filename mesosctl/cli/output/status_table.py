@@ -7,8 +7,9 @@ from collections.abc import Iterator
 import click
 
 from mesosctl.cli.layout import wrapped
-from mesosctl.cli.output import echo, versions
+from mesosctl.cli.output import versions
 from mesosctl.cli.output.health_lines import app_lines, certificate_lines
+from mesosctl.cli.screen import echo
 from mesosctl.inspection import control_machine
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster

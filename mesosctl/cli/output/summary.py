@@ -23,8 +23,8 @@ import click
 
 from mesosctl.cli.common import RunOptions
 from mesosctl.cli.layout import fitted
-from mesosctl.cli.output import echo, render, screen
 from mesosctl.cli.output.changes import COLOURS
+from mesosctl.cli.screen import echo, render, screen
 from mesosctl.errors import ExitCode
 from mesosctl.model.report import HostFailure, HostReport, Report, Status
 from mesosctl.operations.runner import CONTINUE

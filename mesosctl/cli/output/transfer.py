@@ -7,8 +7,8 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 
-from mesosctl.cli.output import echo
 from mesosctl.cli.output.tasks_and_volumes import byte_size
+from mesosctl.cli.screen import echo
 from mesosctl.support.text import printable
 
 REDRAW_SECONDS = 0.2

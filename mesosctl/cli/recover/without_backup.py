@@ -8,12 +8,12 @@ from pathlib import Path
 
 import click
 
+from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.common import RunOptions, dry_run_option, inventory_only_option, run_options_without, yes_option
 from mesosctl.cli.envelope import documented
 from mesosctl.cli.layout import show_list
-from mesosctl.cli.output import Fields, echo
 from mesosctl.cli.output.orphaned_workloads import ending_document, ownerless_lines, task_lines
-from mesosctl.cli.output.plan_view import ClusterView
+from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.operations.base import Outcome

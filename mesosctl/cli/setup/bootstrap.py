@@ -8,6 +8,7 @@ from pathlib import Path
 
 import click
 
+from mesosctl.cli.cluster_view import ReportView
 from mesosctl.cli.common import (
     RunOptions,
     accept_option,
@@ -19,10 +20,10 @@ from mesosctl.cli.common import (
     run_options_with_stages,
 )
 from mesosctl.cli.layout import tell
-from mesosctl.cli.output import echo, summary, versions
-from mesosctl.cli.output.plan_view import ReportView
+from mesosctl.cli.output import summary, versions
 from mesosctl.cli.output.tasks_and_volumes import deletion_lines, task_lines
 from mesosctl.cli.questions import require_operator
+from mesosctl.cli.screen import echo
 from mesosctl.cli.session import STAGE_NAMES, Session
 from mesosctl.errors import ExitCode, RefusedError
 from mesosctl.model import Cluster

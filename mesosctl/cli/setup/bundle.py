@@ -16,10 +16,10 @@ from pathlib import Path
 import click
 
 from mesosctl.cli.common import RunOptions, dry_run_option, inventory_option, output_option, yes_option
-from mesosctl.cli.output import echo, render
 from mesosctl.cli.output.display import lively
 from mesosctl.cli.output.plan_view import PlanView
 from mesosctl.cli.present import perform_locally
+from mesosctl.cli.screen import echo, render
 from mesosctl.cli.session import Session, load
 from mesosctl.distribution.offline import contents, requirements
 from mesosctl.distribution.offline.contents import BundledFile, OfflineBundle, TargetSystem

@@ -16,10 +16,10 @@ from pathlib import Path
 
 import click
 
+from mesosctl.cli.cluster_view import ReportView
 from mesosctl.cli.common import RunOptions, bundle_option, dry_run_option, inventory_option, run_options, yes_option
-from mesosctl.cli.output import echo, render
-from mesosctl.cli.output.plan_view import ReportView
 from mesosctl.cli.questions import require_operator
+from mesosctl.cli.screen import echo, render
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.facts import Facts

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from mesosctl.cli.common import dry_run_option, inventory_option, limit_option, output_option, table, yes_option
-from mesosctl.cli.output import echo, render, text_hidden_by
+from mesosctl.cli.screen import echo, render, text_hidden_by
 from mesosctl.engine.limit import parse
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory

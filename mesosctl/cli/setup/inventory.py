@@ -18,7 +18,7 @@ from mesosctl.cli.common import (
     inventory_option,
     output_option,
 )
-from mesosctl.cli.output import Fields, echo, render
+from mesosctl.cli.screen import Fields, echo, render
 from mesosctl.errors import ExitCode, UsageError
 
 if TYPE_CHECKING:

@@ -17,6 +17,7 @@ from pathlib import Path
 
 import click
 
+from mesosctl.cli.cluster_view import ReportView
 from mesosctl.cli.common import (
     RunOptions,
     accept_option,
@@ -26,9 +27,8 @@ from mesosctl.cli.common import (
     remember_inventory,
     run_options,
 )
-from mesosctl.cli.output import Fields, echo, render
-from mesosctl.cli.output.plan_view import ReportView
 from mesosctl.cli.output.summary import exit_code, failures_document
+from mesosctl.cli.screen import Fields, echo, render
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult

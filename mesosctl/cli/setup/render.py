@@ -8,8 +8,8 @@ from pathlib import Path
 import click
 
 from mesosctl.cli.common import dry_run_option, inventory_option, output_option
-from mesosctl.cli.output import Fields, echo, would
-from mesosctl.cli.output import render as render_result
+from mesosctl.cli.screen import Fields, echo, would
+from mesosctl.cli.screen import render as render_result
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster

@@ -11,10 +11,10 @@ from pathlib import Path
 
 import click
 
+from mesosctl.cli.cluster_view import ReportView
 from mesosctl.cli.common import RunOptions, change_options, inventory_only_option, inventory_option, run_options
-from mesosctl.cli.output import Fields, echo, render
-from mesosctl.cli.output.plan_view import ReportView
 from mesosctl.cli.output.summary import exit_code, failures_document
+from mesosctl.cli.screen import Fields, echo, render
 from mesosctl.cli.session import Session
 from mesosctl.engine.run import Run
 from mesosctl.engine.step import Step

@@ -6,9 +6,10 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from mesosctl.cli.common import RunOptions
-from mesosctl.cli.output import echo, summary
+from mesosctl.cli.output import summary
 from mesosctl.cli.output.display import watch
 from mesosctl.cli.output.summary import exit_code
+from mesosctl.cli.screen import echo
 from mesosctl.cli.session import ask_passwords
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.initial import GivenHost, expanded, refuse_existing, targets, write_new

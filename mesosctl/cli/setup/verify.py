@@ -17,8 +17,8 @@ from pathlib import Path
 import click
 
 from mesosctl.cli.common import RunOptions, inventory_option, limit_option, output_option, parallel_option
-from mesosctl.cli.output import echo, render
 from mesosctl.cli.output.display import lively
+from mesosctl.cli.screen import echo, render
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.model import Role

@@ -16,7 +16,7 @@ import click
 from mesosctl.cli.common import dry_run_option
 from mesosctl.cli.connection import announce, connection_options
 from mesosctl.cli.layout import say
-from mesosctl.cli.output import echo, would
+from mesosctl.cli.screen import echo, would
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.api_call import api_call, server_for

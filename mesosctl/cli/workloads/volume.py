@@ -21,12 +21,12 @@ from mesosctl.cli.common import (
 )
 from mesosctl.cli.connection import connection_options, host_session
 from mesosctl.cli.envelope import conclude, documented, reporting_errors
-from mesosctl.cli.output import Fields, echo, screen, text_aside
 from mesosctl.cli.output.tasks_and_volumes import (
     holdings_document,
     used,
 )
 from mesosctl.cli.output.transfer import meter
+from mesosctl.cli.screen import Fields, echo, screen, text_aside
 from mesosctl.cli.workloads.volume_views import PurgeView, VolumeExportView, VolumeImportView, VolumeRestoreView
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from mesosctl.cli.output import Fields, echo
-from mesosctl.cli.output.plan_view import ClusterView
+from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.output.tasks_and_volumes import (
     byte_size,
     deleted,
@@ -14,6 +13,7 @@ from mesosctl.cli.output.tasks_and_volumes import (
     volume_document,
     volume_line,
 )
+from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.runner import Performed

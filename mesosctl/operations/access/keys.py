@@ -12,9 +12,9 @@ from mesosctl.errors import RefusedError
 from mesosctl.model import Keys
 from mesosctl.model.report import Report
 from mesosctl.model.state import ClusterState
-from mesosctl.operations.access import key_files
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition, planned
 from mesosctl.operations.context import Context
+from mesosctl.operations.parts import key_files
 from mesosctl.operations.preconditions import all_hosts_selected
 from mesosctl.resources.program import APPLY
 from mesosctl.support.text import host_list

@@ -13,7 +13,7 @@ from mesosctl.errors import MesosctlError, RefusedError, UsageError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
-from mesosctl.model.users import NAME, Level, UserRecord, Users, merge_users
+from mesosctl.model.users import NAME, Level, UserRecord, merge_users
 from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun
 from mesosctl.operations.context import Context
 from mesosctl.resources.program import APPLY
@@ -25,7 +25,6 @@ from mesosctl.support.text import host_list
 from mesosctl.tasks import Stage
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.configuration import agent_flags
-from mesosctl.tasks.record import recall
 
 SHORTEST_PASSWORD = 12
 _DOCS = "docs/users.md"
@@ -133,18 +132,6 @@ class RemoveUser(_ChangeUser):
             raise UsageError(f"{cluster.name} has no user {self.name}", fix="mesosctl user list")
         user = replace(previous, hash="", revision=previous.revision + 1, changed=_now())
         return UserPlan(user=user, previous=previous, question=f"Remove {self.name}?")
-
-
-def current_users(context: Context) -> Users:
-    """The users that this machine and the servers know. Only this machine's if no server answers, with a warning."""
-    cluster = context.cluster
-    if not logins.are_used(cluster):
-        return ()
-    with context.on(*(host for host in cluster.hosts if host.is_server)).run() as run:
-        run.gather()
-    if not run.facts:
-        context.events.warn("warning: no server can be reached, so changes from other control machines are missing")
-    return recall.with_users(cluster, run.facts).users
 
 
 def _require_enforcement(cluster: Cluster) -> None:

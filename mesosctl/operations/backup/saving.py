@@ -11,11 +11,11 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inspection.disasters import lost_data
 from mesosctl.inventory.load import read
 from mesosctl.model import Cluster, Secret
-from mesosctl.operations.access.users import current_users
 from mesosctl.operations.backup import control_machine, instances, previous, sealed, secret_keys, trees, znodes
 from mesosctl.operations.backup.contents import Contents, Data
 from mesosctl.operations.base import Outcome, Plan
 from mesosctl.operations.context import Context
+from mesosctl.operations.known_users import current_users
 from mesosctl.operations.local import LocalOperation
 from mesosctl.operations.refusals import refuse
 from mesosctl.security import users

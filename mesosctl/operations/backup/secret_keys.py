@@ -7,11 +7,11 @@ from mesosctl.errors import RefusedError
 from mesosctl.model import Cluster, Role
 from mesosctl.model.secret_keys import FILE, SecretKeys, parse_keys
 from mesosctl.model.state import ClusterState
-from mesosctl.operations.access import secret_key_file
 from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.contents import Contents, Data
+from mesosctl.operations.backup.recovery_steps import run_steps
 from mesosctl.operations.context import Context
-from mesosctl.operations.recovery.recovery_steps import run_steps
+from mesosctl.operations.parts import secret_key_file
 from mesosctl.tasks import Stage
 from mesosctl.tasks.marathon.secret_keys import are_used, resources
 

@@ -1,1 +1,1 @@
-"""Operations on single hosts: drain, remove or replace one, run a command on it, release its lock."""
+"""Operations on chosen hosts: remove or replace one, stop its services, run a command, release its lock."""

@@ -21,12 +21,12 @@ from mesosctl.model.report import Report
 from mesosctl.model.state import ClusterState
 from mesosctl.operations import workflow
 from mesosctl.operations.access.keys import locked_out
+from mesosctl.operations.agents.drain import TIMEOUT, draining, move_tasks
+from mesosctl.operations.agents.workloads_at_risk import at_stake
 from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.apps.volume_plan import VolumePlan
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun, Precondition, planned
 from mesosctl.operations.context import Context, expect
-from mesosctl.operations.hosts.drain import TIMEOUT, draining, move_tasks
-from mesosctl.operations.hosts.workloads_at_risk import at_stake
 from mesosctl.operations.preconditions import quorum_without
 from mesosctl.operations.setup import reset
 from mesosctl.operations.storage import volume_moves

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from mesosctl.errors import UsageError
 from mesosctl.model import Cluster, Host
 from mesosctl.operations.base import Impact, StepsOperation
-from mesosctl.operations.setup import services
+from mesosctl.operations.parts import services
 from mesosctl.support.text import host_list
 from mesosctl.tasks.component import Component
 

@@ -9,9 +9,9 @@ from mesosctl.clients import workloads
 from mesosctl.clients.jobs import runs_by_host
 from mesosctl.inspection import status
 from mesosctl.model import Host, Role
+from mesosctl.operations.agents.drain import TIMEOUT
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan
 from mesosctl.operations.context import Context, expect
-from mesosctl.operations.hosts.drain import TIMEOUT
 from mesosctl.operations.patch import batches, needs, planning, turn
 from mesosctl.operations.patch.batches import Occupancy
 from mesosctl.operations.patch.planning import Turn

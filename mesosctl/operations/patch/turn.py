@@ -14,8 +14,8 @@ from mesosctl.engine.step import Step
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection import status
 from mesosctl.model import Host, Role
+from mesosctl.operations.agents import drain
 from mesosctl.operations.context import Context, expect
-from mesosctl.operations.hosts import drain
 from mesosctl.operations.patch import needs
 from mesosctl.operations.patch.planning import Turn
 from mesosctl.resources.program import APPLY, STATE_DIR

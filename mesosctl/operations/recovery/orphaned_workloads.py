@@ -16,12 +16,12 @@ from mesosctl.clients.volumes import Task, Volume, report_from_disk
 from mesosctl.facts import Facts
 from mesosctl.model import Host, Role
 from mesosctl.model.distribution import Capability
+from mesosctl.operations.agents.drain import drained_hosts
 from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.contents import Data
+from mesosctl.operations.backup.recovery_steps import run_steps
 from mesosctl.operations.context import Context
-from mesosctl.operations.hosts.drain import drained_hosts
-from mesosctl.operations.recovery.recovery_steps import run_steps
-from mesosctl.operations.setup import services
+from mesosctl.operations.parts import services
 from mesosctl.problems import Problem
 from mesosctl.support.text import host_list, plural
 from mesosctl.tasks.marathon.component import COMPONENT as MARATHON

@@ -23,15 +23,15 @@ from mesosctl.inspection import disasters
 from mesosctl.inventory import edit
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.backup import server_files, trees
+from mesosctl.operations.backup.recovery_steps import BEFORE_MARATHON, DECISIVE, run_steps, stop
 from mesosctl.operations.backup.server_files import ServerState
 from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun
 from mesosctl.operations.context import Context, expect
 from mesosctl.operations.hosts import remove
+from mesosctl.operations.parts import services
 from mesosctl.operations.recovery import orphaned_workloads
 from mesosctl.operations.recovery.orphaned_workloads import Losses
-from mesosctl.operations.recovery.recovery_steps import BEFORE_MARATHON, DECISIVE, run_steps, stop
 from mesosctl.operations.refusals import SafetyRefusal, refuse
-from mesosctl.operations.setup import services
 from mesosctl.operations.storage import volume_moves
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Command, Resource, Service

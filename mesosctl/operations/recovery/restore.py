@@ -15,25 +15,25 @@ from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import Capability, MarathonKind
 from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.vault import OBTAIN
+from mesosctl.operations.agents.drain import drained_hosts
 from mesosctl.operations.apps.restored import await_tasks
-from mesosctl.operations.backup import instances, secret_keys, trees, znodes
+from mesosctl.operations.backup import instances, recovery_steps, secret_keys, trees, znodes
 from mesosctl.operations.backup.contents import Data, SavedVolume
-from mesosctl.operations.backup.volumes import SavedData, is_selected, require_matches
-from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition
-from mesosctl.operations.context import Context
-from mesosctl.operations.hosts.drain import drained_hosts
-from mesosctl.operations.preconditions import reachable
-from mesosctl.operations.recovery import orphaned_workloads, outgrowing, recovery_steps
-from mesosctl.operations.recovery.orphaned_workloads import Losses, Workloads
-from mesosctl.operations.recovery.recovery_steps import (
+from mesosctl.operations.backup.recovery_steps import (
     BEFORE_MARATHON,
     DECISIVE,
     run_steps,
     start_zookeeper,
     stop_clients,
 )
+from mesosctl.operations.backup.volumes import SavedData, is_selected, require_matches
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition
+from mesosctl.operations.context import Context
+from mesosctl.operations.parts import services
+from mesosctl.operations.preconditions import reachable
+from mesosctl.operations.recovery import orphaned_workloads, outgrowing
+from mesosctl.operations.recovery.orphaned_workloads import Losses, Workloads
 from mesosctl.operations.refusals import SafetyRefusal
-from mesosctl.operations.setup import services
 from mesosctl.operations.storage.volume_data import previous_place
 from mesosctl.problems import Problem
 from mesosctl.problems.accepted import Accepted

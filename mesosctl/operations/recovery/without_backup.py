@@ -11,14 +11,14 @@ from dataclasses import dataclass
 from mesosctl.clients.volumes import Task, Volume
 from mesosctl.errors import RefusedError
 from mesosctl.inspection import disasters
-from mesosctl.operations.backup import znodes
+from mesosctl.operations.backup import recovery_steps, znodes
+from mesosctl.operations.backup.recovery_steps import DECISIVE, run_steps, start_zookeeper, stop_clients
 from mesosctl.operations.base import Operation, Outcome, Plan, Precondition
 from mesosctl.operations.context import Context
+from mesosctl.operations.parts import services
 from mesosctl.operations.preconditions import reachable
-from mesosctl.operations.recovery import orphaned_workloads, recovery_steps
-from mesosctl.operations.recovery.recovery_steps import DECISIVE, run_steps, start_zookeeper, stop_clients
+from mesosctl.operations.recovery import orphaned_workloads
 from mesosctl.operations.recovery.restore import check_login
-from mesosctl.operations.setup import services
 
 AGAIN = "Run the same command again."
 

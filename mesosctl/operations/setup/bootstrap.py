@@ -7,13 +7,15 @@ from dataclasses import dataclass, replace
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations import hooks, membership, workflow
-from mesosctl.operations.access import agent_logins, key_files
+from mesosctl.operations.access import agent_logins
+from mesosctl.operations.agents import agent_changes
 from mesosctl.operations.base import Operation, Plan, planned, with_dry_run
 from mesosctl.operations.context import Context, expect
+from mesosctl.operations.parts import key_files
+from mesosctl.operations.parts.package_removals import SOFTWARE
 from mesosctl.operations.preconditions import data_intact
 from mesosctl.operations.refusals import refuse
-from mesosctl.operations.setup import agent_changes, proxy
-from mesosctl.operations.setup.package_removals import SOFTWARE
+from mesosctl.operations.setup import proxy
 from mesosctl.operations.upgrade import canary, implicit
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.resources.program import APPLY, Mode

@@ -11,8 +11,8 @@ from mesosctl.inspection import proxy_trial
 from mesosctl.inspection.check import CHECKS, SAFETY, check_of, proxy
 from mesosctl.inspection.check.all_checks import findings
 from mesosctl.operations.context import Context
+from mesosctl.operations.parts import package_removals
 from mesosctl.operations.refusals import refuse
-from mesosctl.operations.setup import package_removals
 from mesosctl.operations.workflow import steps_for
 from mesosctl.problems import Problem, Severity, merged
 from mesosctl.support.text import plural

@@ -25,9 +25,9 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.report import Report
 from mesosctl.operations import refusals, workflow
 from mesosctl.operations.access.keys import locked_out
+from mesosctl.operations.agents.workloads_at_risk import at_stake
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, planned
 from mesosctl.operations.context import Context
-from mesosctl.operations.hosts.workloads_at_risk import at_stake
 from mesosctl.problems import Problem
 from mesosctl.resources.program import STATE_DIR, Mode, entry_words
 from mesosctl.resources.types import Block, Command, Directory, Packages, Resource, ServiceRemoved

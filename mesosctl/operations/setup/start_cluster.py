@@ -6,8 +6,8 @@ from mesosctl import tasks
 from mesosctl.model.report import HostFailure
 from mesosctl.operations.base import Operation, Outcome, Plan, planned
 from mesosctl.operations.context import Context
+from mesosctl.operations.parts.services import not_installed, start_steps
 from mesosctl.operations.preconditions import no_disaster
-from mesosctl.operations.setup.services import not_installed, start_steps
 from mesosctl.resources.program import APPLY
 
 

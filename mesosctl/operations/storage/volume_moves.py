@@ -31,11 +31,11 @@ from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
+from mesosctl.operations.agents.drain import draining
 from mesosctl.operations.apps import volume_plan
 from mesosctl.operations.apps.drain_plan import successor_of
 from mesosctl.operations.apps.volume_plan import VolumePlan, VolumePlanner, is_on, is_usable
 from mesosctl.operations.context import Context
-from mesosctl.operations.hosts.drain import draining
 from mesosctl.operations.storage.volume_data import Meter, await_volume, copy_volume, unmetered
 from mesosctl.operations.storage.volume_target import UnfitTarget, provide_image, require_space
 from mesosctl.shared.marathon_model.answers.residents import MoveStage, Resident, VolumeSite

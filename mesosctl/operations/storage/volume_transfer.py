@@ -13,9 +13,9 @@ from mesosctl.clients.specs import has_volumes
 from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Host
+from mesosctl.operations.agents.workloads_at_risk import at_stake
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import Context
-from mesosctl.operations.hosts.workloads_at_risk import at_stake
 from mesosctl.operations.storage import volume_file
 from mesosctl.operations.storage.volume_data import (
     Meter,

@@ -13,7 +13,7 @@ from mesosctl.operations.access.users import STEP as USERS_STEP
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, planned
 from mesosctl.operations.context import Context
 from mesosctl.operations.dependents import listing
-from mesosctl.operations.setup.services import stop_step
+from mesosctl.operations.parts.services import stop_step
 from mesosctl.operations.upgrade import canary, new_fields
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.resources.program import Mode

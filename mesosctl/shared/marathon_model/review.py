@@ -15,7 +15,6 @@ from typing import Any
 from msgspec.structs import replace
 
 from mesosctl.shared.marathon_model.answers.verdict import Action, Code, Consequences, Finding, Verdict
-from mesosctl.shared.marathon_model.apache_mesos import apache_warnings
 from mesosctl.shared.marathon_model.consequences import ClusterServices, action_of, consequences
 from mesosctl.shared.marathon_model.edits import Edit, TreeDraft
 from mesosctl.shared.marathon_model.errors import ModelError
@@ -32,6 +31,7 @@ from mesosctl.shared.marathon_model.mistakes.labels import (
     vips,
 )
 from mesosctl.shared.marathon_model.mistakes.notice import Notice
+from mesosctl.shared.marathon_model.mistakes.on_apache_mesos import apache_warnings
 from mesosctl.shared.marathon_model.mistakes.references import dangling
 from mesosctl.shared.marathon_model.type_errors import explain
 

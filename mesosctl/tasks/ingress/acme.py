@@ -11,11 +11,11 @@ from mesosctl.problems import Problem
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural, printable
 from mesosctl.tasks import no_proxy
+from mesosctl.tasks.balancers import ACME_CLIENT
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.proxy_url import with_login
 from mesosctl.tasks.sections.ingress import Acme, Ingress
 
-PACKAGE = "dehydrated"
 CAUSE = "acme"
 _SHOWN = 3
 _RETRY = "To retry now: mesosctl exec --limit ingress systemctl reload mesos-ingress"
@@ -26,7 +26,7 @@ _FIXES = {
     "which names are ordered",
     "unreachable": "check ingress.acme.directory, ingress.acme.ca and the proxy, then mesosctl bootstrap",
     "refused": "correct the app's host name or ingress.acme, or exclude the name with ingress.acme.domains",
-    "host": f"check the host's disk and clock; mesosctl bootstrap installs a missing {PACKAGE}. {_RETRY}",
+    "host": f"check the host's disk and clock; mesosctl bootstrap installs a missing {ACME_CLIENT}. {_RETRY}",
 }
 
 
@@ -45,11 +45,6 @@ class AcmeCertificate:
     @property
     def is_valid(self) -> bool:
         return self.until > time.time()
-
-
-def packages(cluster: Cluster) -> tuple[str, ...]:
-    """What an ingress host needs for its orders."""
-    return (PACKAGE,) if cluster.settings(Ingress).acme else ()
 
 
 def settings(cluster: Cluster, host: Host, acme: Acme, own_certificates: Sequence[str]) -> dict[str, object]:

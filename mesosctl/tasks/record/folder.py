@@ -13,7 +13,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, folders
 from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.record import folder_with_id, read_cached
-from mesosctl.model.state import ClusterState, lines_of, namesakes
+from mesosctl.model.state import ClusterState, is_noted, lines_of, namesakes
 from mesosctl.tasks import identity
 from mesosctl.tasks.earlier_releases import without_record
 from mesosctl.tasks.record import recall
@@ -42,7 +42,7 @@ def is_in_doubt(cluster: Cluster) -> bool:
 def is_rebuilt(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     """Whether the hosts are new, and the folder's secrets were imported for their inventory."""
     are_new = not any(host.identity.record or identity.own_addresses(host) for host in facts.values())
-    return are_new and folders.is_noted(cluster.path, ClusterState(cluster.state_dir).imported)
+    return are_new and is_noted(cluster.path, ClusterState(cluster.state_dir).imported)
 
 
 def must_move(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
@@ -53,7 +53,7 @@ def must_move(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     cached, silent = read_cached(state), folders.routes(host for host in cluster.hosts if host.name not in facts)
     if cached and any(member.route in silent for member in cached.members):
         return False  # that member might have the folder's id
-    may_inherit = not state.inventories.exists() or folders.is_noted(cluster.path, state.inventories)
+    may_inherit = not state.inventories.exists() or is_noted(cluster.path, state.inventories)
     return not (may_inherit and is_rebuilt(cluster, facts))
 
 

@@ -12,12 +12,13 @@ import pytest
 from rich.console import Console
 
 from mesosctl.cli.common import RunOptions
-from mesosctl.cli.output import changes, run_log, summary, text_hidden_by
+from mesosctl.cli.output import changes, run_log, summary
 from mesosctl.cli.output.display import watch
 from mesosctl.cli.output.live import Board, LiveView
 from mesosctl.cli.output.phrases import phrase
 from mesosctl.cli.output.run_log import StageLog, VerboseLog
 from mesosctl.cli.output.summary import exit_code
+from mesosctl.cli.screen import text_hidden_by
 from mesosctl.errors import ExitCode
 from mesosctl.model.report import HostFailure, HostReport, Report, Result, Silent, StageResult, Status
 from mesosctl.resources.effects import effects

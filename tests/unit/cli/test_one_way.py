@@ -22,7 +22,7 @@ CALLS = {name: calls(tree) for name, tree in TREES.items()}
 @pytest.mark.parametrize(
     ("call", "modules"),
     [
-        pytest.param(r"click\.s?echo|print|sys\.stdout\.write", {"__init__.py", "output/__init__.py"}, id="use echo"),
+        pytest.param(r"click\.s?echo|print|sys\.stdout\.write", {"__init__.py", "screen.py"}, id="use echo"),
         pytest.param(r"click\.(confirm|prompt)|input|redirect_stdout", {"questions.py"}, id="use questions"),
         pytest.param(
             r"(questions\.)?confirm", {"perform.py", "session.py", "output/fingerprints.py"}, id="set Plan.question"
@@ -46,7 +46,7 @@ def test_no_command_branches_on_the_format():
         for node in ast.walk(tree)
         if isinstance(node, ast.If | ast.IfExp) and re.search(r"output [!=]= '\w|hidden_by", ast.unparse(node.test))
     }
-    assert branching == {"common.py", "envelope.py", "questions.py", "output/__init__.py", "output/plan_view.py"}
+    assert branching == {"common.py", "envelope.py", "questions.py", "screen.py", "cluster_view.py"}
 
 
 def test_views_only_print_and_their_documents_do_not():

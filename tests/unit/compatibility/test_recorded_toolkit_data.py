@@ -20,8 +20,8 @@ from mesosctl.engine import audit
 from mesosctl.inventory.load import read
 from mesosctl.model import Cluster, Host, Role, Secret
 from mesosctl.model.state import ClusterState
-from mesosctl.operations.access import key_files as keys
 from mesosctl.operations.backup import contents, control_machine, sealed, trees
+from mesosctl.operations.parts import key_files as keys
 from mesosctl.resources.program import STATE_DIR, Mode, compile_program
 from mesosctl.resources.types import Block, Command, File, Resource, SettingLine
 from mesosctl.security import vault

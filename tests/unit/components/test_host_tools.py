@@ -78,7 +78,7 @@ def test_a_bundle_is_unpacked_with_or_without_tar(tmp_path: Path, programs, mode
         member.size = 7
         archive.addfile(member, io.BytesIO(b"content"))
     body = [
-        script("operations/setup/offline.sh", {}),
+        script("operations/bundles/offline.sh", {}),
         f"PATH={tmp_path}; untar {tmp_path} {flat} <{tmp_path}/archive\n",
     ]
     subprocess.run(["sh", "-s"], input=assemble(body, nonce="n", write=False), text=True, check=True)

@@ -18,7 +18,7 @@ from mesosctl.facts import Facts, assumed
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.model import Cluster, Host, MarathonSettings, Mesos, MesosMaster, Role
 from mesosctl.model.report import HostFailure, HostReport, Report, Result, StageResult, Status
-from mesosctl.operations.access import principal as engine
+from mesosctl.operations.parts import principal as engine
 from mesosctl.resources.program import Mode
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import Resource

@@ -34,8 +34,8 @@ from mesosctl.model import (
     Zookeeper,
 )
 from mesosctl.model.distribution import MesosPackages, MesosTarball
+from mesosctl.operations.agents.agent_changes import change_of, objections
 from mesosctl.operations.recovery.restore import check_login
-from mesosctl.operations.setup.agent_changes import change_of, objections
 from mesosctl.problems import Problem
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.mesos.agent_identity import renewal

@@ -39,7 +39,7 @@ class Looked:
                 answer.line(f"n {line}")
             return answer
 
-        monkeypatch.setattr("mesosctl.operations.setup.offline.ask_one", ask_one)
+        monkeypatch.setattr("mesosctl.operations.bundles.offline.ask_one", ask_one)
         self.cluster = cluster(distribution="preinstalled")
         self.facts = {host: requirements.fresh(system)}
         self.alive = [self.cluster.host(host)]

@@ -20,8 +20,8 @@ from mesosctl.distribution.offline.contents import BundledImage, BundleManifest,
 from mesosctl.errors import MesosctlError, RefusedError, UsageError
 from mesosctl.model import DockerSettings, Zookeeper
 from mesosctl.model.distribution import MesosPackages, Tarball
-from mesosctl.operations.setup.offline import BundleSource
-from mesosctl.operations.setup.services import start_steps
+from mesosctl.operations.bundles.offline import BundleSource
+from mesosctl.operations.parts.services import start_steps
 from mesosctl.operations.workflow import Step
 from mesosctl.problems import Problem, Severity
 from mesosctl.resources.types import Delivery, Packages

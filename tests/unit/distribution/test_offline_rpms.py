@@ -13,7 +13,7 @@ from mesosctl.distribution.offline.contents import BundleManifest
 from mesosctl.distribution.offline.create import BundleMaker
 from mesosctl.distribution.offline.root import SignedRepository
 from mesosctl.errors import RefusedError, UsageError
-from mesosctl.operations.setup.offline import BundleSource
+from mesosctl.operations.bundles.offline import BundleSource
 from tests.unit.distribution.offline_hosts import ROCKY, STEPS, Looked, cluster
 
 TABLE = """\

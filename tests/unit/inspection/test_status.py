@@ -17,7 +17,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.status import ClusterStatus, read
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.report import HostFailure
-from mesosctl.operations.setup import services
+from mesosctl.operations.parts import services
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Command, Service
 from mesosctl.support.text import versions_text

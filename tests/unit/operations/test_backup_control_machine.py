@@ -16,9 +16,9 @@ from mesosctl.errors import RefusedError
 from mesosctl.inventory.load import read
 from mesosctl.model import Cluster
 from mesosctl.model.state import ClusterState
-from mesosctl.operations.access import key_files as keys
 from mesosctl.operations.backup import control_machine
 from mesosctl.operations.backup.contents import BackupFile, Contents
+from mesosctl.operations.parts import key_files as keys
 from mesosctl.security import vault
 
 INVENTORY = """\

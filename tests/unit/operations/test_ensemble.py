@@ -11,7 +11,7 @@ from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.model.report import Action, HostFailure, HostReport, Report, Result, StageResult, Status
-from mesosctl.operations.hosts import ensemble
+from mesosctl.operations.parts import ensemble
 from mesosctl.resources.program import APPLY, PLAN, Mode
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import File, Resource, Service, ServiceRemoved

@@ -10,7 +10,7 @@ from mesosctl import tasks
 from mesosctl.engine.gather import FactsReader
 from mesosctl.facts import assumed
 from mesosctl.inventory.load import load_inventory
-from mesosctl.operations.setup import package_removals
+from mesosctl.operations.parts import package_removals
 from mesosctl.resources.types import Packages
 from mesosctl.tasks import safety_checks
 from tests.unit.fake_hosts import FakeHosts

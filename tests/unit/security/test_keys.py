@@ -12,7 +12,7 @@ from mesosctl.facts import Facts, assumed
 from mesosctl.facts.ssh import SshFacts
 from mesosctl.model import Cluster, Host, Role, Secret
 from mesosctl.model.state import ClusterState
-from mesosctl.operations.access import key_files as keys
+from mesosctl.operations.parts import key_files as keys
 from mesosctl.resources.types import Block, Command
 from mesosctl.tasks import ssh_keys
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.common import RunOptions
-from mesosctl.cli.output.plan_view import ClusterView
 from mesosctl.cli.session import Session
 from mesosctl.errors import RefusedError
 from mesosctl.inventory.load import load_inventory

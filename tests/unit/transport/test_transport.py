@@ -13,7 +13,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster, Host, Secret, Ssh
 from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.state import ClusterState
-from mesosctl.operations.access import key_files as keys
+from mesosctl.operations.parts import key_files as keys
 from mesosctl.transport import TransportError
 from mesosctl.transport.endpoint import Endpoints, SshEndpoint
 from mesosctl.transport.host_key_scan import HostKeyScan, State, listed, store

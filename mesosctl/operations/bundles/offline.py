@@ -30,7 +30,7 @@ from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.operations.setup import package_removals
+from mesosctl.operations.parts import package_removals
 from mesosctl.operations.workflow import IMAGES, PARTS
 from mesosctl.problems import Problem, Severity
 from mesosctl.resources.program import STATE_DIR
@@ -203,9 +203,9 @@ class BundleSource:
             "source": SOURCE,
         }
         return (
-            script("operations/setup/offline.sh", {})
-            + script("operations/setup/offline_look.sh", look)
-            + script("operations/setup/package_removals.sh", {"manager": system.manager, "names": " ".join(names)})
+            script("operations/bundles/offline.sh", {})
+            + script("operations/bundles/offline_look.sh", look)
+            + script("operations/parts/package_removals.sh", {"manager": system.manager, "names": " ".join(names)})
         )
 
     def _read(
@@ -296,7 +296,8 @@ class BundleSource:
             Delivery(
                 name=f"{' and '.join(what)} of the bundle ({size / 1e6:.0f} MB)",
                 check=f'[ "$(cat {SOURCE}/complete 2>/dev/null)" = {state} ]',
-                apply=script("operations/setup/offline.sh", {}) + script("operations/setup/offline_unpack.sh", values),
+                apply=script("operations/bundles/offline.sh", {})
+                + script("operations/bundles/offline_unpack.sh", values),
                 files=tuple(self._archives([member for member in members if _name(member) not in needs.there])),
             )
         ]

@@ -15,7 +15,7 @@ from mesosctl.engine.run import Run
 from mesosctl.engine.stage import StageRun
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.report import HostFailure, Result, Status
-from mesosctl.operations.setup import services
+from mesosctl.operations.parts import services
 from mesosctl.resources.program import APPLY
 from mesosctl.resources.types import Command, Resource
 from mesosctl.tasks.marathon import principal

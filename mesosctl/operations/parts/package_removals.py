@@ -56,7 +56,7 @@ def foresee(host: Host, packages: Sequence[Packages], execute: Execute) -> Packa
     names = dict.fromkeys(name for item in packages for name in item.names)
     nonce = secrets.token_hex(8)
     answer = PrintedValues(nonce)
-    body = script("operations/setup/package_removals.sh", {"manager": packages[0].manager, "names": " ".join(names)})
+    body = script("operations/parts/package_removals.sh", {"manager": packages[0].manager, "names": " ".join(names)})
     execute(assemble([TELL, body], nonce=nonce, write=False), answer.line)
     if not answer.complete:
         raise lost(host.name)

@@ -11,7 +11,7 @@ from mesosctl.inspection import disasters
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.base import PlannedRun
 from mesosctl.operations.context import Context, expect
-from mesosctl.operations.setup import services
+from mesosctl.operations.parts import services
 from mesosctl.resources.program import APPLY
 from mesosctl.resources.types import Directory, File, Resource
 from mesosctl.support.text import some

@@ -1,0 +1,1 @@
+"""Installs from a bundle instead of package sources, in any operation."""
