@@ -209,8 +209,13 @@ service() {
 	if [ -z "$loaded" ]; then
 		if [ "$6" = 1 ]; then say "$1" skipped "not installed"; return; fi
 		if [ "$w" = 0 ]; then
-			if [ -n "$_unmask" ] && [ -n "$active" ]; then say "$1" pending unmask; return; fi
-			if [ -n "$_others" ]; then _do=restart; elif [ "$8" = 1 ]; then _do=start; else _do=enable; fi
+			# a service keeps running when its unit is deleted or masked, so the run may restart it
+			if [ -n "$active" ] && [ "$7" = 1 ] && may_restart "$2" 0; then _do=restart
+			elif [ -n "$_unmask" ] && [ -n "$active" ]; then say "$1" pending unmask; return
+			elif [ -n "$_others" ]; then _do=restart
+			elif [ "$8" = 1 ]; then _do=start
+			else _do=enable
+			fi
 			say "$1" does $_do
 			say "$1" pending "${_unmask:+unmask and }$_do${_others:+ and enable in place of process$_others}"
 			return

@@ -1,0 +1,32 @@
+"""What a dry run announces for a service whose unit was deleted or masked."""
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from mesosctl import resources
+
+SERVICES = Path(resources.__path__[0]) / "services.sh"
+
+
+@pytest.mark.parametrize(
+    ("state", "announced"),
+    [
+        ("active=1 dirty=testd", ["does restart", "pending restart"]),
+        ("active=1 dirty=testd masked=1", ["does restart", "pending unmask and restart"]),
+        ("active=1 masked=1", ["pending unmask"]),
+        ("dirty=testd", ["does enable", "pending enable"]),
+    ],
+)
+def test_a_restart_is_announced_without_a_loaded_unit(tmp_path: Path, state: str, announced: list[str]) -> None:
+    script = f"""
+        . "$1"
+        S=$2 w=0
+        unit() {{ {state}; }}
+        recorded() {{ false; }}
+        say() {{ echo "$2 $3"; }}
+        service 0 testd systemd '' 60 0 1 0 '' '' '' 0
+    """
+    output = subprocess.check_output(["sh", "-c", script, "sh", SERVICES, tmp_path], text=True)
+    assert output.splitlines() == announced
