@@ -196,3 +196,14 @@ async def test_a_malformed_report_is_refused(api: Api) -> None:
 def test_the_executor_s_lines_are_not_the_task_s() -> None:
     lines = ["starting", "", "mesos-executor: A check had no result", "FATAL: no databasemesos-executor: Exited"]
     assert own_lines(lines) == ["starting", "", "FATAL: no database"]
+
+
+def test_routine_lines_of_apache_s_executors_do_not_hide_the_task_s() -> None:
+    routine = [
+        "I1228 02:45:25.154750  9928 openssl.cpp:645] Will not verify server certificates!",
+        "NOTE: Set LIBPROCESS_SSL_VERIFY_SERVER_CERT=1 to enable peer certificate verification",
+        "W1228 02:46:29.432787  6157 health_checker.cpp:283] COMMAND health check for task 'db.1' failed",
+        "I1228 02:45:26.072435  9933 executor.cpp:754] Container exited with status 1",
+    ]
+    kept = ["I1228 02:45:26.000000     7 tablet.cpp:12] Opening", "E1228 02:45:26.000000  9933 executor.cpp:1] Failed"]
+    assert own_lines([*routine, *kept, f"boom{routine[-1]}"]) == [*kept, "boom"]
