@@ -191,8 +191,8 @@ def _shortcomings(definition: _Definition, cluster: Cluster) -> Iterator[str]:
         yield "names and VIPs will not resolve; use a service port of the ingress"
     if has_urls(dependent) and not cluster.with_role(Role.INGRESS):
         yield "no URL will be served, because no host has the role ingress"
-    if isinstance(definition.spec, App) and definition.spec.secrets and not _is_in_docker(definition.spec):
-        yield "every account on the agent can see the secrets with ps, unless this runs as a pod"
+    if cluster.proxy.configured and cluster.proxy.tools.profile and not _is_in_docker(definition.spec):
+        yield "will not inherit the proxy's variables; if needed, begin the command with `. /etc/profile.d/proxy.sh;`"
     if _is_in_docker(definition.spec) and definition.spec.resident:
         yield "each start gives a volume's top directory to root, or to `user`; other users cannot write to it"
 
@@ -224,7 +224,7 @@ def _rights(spec: RunSpec, cluster: Cluster, agents: Sequence[Flags]) -> Iterato
         yield f"will run as {cluster.hardening.task_user or 'root'}, like the commands of all other groups"
     yield "may gain privileges through setuid programs, and read the world-readable files in other apps' volumes"
     if isinstance(spec, App) and spec.secrets:
-        yield "secrets will show in the process list, to every account on the agent"
+        yield "secrets will show in the process list, to every account on the agent; those of a pod do not"
     isolators = (flags.get("isolation", "") for flags in agents)
     if not all("cgroups/mem" in names or "cgroups/all" in names for names in isolators):
         yield "may exceed `mem`, because the agents' flag isolation lacks cgroups/mem"

@@ -85,6 +85,13 @@ def test_what_will_not_work_is_listed(cluster, fields, said, suspended):
     assert trees.records(arrived.data)["app:/db@v1"]["instances"] == trees.tasks(arrived.data)["/db"] == (not suspended)
 
 
+def test_a_command_that_loses_the_proxy_is_listed(tmp_path):
+    (tmp_path / "inventory.yaml").write_text(f"{INVENTORY}proxy: http://proxy.invalid:8080/\n")
+    cluster = load_inventory(tmp_path / "inventory.yaml")
+    assert "proxy's variables" in str(arrival(cluster, app()).lost_features[0])
+    assert not arrival(cluster, app(container=DOCKER)).lost_features
+
+
 def test_a_container_that_loses_its_user_is_listed(cluster):
     assert "may be root" in str(arrival(cluster, app(container=DOCKER, user="nobody")).gained_rights[0])
 
