@@ -31,7 +31,7 @@ import sys, click
 from pathlib import Path
 from mesosctl import cli
 from mesosctl.cli.common import RunOptions
-from mesosctl.cli.output.plan_view import ReportView
+from mesosctl.cli.cluster_view import ReportView
 from mesosctl.cli.session import Session
 from mesosctl.engine.step import Step
 from mesosctl.operations.base import StepsOperation

@@ -9,7 +9,7 @@ The JSON document, the only thing on standard output then:
                       "stages": [{"stage": name, "seconds": number,
                                   "results": [{"resource": text, "status": text, "message": text, "diff": text}]}]}}}
 
-`status` is a `Status`, `cause` one of `mesosctl.model.report.Failure`. Secrets are masked already.
+`status` is a `Status`, `cause` that of a `HostFailure`. Secrets are masked already.
 """
 
 from __future__ import annotations

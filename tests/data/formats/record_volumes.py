@@ -15,12 +15,12 @@ from pathlib import Path
 from typing import Any
 
 import yaml
-from mesosctl.polling import wait_until
 from record import files, save
 from record_features import DATABASE
 from record_toolkit import PASSPHRASE
 
 from mesosctl import lab
+from mesosctl.support.polling import wait_until
 
 
 def record(site: lab.Lab, folder: Path, output: Path) -> None:
