@@ -22,7 +22,7 @@ MAX_MESSAGE_BYTES = 1 << 20
 
 # Variables of an executor's environment
 DOCKER_PLACE = "MESOSCTL_DOCKER_PLACE"
-"""The place of a docker container (`mesosctl.runtime.docker.create.Place`), as JSON."""
+"""The place of a docker container (`mesosctl.runtime.docker.create.ContainerPlace`), as JSON."""
 CUSTOM_EXECUTOR = "MESOSCTL_DOCKER_EXECUTOR"
 """The ExecutorInfo of a framework's own executor in a docker container, as JSON."""
 KIND = "MESOSCTL_EXECUTOR"
