@@ -145,7 +145,8 @@ def test_an_agent_that_kept_an_old_proxy_is_found_and_repaired(cluster: Cluster)
     cluster.green_status()
     cluster.sh("h1", f"cp /tmp/ours {profile}")
     assert f"{OWN}  not as declared" in cluster.mesosctl("proxy", "show", expect=ExitCode.FAILED).stdout
-    assert cluster.broken("-k", "proxy") == {("h1", "test_agent_proxy"), ("h1", "test_tasks_reach_names_and_vips")}
+    broken = cluster.broken("-k", "proxy or reach_names")
+    assert broken == {("h1", "test_agent_proxy"), ("h1", "test_tasks_reach_names_and_vips")}
     said = cluster.mesosctl("doctor", expect=ExitCode.FAILED).stdout
     assert "send the names of apps to the proxy" in " ".join(said.split())
     assert "agents have outdated proxy settings" in said
