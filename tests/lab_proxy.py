@@ -9,7 +9,6 @@ import ipaddress
 import os
 import secrets
 import signal
-import socket
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -18,7 +17,7 @@ from pathlib import Path
 
 from mesosctl.lab import Lab
 from tests.ports import free_port
-from tests.waiting import eventually
+from tests.waiting import eventually, is_listening
 
 USER = "mesos"
 PATIENCE = 60.0
@@ -86,7 +85,7 @@ def start(host_address: str, folder: Path) -> LabProxy:
     )
     subprocess.run(["tinyproxy", "-c", str(folder / "settings")], check=True)
     eventually(
-        lambda: (folder / "pid").exists() and _listens(address, port),
+        lambda: (folder / "pid").exists() and is_listening(address, port),
         PATIENCE,
         explain=lambda: f"tinyproxy does not listen; see {folder / 'log'}",
     )
@@ -119,8 +118,3 @@ def stand_in(lab: Lab, host: str, address: str) -> None:
     )
     done = lab.exec(host, ["perl", "-MIO::Socket::INET", "-e", program, address])
     assert done.returncode == 0, done.stderr
-
-
-def _listens(address: str, port: int) -> bool:
-    with socket.socket() as probe:
-        return probe.connect_ex((address, port)) == 0

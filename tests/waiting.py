@@ -55,15 +55,16 @@ def wait_until_started(
     assert process.returncode is None, f"{process.args} has exited with {process.returncode}\n{log()}"
 
 
-def wait_for_port(port: int, address: str = "127.0.0.1", process: subprocess.Popen[Any] | None = None) -> None:
-    def listens() -> bool:
-        with socket.socket() as probe:
-            return probe.connect_ex((address, port)) == 0
+def is_listening(address: str, port: int) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex((address, port)) == 0
 
+
+def wait_for_port(port: int, address: str = "127.0.0.1", process: subprocess.Popen[Any] | None = None) -> None:
     if process:
-        wait_until_started(process, listens)
+        wait_until_started(process, lambda: is_listening(address, port))
     else:
-        eventually(listens, explain=lambda: f"nothing listens on {address}:{port}")
+        eventually(lambda: is_listening(address, port), explain=lambda: f"nothing listens on {address}:{port}")
 
 
 def ends_of_logs(folder: Path) -> str:

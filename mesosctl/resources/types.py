@@ -216,7 +216,7 @@ class Archive(Resource):
     owner: str = "root"
     group: str = "root"
     warm_up: str = ""
-    """A sh command that runs in the background in the newly unpacked folder. Nothing may depend on its success."""
+    """A shell command that runs in the background in the newly unpacked folder. Nothing may depend on its success."""
 
     @property
     def id(self) -> str:

@@ -58,7 +58,7 @@ def _docker_apps(listed: Listing) -> dict[str, AppState]:
 
 
 def _behind(before: Mapping[str, AppState], now: Mapping[str, AppState], ended: Collection[str]) -> list[str]:
-    """The apps that have yet to replace their `ended` tasks, which Marathon lists as running until it is told."""
+    """The apps that have yet to replace their `ended` tasks, which Marathon may still list as running."""
     behind = []
     for id, app in before.items():
         if id in now and any(instance.task in ended for instance in app.instances):

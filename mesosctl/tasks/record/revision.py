@@ -52,7 +52,7 @@ def revised(cluster: Cluster, facts: Mapping[str, Facts], author: Author, *, con
 
 
 def resources(cluster: Cluster, record: Record, host: Host, facts: Facts, *, configures: bool) -> list[Resource]:
-    """What a host needs to have this revision; nothing if it has it. A host that is no longer a server loses it."""
+    """The resources that bring a host up to this revision, or remove the record from a former server."""
     is_server, present = bool(host.roles & identity.SERVERS), facts.record
     desired: list[Resource] = []
     # ZooKeeper's servers have no use for the operators' password, so they only keep it if there is no master.

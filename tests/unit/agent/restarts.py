@@ -17,7 +17,7 @@ from tests.unit.agent_bench import AGENT_ID, Bench
 
 
 class Disk:
-    """A store that writes at once, until it is told to stop: as far as an agent came that was killed."""
+    """A store that writes immediately and can be cut off, to leave what a killed agent would have written."""
 
     def __init__(self, folder: Path, limit: float = float("inf")) -> None:
         self.work_dir = folder

@@ -59,7 +59,7 @@ class Store:
 
 
 class SlowEffects(FakeEffects):
-    """What is to be stored waits until `write`. `launched` and `killed` are told what the master is."""
+    """Effects that store nothing until `write`. `launched` and `killed` receive the calls to the master."""
 
     def __init__(
         self, store: Store, launched: Callable[[Offer.Operation], None], killed: Callable[[str], None]
@@ -241,8 +241,8 @@ class Cluster:
             self._note_wanted()
 
     def succeed(self) -> None:
-        """Another leader, who is told of all tasks that there are. The last died at some point of its writing: what was
-        written may not have been followed by anything."""
+        """Start a new leader, and report all tasks to it. The previous one died while writing, so it may not have
+        acted on what it stored."""
         if self.random.random() < 0.5:
             self.write()
             if self.effects.pending and self.random.random() < 0.5:

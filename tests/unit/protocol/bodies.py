@@ -28,7 +28,7 @@ async def in_pieces(whole: bytes) -> AsyncIterator[bytes]:
 
 
 def damaged(call: Any) -> Iterator[Any]:
-    """The call with each of its parts, one after the other, replaced by what does not belong there."""
+    """Variants of the call, each with one part replaced by an invalid value."""
     for path in _paths(call):
         for odd in (None, "", "x", -1, 0, 1e308, 2**70, True, [], {}, [None], [{}], {"value": ""}, "\x00", "é" * 300):
             changed = copy.deepcopy(call)

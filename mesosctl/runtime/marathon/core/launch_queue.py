@@ -9,7 +9,7 @@ has it as soon as it has loaded them. A launch has four steps:
     enqueue    an instance waits; offers are revived once its app's backoff allows
     match      it fits an offer, and becomes Provisioned in memory
     store      it is written, with the ids of its tasks and its reservation
-    accept     the master is told to reserve and to launch
+    accept     Marathon asks the master to reserve and to launch
 
 Invariants:
 

@@ -15,7 +15,7 @@ Suspended instances are in none of them. Nor are those that were replaced as unr
 
 Invariants:
 
-- An instance is staying from the moment it is queued, and no longer once it is told to stop. So the next call does not
+- An instance counts as staying from when it is queued until Marathon decides to stop it. So the next call does not
   launch or kill for the same reason again.
 - An upgrade kills a serving instance only if the other serving ones and the ready ones make up the minimum. A release
   that never becomes ready therefore stops there. `giving_way` has the exception, for an app without room.
