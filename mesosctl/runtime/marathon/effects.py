@@ -58,7 +58,9 @@ class Effects:
 
     def kill(self, task_id: str, agent_id: str | None, policy: KillPolicy | None) -> None:
         agent = None if agent_id is None else AgentID(agent_id)
-        self._calls.put_nowait(self._scheduler.kill(TaskID(task_id), agent, policy))
+        # If the kill overtook the stored decision and this leader died, the next one would count the task as serving,
+        # and stop others in its place.
+        self._writer.write({}, lambda: self._calls.put_nowait(self._scheduler.kill(TaskID(task_id), agent, policy)))
 
     def revive(self) -> None:
         self._calls.put_nowait(self._scheduler.revive())

@@ -138,7 +138,8 @@ class MarathonEffects(Protocol):
 
     def decline(self, offers: Sequence[Offer], refuse_seconds: float) -> None: ...
 
-    def kill(self, task_id: str, agent_id: str | None, policy: KillPolicy | None) -> None: ...
+    def kill(self, task_id: str, agent_id: str | None, policy: KillPolicy | None) -> None:
+        """Kill a task, once the changes that `persist` has got so far are stored."""
 
     def revive(self) -> None: ...
 

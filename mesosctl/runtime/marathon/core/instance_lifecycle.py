@@ -21,6 +21,7 @@ Invariants:
 - An update is acknowledged only when its consequences are stored. If the leader dies first, the agent repeats it to the
   next one.
 - Goals are stored, but kills and timers are not. `resume` derives them from the goal and the condition.
+- A kill is sent only when the goal is stored, so the next leader knows which instances are leaving.
 """
 
 from __future__ import annotations
