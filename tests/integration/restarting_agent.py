@@ -53,7 +53,7 @@ class Site:
         self.agent.process.wait()
 
     def end(self) -> None:
-        """With all that runs there."""
+        """Stop the agent and all its tasks."""
         try:
             self.master.send(agent_protocol.ShutdownFramework(FRAMEWORK_ID))
             if self.agent.process.poll() is None:

@@ -4,7 +4,7 @@
 #
 # The order is: stop the agent, restart Docker, stop the containers, start the agent.
 # - A stopped agent reports no failure and starts no task, so no replacement shares a volume with its predecessor.
-# - The restart has failed the tasks before their containers stop, so a job that exits with 0 on SIGTERM is no success.
+# - Tasks are marked as failed before their containers stop, so a job that exits with 0 on SIGTERM does not pass as done.
 #
 # T exists until all that is done: `containers` lists those to stop, and `agent` says that the agent has to start again.
 T=$S/docker-tasks
