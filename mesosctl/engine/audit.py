@@ -12,13 +12,14 @@ import json
 import os
 import sys
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
 from mesosctl.engine import lock
 from mesosctl.engine.command import run_command
 from mesosctl.engine.run import Run
+from mesosctl.errors import UsageError
 from mesosctl.model import Cluster, Host
 from mesosctl.model.report import Report, Status
 from mesosctl.model.state import ClusterState
@@ -126,7 +127,26 @@ def joined(own: list[dict[str, Any]], others: list[dict[str, Any]]) -> list[dict
     known = {record["run"]: record for record in own}
     for record in others:
         known[record["run"]] = record | known.get(record["run"], {})
-    return sorted(known.values(), key=lambda record: str(record.get("time", "")))
+    return by_time(known.values())
+
+
+def by_time(entries: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Sort runs and requests, oldest first. Only some times have fractions of a second before their `Z`."""
+    return sorted(entries, key=lambda entry: str(entry.get("time", "")).rstrip("Z"))
+
+
+def of_run(runs: list[dict[str, Any]], run_id: str, cluster: str, *, asked_hosts: bool) -> list[dict[str, Any]]:
+    """The records with this full or short id. Raises UsageError if there is none."""
+    matching = [record for record in runs if run_id in (record["run"], short_id(record["run"]))]
+    if not matching:
+        fix = "" if asked_hosts else "add --all to ask the hosts too"
+        raise UsageError(f"the audit log has no run {run_id} of {cluster}", fix=fix)
+    return matching
+
+
+def short_id(run_id: str) -> str:
+    """The last part of a run's id, as tables show it."""
+    return run_id.rpartition("-")[2]
 
 
 def from_hosts(run: Run) -> list[dict[str, Any]]:

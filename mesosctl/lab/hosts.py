@@ -20,6 +20,7 @@ from mesosctl.distribution.debian import Release
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.lab.docker import DockerEngine, DockerError
 from mesosctl.lab.state import LabState
+from mesosctl.support.atomic_files import write_atomically
 
 START_TIMEOUT = 300.0
 """Seconds until a host must answer over SSH; 5 is usual."""
@@ -57,6 +58,17 @@ class Lab:
     def key(self) -> Path:
         """The private key that every host accepts for root, ops (sudo without password) and opw (sudo with)."""
         return self.state.key
+
+    def copy_inventory(self, path: Path) -> None:
+        """Write the lab's inventory to a file of the user's. Raises MesosctlError."""
+        try:
+            write_atomically(path, self.inventory_text())
+        except OSError as error:
+            raise MesosctlError(
+                f"the lab is up, but its inventory cannot be written: {error.strerror}",
+                where=str(path),
+                fix=f"there is a copy in {self.state.inventory}",
+            ) from error
 
     def inventory_text(self) -> str:
         """The inventory that `up` wrote. Raises LabError if `up` failed before that."""

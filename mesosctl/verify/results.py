@@ -44,6 +44,20 @@ class VerifyResult:
     """Why the host could not be checked."""
 
 
+def outcomes_of(results: Sequence[VerifyResult]) -> list[CheckOutcome]:
+    return [outcome for result in results for outcome in result.outcomes]
+
+
+def count_by_status(results: Sequence[VerifyResult]) -> dict[str, int]:
+    statuses = [outcome.status for outcome in outcomes_of(results)]
+    return {status: statuses.count(status) for status in (PASSED, FAILED, NOT_APPLICABLE)}
+
+
+def have_passed(results: Sequence[VerifyResult]) -> bool:
+    """Whether every host could be checked, and no check has failed."""
+    return not any(result.failure for result in results) and not count_by_status(results)[FAILED]
+
+
 def write_junit(path: Path, cluster: str, results: Sequence[VerifyResult]) -> None:
     """Write JUnit XML: a suite for each host, a case for each check. Raises MesosctlError if that fails."""
     import xml.etree.ElementTree as Xml  # rarely used

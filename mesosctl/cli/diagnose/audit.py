@@ -12,7 +12,7 @@ from mesosctl.cli.common import RunOptions, inventory_option, run_options, table
 from mesosctl.cli.output.summary import exit_code
 from mesosctl.cli.screen import echo, render
 from mesosctl.cli.session import Session
-from mesosctl.engine.audit import from_hosts, joined, records
+from mesosctl.engine.audit import by_time, from_hosts, joined, of_run, records, short_id
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.requests import collect
 from mesosctl.inventory.load import load_inventory
@@ -69,12 +69,12 @@ def audit(
     is_table = options.output == "text" and not run_id
     if needs_requests or (requests is None and is_table and logins.are_used(cluster)):
         logged, is_complete = _requests(inventory, options, last, login, required=needs_requests)
-        entries = sorted(logged if login else [*entries, *logged], key=_time)
+        entries = by_time(logged if login else [*entries, *logged])
         if needs_requests and not is_complete:
             code = ExitCode.FAILED
 
     if run_id:
-        entries = _of_run(entries, run_id, cluster.name, asked_hosts=everyone)
+        entries = of_run(entries, run_id, cluster.name, asked_hosts=everyone)
     entries = entries[-last:]
 
     if run_id:
@@ -96,18 +96,6 @@ def _with_runs_of_hosts(own: list[Entry], session: Session) -> tuple[list[Entry]
     code = exit_code(run.report)
     _name_failures(run.report)
     return entries, code
-
-
-def _time(entry: Entry) -> str:
-    return str(entry.get("time", "")).rstrip("Z")
-
-
-def _of_run(entries: list[Entry], run_id: str, cluster: str, *, asked_hosts: bool) -> list[Entry]:
-    matching = [entry for entry in entries if run_id in (entry["run"], _short(entry["run"]))]
-    if not matching:
-        fix = "" if asked_hosts else "add --all to ask the hosts too"
-        raise UsageError(f"the audit log has no run {run_id} of {cluster}", fix=fix)
-    return matching
 
 
 def _list(entries: list[Entry], *, if_empty: str) -> None:
@@ -157,7 +145,7 @@ def _show(record: Entry) -> None:
 def _row(record: Entry) -> tuple[str, ...]:
     return (
         record.get("time", "")[:16].replace("T", " "),
-        _short(record["run"]),
+        short_id(record["run"]),
         record.get("user", ""),
         record.get("action", ""),
         record["result"],
@@ -171,11 +159,6 @@ def _request_row(request: Entry) -> tuple[str, ...]:
     who = f"{request['login'] or '-'} from {request['address'] or '-'}"
     action = f"{request['service']}: {request['action']} {request['object']}"
     return (request["time"][:16].replace("T", " "), "", who, action, request["result"], "", "", "")
-
-
-def _short(run: str) -> str:
-    """The last part of a run's id, which --run accepts as well."""
-    return run.rpartition("-")[2]
 
 
 def _text(value: Any) -> str:

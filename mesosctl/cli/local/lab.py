@@ -16,7 +16,7 @@ import click
 from mesosctl import lab as labs
 from mesosctl.cli.common import dry_run_option, output_option
 from mesosctl.cli.screen import echo, render, would
-from mesosctl.errors import ExitCode, MesosctlError, UsageError
+from mesosctl.errors import ExitCode, UsageError
 from mesosctl.lab.state import Progress
 from mesosctl.support.text import plural
 
@@ -86,16 +86,7 @@ def up(
         made = labs.up(name, hosts, kind, tell, labs.Release(release))
     text = made.inventory_text()
     if inventory:
-        try:
-            temporary = inventory.with_name(f".{inventory.name}.new")
-            temporary.write_text(text)
-            temporary.replace(inventory)
-        except OSError as error:
-            raise MesosctlError(
-                f"the lab is up, but its inventory cannot be written: {error.strerror}",
-                where=str(inventory),
-                fix=f"there is a copy in {made.state.inventory}",
-            ) from error
+        made.copy_inventory(inventory)
     render(
         made, output, text=partial(_show_new, inventory), document=lambda made: {**_described(made), "inventory": text}
     )

@@ -26,7 +26,7 @@ from mesosctl.facts import Facts
 from mesosctl.inspection.check import CHECKS, check_of, repair
 from mesosctl.operations.base import Outcome, Plan, StepsOperation
 from mesosctl.operations.runner import Performed
-from mesosctl.operations.setup.preflight import check_hosts
+from mesosctl.operations.setup.preflight import check_hosts, have_passed
 from mesosctl.problems import Problem, Severity, merged
 from mesosctl.support.text import host_list, plural
 
@@ -61,7 +61,7 @@ def check(inventory: Path, bundle: Path | None, fix: bool, dry_run: bool, yes: b
             return code
         findings, _ = _look(session)
     render(findings, options.output, text=partial(_show, session), document=partial(_document, session))
-    return ExitCode.OK if _passed(findings) else ExitCode.FAILED
+    return ExitCode.OK if have_passed(findings) else ExitCode.FAILED
 
 
 class RepairView(ReportView[Plan, Outcome]):
@@ -79,14 +79,10 @@ def _hosts(findings: Sequence[Problem]) -> list[str]:
     return list(dict.fromkeys(host for finding in findings for host in finding.hosts))
 
 
-def _passed(findings: Sequence[Problem]) -> bool:
-    return all(finding.severity is not Severity.ERROR for finding in findings)
-
-
 def _document(session: Session, findings: Sequence[Problem]) -> dict[str, object]:
     return {
         "cluster": session.cluster.name,
-        "ok": _passed(findings),
+        "ok": have_passed(findings),
         "findings": [_as_finding(finding) for finding in findings],
     }
 
@@ -110,7 +106,7 @@ def _show(session: Session, findings: Sequence[Problem]) -> None:
     if counts[Severity.OK] < len(findings):
         echo("\nFor more about a check: mesosctl explain ID")
     hosts = len(_hosts(findings))
-    word, colour = ("passed", "green") if _passed(findings) else ("failed", "red")
+    word, colour = ("passed", "green") if have_passed(findings) else ("failed", "red")
     verdict = click.style(word, fg=colour, bold=True)
     told = f"{plural(counts[Severity.ERROR], 'error')}, {plural(counts[Severity.WARNING], 'warning')}"
     echo(f"\ncheck {session.cluster.name}: {verdict}; {told} on {plural(hosts, 'host')}")

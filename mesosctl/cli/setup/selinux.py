@@ -17,12 +17,9 @@ from mesosctl.cli.output.summary import exit_code, failures_document
 from mesosctl.cli.screen import Fields, echo, render
 from mesosctl.cli.session import Session
 from mesosctl.engine.run import Run
-from mesosctl.engine.step import Step
 from mesosctl.errors import ExitCode
 from mesosctl.model import SelinuxMode
-from mesosctl.operations.base import StepsOperation
-from mesosctl.tasks import Stage
-from mesosctl.tasks import selinux as component
+from mesosctl.operations.setup.selinux import set_selinux
 
 MODES = [mode.value for mode in SelinuxMode if mode is not SelinuxMode.UNMANAGED]
 
@@ -87,6 +84,4 @@ def set_(mode: str | None, inventory: Path, dry_run: bool, diff: bool, yes: bool
         echo(f"the inventory declares {session.cluster.selinux}: the next bootstrap will restore that", err=True)
         session.catch_up(only_if_behind=True)  # later it would read the inventory again, and lose this mode
         session.context = replace(session.context, cluster=replace(session.cluster, selinux=wanted))
-    step = Step(Stage("selinux", "SELinux", ("selinux",)), component.resources)
-    operation = StepsOperation(action="selinux set", steps=[step], question=f"Set SELinux to {wanted}?")
-    return session.perform(operation, ReportView(session, diff=diff), yes=yes, dry_run=dry_run)
+    return session.perform(set_selinux(wanted), ReportView(session, diff=diff), yes=yes, dry_run=dry_run)

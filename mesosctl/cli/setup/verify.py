@@ -22,7 +22,16 @@ from mesosctl.cli.screen import echo, render
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.model import Role
-from mesosctl.verify.results import FAILED, NOT_APPLICABLE, PASSED, CheckOutcome, VerifyResult, write_junit
+from mesosctl.verify.results import (
+    FAILED,
+    NOT_APPLICABLE,
+    PASSED,
+    VerifyResult,
+    count_by_status,
+    have_passed,
+    outcomes_of,
+    write_junit,
+)
 
 MARKS = {
     PASSED: click.style("ok", fg="green"),
@@ -85,7 +94,7 @@ def verify(
     render(findings, options.output, text=show, document=partial(_document, session.cluster.name))
     if junit:
         write_junit(junit, session.cluster.name, findings)
-    return ExitCode.OK if _holds(findings) else ExitCode.FAILED
+    return ExitCode.OK if have_passed(findings) else ExitCode.FAILED
 
 
 def _look(session: Session, role: Role | None, words: str, folders: tuple[Path, ...]) -> list[VerifyResult]:
@@ -111,29 +120,14 @@ def _look(session: Session, role: Role | None, words: str, folders: tuple[Path, 
     return sorted(findings, key=lambda finding: order.get(finding.host, len(order)))
 
 
-def _outcomes(findings: Sequence[VerifyResult]) -> list[CheckOutcome]:
-    return [outcome for finding in findings for outcome in finding.outcomes]
-
-
-def _holds(findings: Sequence[VerifyResult]) -> bool:
-    return not any(finding.failure for finding in findings) and all(
-        check.status != FAILED for check in _outcomes(findings)
-    )
-
-
 def _document(cluster: str, findings: Sequence[VerifyResult]) -> dict[str, object]:
     return {
         "cluster": cluster,
-        "ok": _holds(findings),
-        "counts": _counts(findings),
-        "promises": [asdict(check) for check in _outcomes(findings)],
+        "ok": have_passed(findings),
+        "counts": count_by_status(findings),
+        "promises": [asdict(check) for check in outcomes_of(findings)],
         "failures": {finding.host: asdict(finding.failure) for finding in findings if finding.failure},
     }
-
-
-def _counts(findings: Sequence[VerifyResult]) -> dict[str, int]:
-    outcomes = _outcomes(findings)
-    return {status: sum(check.status == status for check in outcomes) for status in MARKS}
 
 
 def _show(cluster: str, findings: Sequence[VerifyResult], *, verbose: bool) -> None:
@@ -141,7 +135,7 @@ def _show(cluster: str, findings: Sequence[VerifyResult], *, verbose: bool) -> N
     width = max(len(finding.host) for finding in findings)
     for finding in findings:
         _show_place(finding, width, verbose=verbose)
-    counts = _counts(findings)
+    counts = count_by_status(findings)
     verdict = click.style("passed", fg="green", bold=True)
     counted = ", ".join(f"{counts[status]} {word}" for status, word in WORDS.items())
     unasked = sum(bool(finding.failure) for finding in findings)
@@ -156,7 +150,7 @@ def _show(cluster: str, findings: Sequence[VerifyResult], *, verbose: bool) -> N
 
 
 def _show_place(finding: VerifyResult, width: int, *, verbose: bool) -> None:
-    counts = _counts([finding])
+    counts = count_by_status([finding])
     said = f"{counts[PASSED]} of {counts[PASSED] + counts[FAILED]} checks passed"
     if finding.failure:
         said = click.style(f"not checked: {finding.failure.message}", fg="red")

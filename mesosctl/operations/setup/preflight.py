@@ -45,6 +45,11 @@ def check_hosts(context: Context) -> Preflight:
     return Preflight([source.finding(result) for result in results] if source else results, run.facts)
 
 
+def have_passed(results: Sequence[Problem]) -> bool:
+    """Whether no check has failed. Warnings do not count."""
+    return all(result.severity is not Severity.ERROR for result in results)
+
+
 def new_hosts_are_fit(context: Context) -> None:
     """The hosts that have no services yet must pass, unless the operator accepts a check's id.
 
