@@ -111,6 +111,8 @@ def _shortfalls(
 def _shortfall(before: AppState, now: AppState) -> Shortfall | None:
     if now.crash_loop:  # between two crashes it may look ready
         return Shortfall(now.cause)
+    if now.diagnosis and now.diagnosis.absent_hosts:  # their tasks look ready, but that is only the last known state
+        return Shortfall(now.cause)
     if now.ready_count < before.wanted:
         counts = f"{now.ready_count} of {plural(before.wanted, 'instance')} ready"
         return Shortfall(f"{counts}: {now.cause}" if now.cause else counts)

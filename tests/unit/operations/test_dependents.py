@@ -97,6 +97,12 @@ def test_an_app_that_keeps_crashing_does_not_count_as_running(workload):
         run(Change(lambda: workload.apps["/db"]["diagnosis"].update(loop)))
 
 
+def test_a_task_whose_agent_has_not_returned_after_a_failover_does_not_count_as_running(workload):
+    absent = {"status": "waiting", "message": "it ran on a2", "absentHosts": ["a2"]}
+    with pytest.raises(MesosctlError, match="/db: it ran on a2"):
+        run(Change(lambda: workload.apps["/db"]["diagnosis"].update(absent)))
+
+
 def test_an_operation_fails_if_a_url_is_no_longer_served(workload):
     url = workload.apps["/web"]["diagnosis"]["urls"][0]
     with pytest.raises(MesosctlError, match=r"/web: https://shop\.apps\.example/: why"):
