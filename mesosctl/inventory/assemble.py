@@ -166,6 +166,7 @@ def _host(name: str, given: dict[str, Any], ssh: Ssh, zookeeper_id: int | None, 
         roles=frozenset(given.get("roles", ())),
         ssh=ssh,
         host_keys=given.get("host_keys") or stored.lookup((address, name), ssh.port),
+        has_pinned_keys=bool(given.get("host_keys")),
         zookeeper_id=zookeeper_id,
     )
 

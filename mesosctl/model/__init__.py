@@ -150,6 +150,8 @@ class Host:
     ssh: Ssh = Ssh()
     host_keys: tuple[str, ...] = ()
     """Public host keys pinned in the inventory or stored by `hosts trust`: `ssh-ed25519 AAAA…`."""
+    has_pinned_keys: bool = False
+    """Whether `host_keys` come from the inventory."""
     zookeeper_id: int | None = None
     """`myid`, 1-255. Set for every host with the role zookeeper, None otherwise."""
     attributes: Mapping[str, str] = field(default_factory=_nothing, hash=False)

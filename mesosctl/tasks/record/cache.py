@@ -52,7 +52,7 @@ def keep(cluster: Cluster, record: Record) -> None:
         if read_cached(state) != record:
             write_private(state.learned, learned.as_text(record.learned))
             write_private(state.record, f"{format_record(record)}\n")
-        _add_lines(state.known_hosts, _unknown_keys(record, KnownHosts(state.known_hosts)))
+        _add_lines(state.known_hosts, _unknown_keys(cluster, record, KnownHosts(state.known_hosts)))
         _add_lines(state.inventories, [os.path.realpath(cluster.path)])
         state.imported.unlink(missing_ok=True)
 
@@ -96,13 +96,15 @@ def machine(cluster: Cluster, *, create: bool = False) -> str:
     return "".join(lines_of(state.machine))
 
 
-def _unknown_keys(record: Record, known: KnownHosts) -> list[str]:
+def _unknown_keys(cluster: Cluster, record: Record, known: KnownHosts) -> list[str]:
     """Lines for known_hosts. A key that this machine already has for a host is never replaced."""
+    # A copy of a pinned key would outlive a correction of the inventory, and messages would name the wrong place.
+    pinned = {host.address for host in cluster.hosts if host.has_pinned_keys}
     lines = []
     for member in record.members:
         names = dict.fromkeys((member.address, member.name))
         port = int(member.settings.get("ssh", {}).get("port", 22))
-        if not any(known.entries(name, port) for name in names):
+        if member.address not in pinned and not any(known.entries(name, port) for name in names):
             # Not under its name, which a copy of the inventory gives to another host.
             lines += [f"{known_name(member.address, port)} {key}" for key in member.host_keys]
     return lines

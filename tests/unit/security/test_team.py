@@ -61,6 +61,15 @@ def test_a_clone_changes_nothing_installs_no_key_and_learns_the_password(team):
     assert not team.ci.state.operator_key.exists()
 
 
+def test_a_pinned_host_key_stays_in_the_inventory_alone(team):
+    key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI" + "A" * 43
+    host = f"{{address: 192.0.2.17, roles: [zookeeper, master, agent], host_keys: [{key}]}}"
+    team.ben.check_out(f"name: shop\nhosts:\n  s7: {host}\n")
+    team.ben.run("bootstrap -y")
+    assert key in team.ben.state.record.read_text()
+    assert not team.ben.state.known_hosts.exists()
+
+
 def test_no_private_key_is_shared_and_agents_have_neither_record_nor_passwords(team):
     files = team.hosts.files("s1")
     assert "PRIVATE KEY" not in files[RECORD] + files[PASSWORDS]
