@@ -98,8 +98,8 @@ def test_a_disk_with_a_volume_cannot_be_dropped(cluster):
         refusal = refusal_of_bootstrap(cluster)
     finally:
         cluster.edit(lambda document: document["host_settings"]["east"].update(disks=DISKS))
-    assert "disk (mount /mnt/db): 64 -> none given" in refusal
-    assert "Copy the data of its persistent volumes first" in refusal
+    assert "the agent would lose /mnt/db, where it has persistent volumes [agent-identity]" in refusal
+    assert "keep that disk and its type" in refusal
 
 
 def test_an_agent_waits_for_its_disk_instead_of_offering_an_empty_one(cluster):

@@ -1,6 +1,6 @@
 """The checks of changed agents that need the master: what is in use on them, and whether they are drained.
 
-The safety checks have already refused what would lose tasks or volumes, so a run continues if no master answers. It may
+The safety checks refuse what would lose tasks or volumes, so a run continues if no master answers. It may
 be the run that repairs them.
 """
 
@@ -59,6 +59,9 @@ def change_of(cluster: Cluster, host: Host, facts: Facts) -> ChangedAgent | None
     detected = {name for name in DETECTED if name not in declared}
     # Setting only `mem(db)` also ends the detection of unreserved memory.
     names = sorted({*before, *now, *DETECTED} - detected) if before != now else []
+    # A safety check refuses the loss of these disks, and its advice is about their data.
+    with_volumes = agent_identity.reserved_disks(facts)
+    names = [name for name in names if name in now or offered.disk_path(name) not in with_volumes]
     amounts = {name: now.get(name, "") for name in names if name not in before or before[name] != now.get(name)}
     change = ChangedAgent(host, agent_identity.reconfiguration(cluster, host, facts, flags), amounts)
     return change if amounts or change.must_be_drained else None
