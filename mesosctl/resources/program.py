@@ -156,7 +156,7 @@ def _for_checking(item: Resource, mode: Mode) -> Resource:
         return replace(item, proxy=())
     if isinstance(item, Service):
         ready = item.ready if mode.before_writing and item.start else ""
-        return replace(item, ready=ready, needs="", member=item.member if mode.only_restarts else "")
+        return replace(item, ready=ready, needs="")
     return item
 
 

@@ -201,7 +201,7 @@ service() {
 		systemctl daemon-reload
 		unit "$2" "$3"
 	fi
-	if [ -n "$9" ] && [ -n "${only_restarts-}" ]; then
+	if [ -n "$9" ] && [ "$w" = 0 ]; then
 		_member=
 		[ -z "$active$_others" ] || _member=$( (eval "$9") 2>/dev/null)
 		say "$1" member "$_member"
