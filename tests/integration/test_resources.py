@@ -443,7 +443,7 @@ def test_service_restarts_only_when_what_it_reads_changed(box: Box) -> None:
         assert process() == first
         plan = box.run(service_example("2"), PLAN)
         assert plan.results[2].message == "restart"
-        assert box.run(service_example("2"), RESTARTS).members == {2: "leader"}
+        assert plan.members == box.run(service_example("2"), RESTARTS).members == {2: "leader"}
         assert not is_restart_foreseen(service_example("1")[0])
         assert is_restart_foreseen(service_example("2")[0])
         # an interrupted run wrote the file and did not come to the service
