@@ -66,17 +66,19 @@ def image() -> Image:
             FOLDER.mkdir(mode=0o700, exist_ok=True)
             for outdated in FOLDER.iterdir():
                 discard(outdated) if outdated.is_dir() else outdated.unlink()
-            _build(docker, base, found)
+            _build(base, found)
         return found
 
 
-def _build(docker: DockerEngine, base: str, made: Image) -> None:
+def _build(base: str, made: Image) -> None:
     recipe = f"FROM {base}\nRUN {INSTALL}\n".encode()
-    _run(docker.command("build", "--network", "host", "--force-rm", "--tag", TAG, "-"), recipe)
     with TemporaryDirectory(dir=FOLDER, prefix="root-") as folder:
         root = Path(folder, "root")
         root.mkdir()
-        _unpack(docker, root)
+        with locked("labs", lambda: None):  # the last lab to go would stop the engine
+            docker = engine(lambda text: None)
+            _run(docker.command("build", "--network", "host", "--force-rm", "--tag", TAG, "-"), recipe)
+            _unpack(docker, root)
         _run(["cp", "--recursive", f"{MODULES}/.", str(root / "usr/lib/modules")])
         for name in (SETUP, BOOT):
             _run(["install", "-m", "755", str(name), str(root / "usr/local/sbin" / name.name)])
