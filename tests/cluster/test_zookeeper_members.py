@@ -65,9 +65,10 @@ def test_an_app_outlives_every_change_of_zookeeper(cluster: Cluster, tmp_path: P
 
     servers("h1", **place)
     refused = cluster.mesosctl("bootstrap", "--yes", expect=ExitCode.REFUSED)
-    assert "keep them in the inventory" in refused.stderr, "nobody could stop the others"
+    assert refused.stderr.count("[server-removed]") == 2, "nobody could stop the others"
     servers("h1", "h2", **place)
-    cluster.mesosctl("bootstrap", "--yes")
+    cluster.sh("h3", "systemctl stop zookeeper")
+    cluster.mesosctl("bootstrap", "--yes", "--accept", "server-removed")
     eventually(kept)
     servers(*names, **place)  # the third comes back, with its former data
     cluster.mesosctl("bootstrap", "--yes")
