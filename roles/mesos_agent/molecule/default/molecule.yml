@@ -26,7 +26,7 @@ provisioner:
     group_vars:
       all:
         scenario_lab: mol-mesos-agent
-        scenario_tests: "agent"
+        scenario_tests: "agent and not proxy" # the role proxy, which is not played here, gives the agent its proxy
         scenario_before: [ssh_keys, docker, zookeeper, mesos_master]
 verifier:
   name: ansible
