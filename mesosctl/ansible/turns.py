@@ -78,6 +78,11 @@ def turns(
     for name, member in members.items():
         if member.obstacle:
             raise _refusal(name, rolling.left_alone(member.obstacle))
+    if sum(member.ends_tasks for member in members.values()) > 1:
+        raise RefusedError(
+            "Docker was not restarted: that ends tasks on several agents, and the roles cannot wait for their apps",
+            fix="run `mesosctl bootstrap`, or the playbook with --limit for one agent at a time",
+        )
     return [{"hosts": list(names), "wait": True} for names in rolling.turns(members)]
 
 

@@ -52,9 +52,10 @@ class Dependents:
             return
         if afresh or not self._is_asked:
             self._ask(with_jobs=False)
-        if self._listing is None and listing.has_run(self.context):
+        is_silent = self._listing is None and listing.has_run(self.context)
+        if is_silent:
             self.context.events.warn("note: Marathon does not answer, so its apps will not be checked afterwards")
-        if self._listing and self._listing.apps:
+        if is_silent or (self._listing and self._listing.apps):
             self.context.ledger.watch_apps = self._watch_restart
 
     def await_working(self) -> None:
@@ -72,6 +73,9 @@ class Dependents:
     def _watch_restart(self, run: Run, host: Host, restart: Callable[[], None]) -> HostFailure | None:
         from mesosctl.operations.dependents import docker_tasks  # imports Marathon's model
 
+        if self._listing is None and not run.facts[host.name].mesos.tasks:
+            restart()  # a stopped cluster needs no Marathon for this
+            return None
         marathons = listing.marathon_hosts(self.context, without=self.lost)
         return docker_tasks.restart_and_wait(marathons, run, host, restart)
 

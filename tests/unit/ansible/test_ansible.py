@@ -241,6 +241,16 @@ def test_a_restart_that_would_do_harm_ends_the_play(stage: str, looks: list[dict
         turns(looks, stage, ENSEMBLE if stage == "zookeeper" else [])
 
 
+def test_a_play_ends_the_tasks_of_only_one_agent() -> None:
+    pytest.importorskip("ansible")
+    from mesosctl.ansible.turns import turns
+
+    looks = [{"host": name, "member": {"mode": "", "restarts": True, "ends_tasks": True}} for name in ("a1", "a2")]
+    assert turns(looks[:1], "packages") == [{"hosts": ["a1"], "wait": True}]
+    with pytest.raises(RefusedError, match="ends tasks on several agents"):
+        turns(looks, "packages")
+
+
 def test_hosts_without_changes_have_no_turn() -> None:
     pytest.importorskip("ansible")
     from mesosctl.ansible.turns import turns

@@ -15,7 +15,8 @@ from mesosctl.model.state import ClusterState
 from mesosctl.operations.access import secure
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan
 from mesosctl.operations.context import Context
-from mesosctl.operations.dependents import after
+from mesosctl.operations.dependents import after, docker_tasks, listing
+from mesosctl.operations.dependents.rule import Dependents
 from mesosctl.operations.dependents.uses import Uses
 from mesosctl.operations.runner import perform
 from mesosctl.operations.upgrade import steps as upgrade
@@ -208,3 +209,14 @@ def test_a_rotation_can_pause_while_both_authorities_are_valid(workload, cli, mo
     assert "[lost-authority]" in cli("secure --rotate -y", 4).err
     cli("secure --rotate -y --accept lost-authority")
     assert vault.read(state).generations == (new,)
+
+
+@pytest.mark.parametrize(("tasks", "restarts"), [(("web.1",), 0), ((), 1)])
+def test_docker_keeps_its_tasks_if_marathon_was_silent_from_the_start(monkeypatch, tasks, restarts):
+    monkeypatch.setattr(listing, "has_run", lambda context: True)
+    monkeypatch.setattr(listing, "marathon_hosts", lambda context, without: [])
+    monkeypatch.setattr(docker_tasks, "wait_until", lambda condition, **_: condition())
+    context, host, restart = Mock(ledger=Mock(watch_apps=None)), Mock(), Mock()
+    Dependents(context, Impact(), ()).note_working(afresh=True)
+    failure = context.ledger.watch_apps(Mock(facts={host.name: Mock(mesos=Mock(tasks=tasks))}), host, restart)
+    assert (restart.call_count, bool(failure)) == (restarts, not restarts)
