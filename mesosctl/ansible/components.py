@@ -24,6 +24,7 @@ from mesosctl.model.report import Result, Status
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
 from mesosctl.operations import completion, record
+from mesosctl.operations.agents import agent_changes
 from mesosctl.operations.parts import package_removals
 from mesosctl.operations.refusals import refuse
 from mesosctl.problems.accepted import Accepted
@@ -34,6 +35,7 @@ from mesosctl.settings.mask import Mask
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.components import removing_lost_roles
+from mesosctl.tasks.identity import SERVERS
 from mesosctl.tasks.proxy import tools as proxy
 from mesosctl.tasks.record import cache, revision
 from mesosctl.tasks.safety_checks import identity, membership
@@ -195,6 +197,7 @@ class HostComponents:
         facts = package_removals.with_packages(cluster, host, facts, self._execute, installed)
         facts = with_occupants(cluster, host, facts, self._execute)
         refuse(safety_checks.judge(safety_checks.of_bootstrap(), self._survey(facts)), self._accepted)
+        refuse(agent_changes.refusals_without_master(cluster, host, facts))
         return facts
 
     def _for_run(self, names: Sequence[str], facts: Facts, *, write: bool) -> Cluster:
@@ -222,6 +225,8 @@ class HostComponents:
 
     def _revised(self, cluster: Cluster, names: Sequence[str], facts: Facts, *, write: bool) -> Cluster:
         """Return the cluster with the record's next revision. It is cached first, so that all servers get the same."""
+        if cluster.record and not cluster.record.revision and not self._host.roles & SERVERS:
+            return cluster  # the servers may have a record that this machine has not seen, with another id
         revised = record.next_revision(cluster, {self._host.name: facts}, names, write=write)
         if revised and write:
             cache.keep(cluster, revised)

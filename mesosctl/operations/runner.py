@@ -15,7 +15,8 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory import naming
 from mesosctl.model import Host, origins
 from mesosctl.model.report import HostReport, Report, new_run_id
-from mesosctl.operations import membership
+from mesosctl.operations import hooks, membership
+from mesosctl.operations.agents import agent_changes
 from mesosctl.operations.base import Operation, Outcome, P, Plan, R
 from mesosctl.operations.context import Context, Ledger
 from mesosctl.operations.dependents.rule import Dependents
@@ -106,6 +107,8 @@ def _check(operation: Operation[P, R], plan: P, context: Context) -> Dependents:
         operation.check(plan, context)
         for change in plan.changes:
             change.check()
+            if change.installs and any(step.stage.name == hooks.CONFIGURE for step in change.steps):
+                refuse(agent_changes.refusals(change.context), context.accepted)
         dependents.check()
     return dependents
 

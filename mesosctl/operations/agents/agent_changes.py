@@ -1,6 +1,6 @@
 """The checks of changed agents that need the master: what is in use on them, and whether they are drained.
 
-The safety checks refuse what would lose tasks or volumes, so a run continues if no master answers. It may
+The safety checks have already refused what would lose tasks or volumes, so a run continues if no master answers. It may
 be the run that repairs them.
 """
 
@@ -15,9 +15,9 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.context import Context
 from mesosctl.problems import Problem, merged
 from mesosctl.tasks.mesos import agent_identity, offered
-from mesosctl.tasks.mesos.agent_identity import DETECTED, Fate, Reconfiguration
+from mesosctl.tasks.mesos.agent_identity import DETECTED, Changes, Fate, Reconfiguration
 from mesosctl.tasks.mesos.configuration import agent_flags
-from mesosctl.tasks.safety_checks.agents import not_drained
+from mesosctl.tasks.safety_checks.agents import IDENTITY, not_drained
 
 if TYPE_CHECKING:
     from mesosctl.clients.master import Agent
@@ -49,6 +49,30 @@ def refusals(context: Context) -> list[Problem]:
     return merged(problem for change in changed for problem in objections(context.cluster, change, agents))
 
 
+def refusals_without_master(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
+    """For the Ansible roles, which cannot find out how much of a resource is in use."""
+    reduced = [change for change in differences(cluster, host, facts).other if change.startswith("resource ")]
+    if reduced and (facts.mesos.tasks or agent_identity.holds_volumes(facts)):
+        text = f"its tasks and volumes may need what the agent would lose: {'; '.join(reduced)}"
+        yield Problem(IDENTITY, (host.name,), text, "make this change with `mesosctl bootstrap`, which asks the master")
+
+
+def refusals_before_upgrade(context: Context) -> Iterator[Problem]:
+    """For a run that configures agents but leaves them another release, which may not take the change."""
+    for host in context.limit.hosts:
+        if (facts := context.facts.get(host.name)) and differences(context.cluster, host, facts) != Changes():
+            text = "the agent has another release, which may not start with new resources, attributes or names"
+            yield Problem(IDENTITY, (host.name,), text, "leave the stages out of --limit, so that it is upgraded too")
+
+
+def differences(cluster: Cluster, host: Host, facts: Facts) -> Changes:
+    """How the inventory would change an agent that has run. Flags that it has rejected can always be undone."""
+    agent = facts.mesos.agent
+    if not (host.has(Role.AGENT) and agent and agent.started) or agent.rejected:
+        return Changes()
+    return agent_identity.compare(agent.flags, agent_flags(cluster, host, facts))
+
+
 def change_of(cluster: Cluster, host: Host, facts: Facts) -> ChangedAgent | None:
     """None if the master need not be asked about this agent."""
     if not (facts.mesos.agent and facts.mesos.agent.started):
@@ -59,9 +83,6 @@ def change_of(cluster: Cluster, host: Host, facts: Facts) -> ChangedAgent | None
     detected = {name for name in DETECTED if name not in declared}
     # Setting only `mem(db)` also ends the detection of unreserved memory.
     names = sorted({*before, *now, *DETECTED} - detected) if before != now else []
-    # A safety check refuses the loss of these disks, and its advice is about their data.
-    with_volumes = agent_identity.reserved_disks(facts)
-    names = [name for name in names if name in now or offered.disk_path(name) not in with_volumes]
     amounts = {name: now.get(name, "") for name in names if name not in before or before[name] != now.get(name)}
     change = ChangedAgent(host, agent_identity.reconfiguration(cluster, host, facts, flags), amounts)
     return change if amounts or change.must_be_drained else None

@@ -50,8 +50,9 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
             )
 
             new_hosts_are_fit(context)
-        if context.limit.stages is None or hooks.CONFIGURE in context.limit.stages:
-            refuse(agent_changes.refusals(context), context.accepted)
+        only_configures = hooks.CONFIGURE in (context.limit.stages or ()) and not _installs(context)
+        if only_configures and implicit.is_possible(context):
+            refuse(agent_changes.refusals_before_upgrade(context), context.accepted)
         if any("proxy" in step.stage.components for step in plan.steps):
             proxy.review(context, command="bootstrap", overrides=context.preview)
 

@@ -88,7 +88,7 @@ def _why_no_canary(context: Context, pending: set[tuple[str, str]]) -> str:
     if context.limit.stages is not None:
         return "--limit selects stages"
     if upgrade.beyond_versions(cluster, context.facts):
-        return "the inventory also changes roles, members or directories"
+        return "the inventory also changes roles, members, directories or what agents offer"
     if tls.phases(tls.as_found(cluster, context.facts), context.facts) or any(
         _changes_shared(context, host, pending) for host in context.limit.hosts
     ):

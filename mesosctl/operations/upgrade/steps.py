@@ -22,6 +22,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import MesosKind
+from mesosctl.operations.agents import agent_changes
 from mesosctl.operations.upgrade.package_versions import SOFTWARE, HostPackages, Versions, look, turn
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, File, FileReverted, Packages, Resource, Service
@@ -221,6 +222,7 @@ def beyond_versions(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
             if component.stage in _STAGES and component.service not in host_facts.enabled
         ]
         reasons += [f"{name}: {', '.join(new)} not installed yet"] if new else []
+        reasons += [f"{name}: {change}" for change in agent_changes.differences(cluster, host, host_facts).other]
     return reasons
 
 

@@ -13,6 +13,7 @@ from mesosctl.ansible.components import Done, HostComponents
 from mesosctl.facts import Facts, assumed
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Role
+from mesosctl.model.state import ClusterState
 
 OLD_SYSTEM = replace(assumed("redhat"), os_version="8.10")
 
@@ -27,11 +28,19 @@ def inventory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return path
 
 
-def role(inventory: Path, host: str, facts: Facts, monkeypatch: pytest.MonkeyPatch, *, write: bool = True) -> Done:
+def role(
+    inventory: Path,
+    host: str,
+    facts: Facts,
+    monkeypatch: pytest.MonkeyPatch,
+    *,
+    write: bool = True,
+    component: str = "limits",
+) -> Done:
     monkeypatch.setattr(components, "gather", lambda *_, **__: facts)
     monkeypatch.setattr(components, "with_occupants", lambda *_: facts)
     on_host = HostComponents(lambda: load_inventory(inventory), host, Mock(), Mock())
-    return on_host.apply(["limits"], write=write, diff=False, step_timeout=60)
+    return on_host.apply([component], write=write, diff=False, step_timeout=60)
 
 
 def test_a_playbook_names_the_cluster_and_check_mode_does_not(inventory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -49,3 +58,11 @@ def test_a_default_that_one_host_cannot_have_is_left_out_only_there(
     assert any(note.startswith("left out on 192.0.2.2") for note in notes)
     role(inventory, "192.0.2.3", assumed("debian"), monkeypatch)
     assert [host.name for host in load_inventory(inventory).with_role(Role.NAMES)] == ["192.0.2.3"]
+
+
+def test_only_a_server_begins_the_record(inventory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    role(inventory, "192.0.2.2", assumed("debian"), monkeypatch, component="identity")
+    record = ClusterState(load_inventory(inventory).state_dir).record
+    assert not record.exists()
+    role(inventory, "192.0.2.1", assumed("debian"), monkeypatch, component="identity")
+    assert record.exists()

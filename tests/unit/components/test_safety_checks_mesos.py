@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -34,8 +35,14 @@ from mesosctl.model import (
     Zookeeper,
 )
 from mesosctl.model.distribution import MesosPackages, MesosTarball
-from mesosctl.operations.agents.agent_changes import change_of, objections
+from mesosctl.operations.agents.agent_changes import (
+    change_of,
+    objections,
+    refusals_before_upgrade,
+    refusals_without_master,
+)
 from mesosctl.operations.recovery.restore import check_login
+from mesosctl.operations.upgrade.steps import beyond_versions
 from mesosctl.problems import Problem
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.mesos.agent_identity import renewal
@@ -526,3 +533,20 @@ def test_an_empty_agent_must_also_be_drained_for_a_new_port(drained: bool, refus
     assert change
     listed = agent_from({"hostname": "a1", "deactivated": drained})
     assert [problem.id for problem in objections(made, change, [listed])] == refused
+
+
+def with_memory(amount: str) -> Cluster:
+    return cluster(AGENT, mesos=Mesos(agent=MesosAgent(resources={"mem": amount})))
+
+
+@pytest.mark.parametrize(("amount", "tasks", "refused"), [("64", TASKS, 1), ("64", (), 0), ("9000", TASKS, 0)])
+def test_the_roles_reduce_no_busy_agent(amount, tasks, refused):
+    facts = in_place(with_memory("8192"), "a1", tasks=tasks)
+    assert len(list(refusals_without_master(with_memory(amount), AGENT, facts))) == refused
+
+
+def test_an_earlier_release_never_meets_a_changed_agent():
+    facts = {"a1": in_place(with_memory("8192"), "a1")}
+    assert "a1: resource mem: 8192 -> 64" in beyond_versions(with_memory("64"), facts)
+    context = Mock(cluster=with_memory("9000"), facts=facts, limit=Mock(hosts=[AGENT]))
+    assert [problem.id for problem in refusals_before_upgrade(context)] == ["agent-identity"]
