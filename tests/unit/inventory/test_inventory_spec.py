@@ -44,7 +44,7 @@ NOT_DECLARED = {
         "secret_keys",
     },
     "Clusterd": {"repository"},
-    "Host": {"name", "certificate", "key", "with_names", "left_out", "origins"},
+    "Host": {"has_pinned_keys", "name", "certificate", "key", "with_names", "left_out", "origins"},
     "Mail": {"sender"},
     "Zookeeper": {"other_logins", "tls_phase"},
 }
