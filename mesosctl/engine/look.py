@@ -117,7 +117,8 @@ class Look:
             return
         sections |= {later: self._resources(host, later, basis) for later in self._open_after(host, first, cluster)}
         mode = Mode(write=False, before_writing=True) if self._mode.write else self._mode
-        resources = [_without_member(item) for item in chain.from_iterable(sections.values())]
+        mode = replace(mode, asks_members=False)  # a stage asks them just before it restarts any
+        resources = list(chain.from_iterable(sections.values()))
         reader, error = run.look(host, self._steps[first].stage.name, resources, mode, self._notified[host.name])
         if self._mode.write and reader.failed:
             error = None  # an earlier stage may remove the cause; if not, the visit fails
@@ -144,11 +145,6 @@ class Look:
         self._notified[host.name] |= finding.notified
         if finding.error:
             raise finding.error
-
-
-def _without_member(item: Resource) -> Resource:
-    """A look need not ask a service whether it leads: a stage does that just before it restarts any."""
-    return replace(item, member="") if isinstance(item, Service) else item
 
 
 def _findings(

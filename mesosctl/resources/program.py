@@ -88,6 +88,8 @@ class Mode:
     Others may be reported as up to date."""
     before_writing: bool = False
     """A dry run that decides where to write. It also finds the services that a run would have to wait for."""
+    asks_members: bool = True
+    """Whether a dry run asks voting services for their state. One that orders restarts must, or all go at once."""
 
 
 PLAN = Mode(write=False, diff=True)
@@ -156,7 +158,7 @@ def _for_checking(item: Resource, mode: Mode) -> Resource:
         return replace(item, proxy=())
     if isinstance(item, Service):
         ready = item.ready if mode.before_writing and item.start else ""
-        return replace(item, ready=ready, needs="")
+        return replace(item, ready=ready, needs="", member=item.member if mode.asks_members else "")
     return item
 
 
