@@ -216,7 +216,7 @@ class Archive(Resource):
     owner: str = "root"
     group: str = "root"
     warm_up: str = ""
-    """A shell command that runs in the background in the newly unpacked folder. Nothing may depend on its success."""
+    """A shell command to run in the background after unpacking, in the new folder. A failure is ignored."""
 
     @property
     def id(self) -> str:
