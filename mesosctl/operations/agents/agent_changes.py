@@ -51,7 +51,7 @@ def refusals(context: Context) -> list[Problem]:
 
 def refusals_without_master(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     """For the Ansible roles, which cannot find out how much of a resource is in use."""
-    reduced = [change for change in differences(cluster, host, facts).other if change.startswith("resource ")]
+    reduced = [str(change) for change in differences(cluster, host, facts).other if change.kind == "resource"]
     if reduced and (facts.mesos.tasks or agent_identity.holds_volumes(facts)):
         text = f"its tasks and volumes may need what the agent would lose: {'; '.join(reduced)}"
         yield Problem(IDENTITY, (host.name,), text, "make this change with `mesosctl bootstrap`, which asks the master")
@@ -60,7 +60,7 @@ def refusals_without_master(cluster: Cluster, host: Host, facts: Facts) -> Itera
 def refusals_before_upgrade(context: Context) -> Iterator[Problem]:
     """For a run that configures agents but leaves them another release, which may not take the change."""
     for host in context.limit.hosts:
-        if (facts := context.facts.get(host.name)) and differences(context.cluster, host, facts) != Changes():
+        if (facts := context.facts.get(host.name)) and differences(context.cluster, host, facts).all:
             text = "the agent has another release, which may not start with new resources, attributes or names"
             yield Problem(IDENTITY, (host.name,), text, "leave the stages out of --limit, so that it is upgraded too")
 

@@ -12,7 +12,7 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
@@ -29,15 +29,33 @@ DETECTED = ("cpus", "mem", "disk", "ports")
 """Resources that an agent detects if they are not set."""
 
 
+class Difference(NamedTuple):
+    kind: Literal["flag", "attribute", "resource"]
+    name: str
+    old: str
+    new: str
+
+    def __str__(self) -> str:
+        subject = self.name if self.kind == "flag" else f"{self.kind} {self.name}"
+        return f"{subject}: {self.old or 'none given'} -> {self.new or 'none given'}"
+
+    @property
+    def is_grown_disk(self) -> bool:
+        is_disk = self.kind == "resource" and (self.name == "disk" or bool(offered.disk_path(self.name)))
+        return is_disk and _less(self.old, self.new)
+
+
 @dataclass
 class Changes:
-    """Differences, each as `attribute rack: r1 -> r2`."""
-
-    more: list[str] = field(default_factory=list)
+    more: list[Difference] = field(default_factory=list)
     """Differences that `additive` admits."""
-    unknown: list[str] = field(default_factory=list)
+    unknown: list[Difference] = field(default_factory=list)
     """Differences that it may admit: only the agent knows one of the values."""
-    other: list[str] = field(default_factory=list)
+    other: list[Difference] = field(default_factory=list)
+
+    @property
+    def all(self) -> list[Difference]:
+        return [*self.other, *self.unknown, *self.more]
 
 
 class Fate(Enum):
@@ -93,11 +111,11 @@ def _by_policy(before: Configured, flags: Mapping[str, str]) -> Reconfiguration:
     changes = compare(before.flags, flags)
     old_role, new_role = before.flags.get("default_role", "*"), flags.get("default_role", "*")
     if before.runtime == "apache" and old_role != new_role:  # the bundled runtime does not use it
-        changes.other.append(f"default_role: {old_role} -> {new_role}")
-    refused = changes.other if flags.get(POLICY) == "additive" else [*changes.other, *changes.unknown, *changes.more]
+        changes.other.append(Difference("flag", "default_role", old_role, new_role))
+    refused = changes.other if flags.get(POLICY) == "additive" else changes.all
     if not refused:
         return Reconfiguration(Fate.STAYS)
-    return Reconfiguration(Fate.RENEWED, "; ".join(refused), may_be_additive=not changes.other)
+    return Reconfiguration(Fate.RENEWED, "; ".join(map(str, refused)), may_be_additive=not changes.other)
 
 
 def renewal(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[str, str]) -> list[Resource]:
@@ -146,13 +164,13 @@ def compare(before: Mapping[str, str], now: Mapping[str, str]) -> Changes:
         old, new = (" ".join(flags.get(name, "").split()) for flags in (before, now))
         if old != new:
             group = changes.more if name == "domain" and not old else changes.other
-            group.append(f"{name}: {old} -> {new}")
+            group.append(Difference("flag", name, old, new))
     _compare_items("attribute", before.get("attributes", ""), now.get("attributes", ""), changes)
     _compare_items("resource", before.get("resources", ""), now.get("resources", ""), changes)
     return changes
 
 
-def _compare_items(kind: str, before: str, now: str, changes: Changes) -> None:
+def _compare_items(kind: Literal["attribute", "resource"], before: str, now: str, changes: Changes) -> None:
     """Add the differences between two values of `--attributes` or `--resources`."""
     old_items, new_items = offered.amounts(before), offered.amounts(now)
     is_resource = kind == "resource"
@@ -166,7 +184,7 @@ def _compare_items(kind: str, before: str, now: str, changes: Changes) -> None:
             group = changes.more
         else:
             group = changes.other
-        group.append(f"{kind} {name}: {old or 'none given'} -> {new or 'none given'}")
+        group.append(Difference(kind, name, old, new))
 
 
 def excess(held: Sequence[str], amount: str) -> str:

@@ -550,3 +550,21 @@ def test_an_earlier_release_never_meets_a_changed_agent():
     assert "a1: resource mem: 8192 -> 64" in beyond_versions(with_memory("64"), facts)
     context = Mock(cluster=with_memory("9000"), facts=facts, limit=Mock(hosts=[AGENT]))
     assert [problem.id for problem in refusals_before_upgrade(context)] == ["agent-identity"]
+
+
+@pytest.mark.parametrize(
+    ("resources", "attributes", "refused"),
+    [
+        ({"mem": "9000"}, {}, ["a1: resource mem: 8192 -> 9000"]),
+        ({"cpus": "2"}, {}, ["a1: resource cpus: none given -> 2"]),
+        ({}, {"rack": "r1"}, ["a1: attribute rack: none given -> r1"]),
+        ({"disk": "999"}, {}, ["a1: resource disk: 1000 -> 999"]),
+        ({"disk": "1001"}, {}, []),
+    ],
+)
+def test_an_upgrade_adds_nothing_that_its_rollback_would_take_away(resources, attributes, refused):
+    offered = {"mem": "8192", "disk": "1000"}
+    before = cluster(AGENT, mesos=Mesos(agent=MesosAgent(resources=offered)))
+    after = cluster(AGENT, mesos=Mesos(agent=MesosAgent(resources=offered | resources, attributes=attributes)))
+    reasons = beyond_versions(after, {"a1": in_place(before, "a1")})
+    assert [reason for reason in reasons if "->" in reason] == refused

@@ -76,6 +76,14 @@ def test_nothing_is_written_if_a_check_of_a_written_stage_refuses(line, mesosctl
     assert checks or line.startswith(WITHOUT_CHECKS)
 
 
+@pytest.mark.parametrize("line", INSTALLING)
+def test_whatever_configures_agents_asks_what_they_have_in_use(line, mesosctl, hosts, monkeypatch):
+    prepare(line)
+    monkeypatch.setattr("mesosctl.operations.agents.agent_changes.refusals", lambda context: [DANGER])
+    assert DANGER.text in mesosctl(line, 4).err
+    assert hosts.written == []
+
+
 @pytest.mark.parametrize("line", ["bootstrap", "secure", "remove a1", "reset", "stop-cluster", "keys revoke"])
 def test_an_operation_that_is_declined_changes_nothing(line, mesosctl, hosts, master, monkeypatch):
     if line == "reset":
