@@ -14,7 +14,7 @@ import yaml
 
 from tests.cluster.conftest import Cluster
 from tests.machines.image import image
-from tests.machines.machine import Machine, machines
+from tests.machines.machine import LOGIN_TIMEOUT, Machine, machines
 
 
 @dataclass
@@ -22,7 +22,7 @@ class Machines:
     """What a Cluster asks of its hosts."""
 
     all: dict[str, Machine]
-    name: str = "machines"
+    name: str
 
     def host(self, name: str) -> Machine:
         return self.all[name]
@@ -64,12 +64,12 @@ def make_site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SiteFactory]
                 for machine in made
             }
             document = {
-                "name": "machines",
-                "ssh": {"user": "root", "key": str(found.key), "connect_timeout": 60},
+                "name": folder.name,  # the machines of the next module get the same addresses
+                "ssh": {"user": "root", "key": str(found.key), "connect_timeout": LOGIN_TIMEOUT},
                 "hosts": hosts,
                 **keys,
             }
             inventory.write_text(yaml.safe_dump(document, sort_keys=False))
-            return Site(Machines({machine.name: machine for machine in made}), inventory)
+            return Site(Machines({machine.name: machine for machine in made}, folder.name), inventory)
 
         yield make

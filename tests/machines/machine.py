@@ -22,6 +22,10 @@ from tests.waiting import wait_until_started
 MEMORY_MB = 1024
 BOOT_TIMEOUT = 300.0
 """Seconds until a machine lets root log in; 30 is usual, and relabelling all its files takes two boots."""
+LOGIN_TIMEOUT = 60
+"""Seconds for a login. User-mode Linux traces every system call, so it is slow beside another lab."""
+PROBE_TIMEOUT = 5
+"""The same for a machine that may be off."""
 NETWORKS = ipaddress.IPv4Network("172.29.0.0/16")
 FIRST_ADDRESS = 11
 SHARED_MEMORY = Path("/dev/shm")
@@ -83,7 +87,7 @@ class Machine:
 
     def boot_id(self) -> str:
         """The kernel's id of this boot; "" while it does not answer."""
-        done = self.ssh("test ! -e /run/nologin && cat /proc/sys/kernel/random/boot_id")
+        done = self.ssh("test ! -e /run/nologin && cat /proc/sys/kernel/random/boot_id", PROBE_TIMEOUT)
         return done.stdout.strip() if done.returncode == 0 else ""
 
     def sh(self, script: str) -> str:
@@ -92,19 +96,20 @@ class Machine:
         assert done.returncode == 0, f"{self.name}: {script}: {done.stderr}{done.stdout}"
         return done.stdout
 
-    def ssh(self, script: str) -> subprocess.CompletedProcess[str]:
+    def ssh(self, script: str, timeout: int = LOGIN_TIMEOUT) -> subprocess.CompletedProcess[str]:
         """Run a script as root, however it ends."""
-        return subprocess.run([*self.ssh_command(), script], capture_output=True, text=True, stdin=subprocess.DEVNULL)
+        command = [*self.ssh_command(timeout), script]
+        return subprocess.run(command, capture_output=True, text=True, stdin=subprocess.DEVNULL)
 
-    def ssh_command(self) -> list[str]:
+    def ssh_command(self, timeout: int = LOGIN_TIMEOUT) -> list[str]:
         """The OpenSSH command line that logs in as root, with the machine's key pinned."""
         options = {
             "IdentityFile": self.image.key,
             "IdentitiesOnly": "yes",
             "UserKnownHostsFile": self._known_hosts(),
             "StrictHostKeyChecking": "yes",
-            "ConnectTimeout": "5",
-            "ServerAliveInterval": "5",
+            "ConnectTimeout": timeout,
+            "ServerAliveInterval": timeout,
         }
         words = [word for name, value in options.items() for word in ("-o", f"{name}={value}")]
         return ["ssh", "-F", "none", *words, "-l", "root", self.address]
