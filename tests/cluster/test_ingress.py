@@ -42,7 +42,10 @@ def test_ingress_serves_https_outlives_marathon_and_goes_without_a_trace(make_la
 
         process = cluster.sh("h2", "systemctl show -p MainPID mesos-ingress")
         cluster.edit(lambda document: document.update(ingress={"domains": ["*.apps.example"]}))
-        assert cluster.changed("bootstrap", "--yes") == ["h2 file /etc/mesos-ingress/cluster.pem"]
+        assert cluster.changed("bootstrap", "--yes") == [
+            "h1 record of members and certificates",
+            "h2 file /etc/mesos-ingress/cluster.pem",
+        ]
         eventually(lambda: https(cluster, "h2", 443, "shop.apps.example") == (200, "shop\n"))
         assert cluster.sh("h2", "systemctl show -p MainPID mesos-ingress") == process
         assert not cluster.broken("-k", "ingress")
