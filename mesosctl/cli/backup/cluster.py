@@ -212,7 +212,7 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
     def document(self, plan: RestorePlan | None, outcome: Restored | None) -> Fields:
         fields = contents_document(self.file, self.archive) | {"tasks": dict(trees.tasks(self.data))}
         if plan:
-            latest = outcome or plan
+            latest, arrival = outcome or plan, plan.arrival
             fields |= {
                 **losses_document(plan.losses),
                 "resumed": plan.resumed,
@@ -220,13 +220,10 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
                 "empty_volumes": list(latest.empty_volumes),
                 "filled_volumes": list(map(saved_document, latest.filled)),
                 "ending_runs": [{"job": job, "run": run} for job, run in plan.ending_runs],
-            }
-        if plan and (arrival := plan.arrival):
-            fields |= {
-                "lost_features": list(map(asdict, arrival.lost_features)),
-                "gained_rights": list(map(asdict, arrival.gained_rights)),
-                "suspended": list(arrival.suspended),
-                "disabled_schedules": list(arrival.unscheduled),
+                "lost_features": list(map(asdict, arrival.lost_features)) if arrival else [],
+                "gained_rights": list(map(asdict, arrival.gained_rights)) if arrival else [],
+                "suspended": list(arrival.suspended) if arrival else [],
+                "disabled_schedules": list(arrival.unscheduled) if arrival else [],
             }
         return fields
 
