@@ -1,5 +1,6 @@
 # Three members of etcd, each an app with its own volume and its own VIP. Each depends on the one before, so a change
 # replaces one at a time. Clients connect to etcdall.marathon.l4lb.thisdcos.directory:2379.
+# A member that you add later starts empty behind that name, so `app apply` asks for `--accept split-data`.
 - id: /etcd/e1
   <<: &member
     cpus: 0.1
