@@ -1,4 +1,4 @@
-"""What a host finds out about the declared proxy. `mesosctl.inspection.proxy_trial` and `proxy_overrides` ask it."""
+"""What a host finds out about the declared proxy when `mesosctl.inspection.proxy` asks it."""
 
 from __future__ import annotations
 

@@ -11,12 +11,13 @@ from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.placement import is_crowded_out
 from mesosctl.engine.run import Run
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection import client_ways, control_machine, proxy_causes, work_causes
+from mesosctl.inspection import client_ways, control_machine, work_causes
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_agents
 from mesosctl.inspection.check import proxy
 from mesosctl.inspection.check.all_checks import faults
 from mesosctl.inspection.client_ways import ClientWays
 from mesosctl.inspection.doctor import diagnose, installed_certificates
+from mesosctl.inspection.proxy import proxy_causes
 from mesosctl.inspection.status import ClusterStatus, gather, with_disasters
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem

@@ -21,7 +21,7 @@ from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import TypeVar
 
-from mesosctl.inspection import proxy_trial
+from mesosctl.inspection.proxy import proxy_trial
 from mesosctl.lab import Lab
 from tests.ports import free_port
 from tests.waiting import TIMEOUT, eventually

@@ -15,7 +15,7 @@ import pytest
 from mesosctl.engine.scripts import TELL
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
-from mesosctl.inspection import proxy_overrides, proxy_trial
+from mesosctl.inspection.proxy import proxy_overrides, proxy_trial
 from mesosctl.model import Cluster, Host, Proxy, ProxyTools, ProxyUrl, Role, Secret
 from tests import proxies
 from tests.ports import free_port

@@ -1,8 +1,8 @@
 """`mesosctl proxy set`, `unset`, `show` and `test`.
 
 JSON documents: set and unset print a run's; show {"cluster": name, "hosts": {NAME: [SETTING]}, "failures": {NAME: …}}
-with the fields of `mesosctl.inspection.proxy_settings.ToolSetting`; test the same with those of
-`mesosctl.inspection.proxy_routes.Route`. Both have "overrides": {NAME: [ProxyOverride]}, and test has "trials":
+with the fields of `mesosctl.inspection.proxy.proxy_settings.ToolSetting`; test the same with those of
+`mesosctl.inspection.proxy.proxy_routes.Route`. Both have "overrides": {NAME: [ProxyOverride]}, and test has "trials":
 {NAME: [ProxyTrial]}, with the fields of `mesosctl.facts.proxy`.
 """
 
@@ -32,10 +32,10 @@ from mesosctl.cli.screen import Fields, echo, render
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
-from mesosctl.inspection import proxy_processes, proxy_routes
-from mesosctl.inspection.proxy_review import RoutesReview, SettingsReview, checked_url
-from mesosctl.inspection.proxy_routes import TOOLS, Route, Way
-from mesosctl.inspection.proxy_settings import ToolSetting
+from mesosctl.inspection.proxy import proxy_processes, proxy_routes
+from mesosctl.inspection.proxy.proxy_review import RoutesReview, SettingsReview, checked_url
+from mesosctl.inspection.proxy.proxy_routes import TOOLS, Route, Way
+from mesosctl.inspection.proxy.proxy_settings import ToolSetting
 from mesosctl.model import Cluster
 from mesosctl.model.report import Report
 from mesosctl.operations.base import Outcome, Plan

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 from mesosctl.engine.run import Run
 from mesosctl.facts.proxy import ProxyFacts, TrialResult
-from mesosctl.inspection import proxy_overrides, proxy_trial
 from mesosctl.inspection.check import HostView
+from mesosctl.inspection.proxy import proxy_overrides, proxy_trial
 from mesosctl.model import Cluster
 from mesosctl.problems import Problem, Severity
 from mesosctl.tasks import no_proxy

@@ -7,9 +7,9 @@ from dataclasses import dataclass, replace
 
 from mesosctl.facts import Facts
 from mesosctl.facts.extras import Extra
-from mesosctl.inspection import proxy_trial
 from mesosctl.inspection.check import CHECKS, SAFETY, check_of, proxy
 from mesosctl.inspection.check.all_checks import findings
+from mesosctl.inspection.proxy import proxy_trial
 from mesosctl.operations.context import Context
 from mesosctl.operations.parts import package_removals
 from mesosctl.operations.refusals import refuse

@@ -9,7 +9,7 @@ from typing import TypeVar
 from mesosctl.engine.step import Step
 from mesosctl.errors import UsageError
 from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
-from mesosctl.inspection import proxy_overrides, proxy_present, proxy_trial
+from mesosctl.inspection.proxy import proxy_overrides, proxy_present, proxy_trial
 from mesosctl.inventory import edit
 from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role
 from mesosctl.model.cluster_cache import once_per_cluster
@@ -212,7 +212,7 @@ def name_outdated_apps(context: Context) -> None:
     agents = [context.cluster.host(name) for name in sorted(changed & installed)]
     if not agents:
         return
-    from mesosctl.inspection import proxy_processes  # most runs need no client of Marathon
+    from mesosctl.inspection.proxy import proxy_processes  # most runs need no client of Marathon
 
     with context.on(*agents).run() as run:
         running = proxy_processes.gather(run, with_tasks=True)

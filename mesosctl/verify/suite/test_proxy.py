@@ -13,7 +13,7 @@ from testinfra.host import Host
 
 from mesosctl.engine.scripts import TELL
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection import proxy_overrides, proxy_processes
+from mesosctl.inspection.proxy import proxy_overrides, proxy_processes
 from mesosctl.model import Cluster, ProxyTools, ProxyUrl, Role
 from mesosctl.model import Host as Node
 from mesosctl.support.text import bracketed

@@ -17,7 +17,7 @@ import pytest
 
 from mesosctl.facts import Facts, assumed
 from mesosctl.facts.docker import DockerFacts
-from mesosctl.inspection import proxy_present
+from mesosctl.inspection.proxy import proxy_present
 from mesosctl.inventory.load import read
 from mesosctl.model import Cluster, Host, NoProxy, Proxy, ProxyTools, ProxyUrl, Role, Secret
 from mesosctl.resources.types import Block, File, FileReverted, Resource, Service

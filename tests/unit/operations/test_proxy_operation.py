@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection import proxy_present, proxy_trial
+from mesosctl.inspection.proxy import proxy_present, proxy_trial
 from mesosctl.model.report import HostFailure
 from mesosctl.operations import workflow
 from tests.unit.fake_hosts import FakeHosts

@@ -15,7 +15,7 @@ from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.engine.scripts import script
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection.proxy_processes import AgentProxy
+from mesosctl.inspection.proxy.proxy_processes import AgentProxy
 from mesosctl.model import Cluster, Host, ProxyUrl, Role
 from mesosctl.tasks import no_proxy, proxy_url
 from mesosctl.tasks.proxy import maven
@@ -43,7 +43,7 @@ class ToolSetting:
 
 def gather(run: Run, agents: Mapping[str, AgentProxy]) -> dict[str, list[ToolSetting]]:
     """The settings of each host of a run, by host; those of tools that are not installed are left out."""
-    text = script("inspection/proxy_env.sh", {"home": "/root"}) + script("inspection/proxy_settings.sh", {})
+    text = script("inspection/proxy/proxy_env.sh", {"home": "/root"}) + script("inspection/proxy/proxy_settings.sh", {})
     answers = ask(run, "proxy show", lambda host: text)
     settings = {host.name: read(run.cluster, host, answers[host.name]) for host in run.hosts if host.name in answers}
     for name in settings.keys() & agents.keys():

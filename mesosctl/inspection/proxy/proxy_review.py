@@ -12,8 +12,8 @@ from urllib.parse import urlsplit
 from mesosctl.engine.run import Run
 from mesosctl.errors import UsageError
 from mesosctl.facts.proxy import ProxyOverride, ProxyTrial
-from mesosctl.inspection import proxy_overrides, proxy_processes, proxy_routes, proxy_settings, proxy_trial
-from mesosctl.inspection.proxy_routes import Route
+from mesosctl.inspection.proxy import proxy_overrides, proxy_processes, proxy_routes, proxy_settings, proxy_trial
+from mesosctl.inspection.proxy.proxy_routes import Route
 
 
 @dataclass

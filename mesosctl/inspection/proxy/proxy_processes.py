@@ -60,7 +60,7 @@ def program(*, with_tasks: bool = False) -> str:
         "module": agent.CONTAINERS_MODULE,
         "with_tasks": "1" if with_tasks else "",
     }
-    return agent.functions() + script("inspection/proxy_processes.sh", variables)
+    return agent.functions() + script("inspection/proxy/proxy_processes.sh", variables)
 
 
 def read(answer: PrintedValues) -> AgentProxy | None:

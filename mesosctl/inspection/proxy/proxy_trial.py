@@ -50,7 +50,7 @@ def has_failed(trials: Sequence[ProxyTrial]) -> bool:
 
 def program(proxy: Proxy) -> str:
     """The program for a host. It contains the password."""
-    text = script("inspection/proxy_trial.sh", {"seconds": str(SECONDS), "ca": "".join(proxy.authorities)})
+    text = script("inspection/proxy/proxy_trial.sh", {"seconds": str(SECONDS), "ca": "".join(proxy.authorities)})
     for number, url in enumerate(_urls(proxy)):
         call = f"try_proxy {number} {url.scheme} {shlex.quote(url.host)} {url.port}"
         text += " && ".join(f"{call} {shlex.quote(request)}" for request in _requests(proxy, url)) + "\n"

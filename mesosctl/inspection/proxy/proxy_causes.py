@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from mesosctl.engine.run import Run
 from mesosctl.facts.proxy import TrialResult
-from mesosctl.inspection import proxy_processes
+from mesosctl.inspection.proxy import proxy_processes
 from mesosctl.problems import Problem, merged
 
 

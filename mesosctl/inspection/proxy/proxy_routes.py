@@ -17,7 +17,7 @@ from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.engine.scripts import script
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection import go_proxy
+from mesosctl.inspection.proxy import go_proxy
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.support.text import bracketed
 from mesosctl.tasks import no_proxy
@@ -89,7 +89,7 @@ def gather(run: Run, wanted: Sequence[str]) -> dict[str, tuple[frozenset[str], l
     git = [re.sub("^http://", "git://", address) for address in wanted if not address.startswith("https://")]
     git = list(dict.fromkeys(git))
     variables = {"home": "/root", "addresses": " ".join(web), "git_addresses": " ".join(git)}
-    text = script("inspection/proxy_env.sh", variables) + script("inspection/proxy_routes.sh", {})
+    text = script("inspection/proxy/proxy_env.sh", variables) + script("inspection/proxy/proxy_routes.sh", {})
     answers = ask(run, "proxy test", lambda host: text)
     return {
         host.name: (tools(answers[host.name]), list(read(run.cluster, host, answers[host.name], web, git)))

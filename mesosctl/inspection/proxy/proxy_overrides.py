@@ -50,9 +50,9 @@ def program(cluster: Cluster, host: Host, root: str = "", *, with_environments: 
         "apt_conf": tools.APT_CONF,
         "drop_in": tools.DOCKER_DROP_IN,
     }
-    text = script("inspection/proxy_overrides.sh", variables)
+    text = script("inspection/proxy/proxy_overrides.sh", variables)
     if with_environments and cluster.proxy.tools.profile:
-        text += agent.functions() + script("inspection/proxy_environments.sh", {})
+        text += agent.functions() + script("inspection/proxy/proxy_environments.sh", {})
     return text
 
 
