@@ -215,6 +215,27 @@ These apply to the calls of frameworks and operators. A request may have {call} 
 
 {master}
 
+## Messages and records
+
+| what | limit | beyond it |
+| --- | --- | --- |
+| the body of a request | as above | 413 |
+| groups, pods and jobs in one dry run | 5,000 | 422 |
+| a message of libmesos' driver | 32 MiB | its connection is closed |
+| a record of a stream to an agent's operator API (`ATTACH_CONTAINER_INPUT`) | 32 MiB | 400 |
+| a message of an agent to its master | 128 MiB | 400 when it registers, otherwise it is disconnected |
+| the name of a role or machine that a master stores | 1,024 bytes of UTF-8 | 400, nothing is changed |
+| what a master stores of one role, machine or agent | 512 KiB | 400; an agent is refused, and the master's log says why |
+| events that a master or an agent queues for a slow client or driver, not counting the one being read | 64 MiB | it is disconnected |
+| events queued for a slow reader of Marathon's `/v2/events` | 128 MiB, or 10,000 events | it is disconnected |
+| an app, pod or deployment as stored in ZooKeeper (JSON, compressed above 8 KB) | `--zk_max_node_size`, 1,024,000 bytes | 422 |
+
+To raise `--zk_max_node_size`, first raise `jute.maxbuffer` on all ZooKeeper servers.
+
+## Names
+
+An agent's resolver has at most 2,000 lookups outside the cluster open, for 15 s each, and 200 TCP connections.
+
 ## Regular expressions
 
 Constraints have the syntax of Python's `re`, including lookahead. An expression is refused if its counted repetitions add more than
