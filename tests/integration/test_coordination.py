@@ -29,7 +29,7 @@ from tests import processes
 from tests.integration.candidate import candidate_process
 from tests.integration.fake_master import AGENT_ID, FakeMaster
 from tests.integration.zookeeper import ZooKeeper
-from tests.waiting import eventually
+from tests.waiting import eventually, eventually_async
 
 WAIT_SECONDS = 60.0
 TIMEOUT, SHORT_TIMEOUT = 30.0, 3.0
@@ -168,9 +168,7 @@ def test_a_candidate_whose_session_ended_stands_again_at_the_end(zookeeper: ZooK
                 (last,) = sorted(other.get_children(f"/{path}"))[1:]
                 other.delete(f"/{path}/{last}")
                 deleted = int(last.removeprefix("json.info_"))
-                async with asyncio.timeout(WAIT_SECONDS):
-                    while [*other.get_children(f"/{path}")] == [f"json.info_{deleted - 1:010}"]:
-                        await asyncio.sleep(0.02)
+                await eventually_async(lambda: other.get_children(f"/{path}") != [f"json.info_{deleted - 1:010}"])
                 assert f"json.info_{deleted + 1:010}" in other.get_children(f"/{path}")
             assert leader.leads
             assert not follower.leads
@@ -278,9 +276,7 @@ def test_an_agent_whose_session_ends(zookeeper: ZooKeeper, path: str, monkeypatc
         (session,) = sessions
         before = session.id
         session._client._call(_SESSION_EXPIRED, None)  # as kazoo's own test harness does
-        async with asyncio.timeout(WAIT_SECONDS):
-            while not session.connected or session.id == before:
-                await asyncio.sleep(0.02)
+        await eventually_async(lambda: session.connected and session.id != before)
 
     async def scenario(one: FakeMaster, two: FakeMaster) -> None:
         link = MasterLink(zookeeper.url(path), 0.01, AgentWithNothing(), LoopClock(), TIMEOUT)

@@ -365,8 +365,7 @@ def test_it_is_where_its_parent_is(run: Any) -> None:
         separate = ["unshare", "--mount", "--pid", "--fork", "--kill-child", "sleep", "1000"]
         parent = await asyncio.create_subprocess_exec(*separate)
         try:
-            while not (children := Path(f"/proc/{parent.pid}/task/{parent.pid}/children").read_text()):
-                await asyncio.sleep(0.01)
+            children = await eventually_async(Path(f"/proc/{parent.pid}/task/{parent.pid}/children").read_text)
             site.surroundings = replace(site.surroundings, inside=parent.pid)
             script = "trap 'sleep 0.3; echo slowly; exit 5' TERM; id -un; readlink /proc/self/ns/mnt; echo $$; "
             command = {"value": f"{script} touch on; while :; do sleep 0.05; done", "user": "nobody"}

@@ -21,6 +21,7 @@ from mesosctl.verify.process_pool import map_forked
 from mesosctl.verify.results import FAILED, VerifyResult
 from mesosctl.verify.run import Selection, run
 from tests import processes
+from tests.waiting import eventually
 
 MASTERS = tuple(
     Host(name=name, address="192.0.2.1", roles=frozenset({Role.ZOOKEEPER, Role.MASTER}), zookeeper_id=number)
@@ -134,8 +135,7 @@ def test_running_workers_are_killed_with_the_iterator(tmp_path: Path) -> None:
         if item == "slow":
             (tmp_path / "pid").write_text(str(os.getpid()))
             time.sleep(600)
-        while not (tmp_path / "pid").exists() or not (tmp_path / "pid").read_text():
-            time.sleep(0.01)
+        eventually((tmp_path / "pid").read_text)
         return 0
 
     found = map_forked(["slow", "quick"], work, 2)

@@ -4,7 +4,6 @@ Mesos' status when it is not, and never an error of ours.
 
 from __future__ import annotations
 
-import asyncio
 import json
 from typing import Any
 
@@ -274,13 +273,17 @@ def test_no_damaged_call_is_an_error_of_ours(kind: str) -> None:
                 del headers[STREAM_ID]
             else:
                 call = scheduler_call("ACCEPT" if kind == "LAUNCH" else kind)
+
+            def has_offers() -> bool:
+                if not state.offers:
+                    state.allocator.revive(FRAMEWORK, ())
+                    running.server.master._offers.allocate_soon()
+                return bool(state.offers)
+
             seen = set()
             for changed in damaged({"operations": [LAUNCHING]} if kind == "LAUNCH" else call):
                 if kind == "LAUNCH":
-                    while not state.offers:
-                        await asyncio.sleep(0.01)
-                        state.allocator.revive(FRAMEWORK, ())
-                        running.server.master._offers.allocate_soon()
+                    await eventually_async(has_offers)
                     offers = [{"value": each} for each in state.offers]
                     filters = {"refuse_seconds": 0}
                     changed = {**call, "accept": {"offer_ids": offers, "filters": filters, **changed}}
