@@ -53,7 +53,7 @@ def check(inventory: Path, bundle: Path | None, fix: bool, dry_run: bool, yes: b
     findings, facts = _look(session)
     if fix and (step := repair.step(session.cluster, facts, findings)):
         _show(session, findings)
-        question = f"Fix this on {len(_hosts(findings))} hosts?"
+        question = f"Fix this on {plural(len(_hosts(findings)), 'host')}?"
         operation = StepsOperation(action="check --fix", steps=[step], question=question)
         view: ReportView[Plan, Outcome] = ReportView(session) if dry_run else RepairView(session)
         code = session.perform(operation, view, yes=yes, dry_run=dry_run)

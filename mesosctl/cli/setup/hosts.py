@@ -99,7 +99,7 @@ def trust(
             fingerprints.confirm(plan)
     plan.apply()
     render(plan, output, text=partial(_show_added, cluster.state_dir / "known_hosts"), document=_trust_document)
-    return ExitCode.OK if all(decision.is_trusted for decision in plan.decisions) else ExitCode.FAILED
+    return ExitCode.OK if plan.trusts_all else ExitCode.FAILED
 
 
 def _show_added(file: Path, plan: TrustPlan) -> None:

@@ -14,6 +14,7 @@ from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster
 from mesosctl.operations.setup.file_trees import SHARED, FileTrees, write_files
+from mesosctl.support.text import plural
 from mesosctl.tasks.proxy import tools as proxy
 from mesosctl.tasks.safety_checks.authority import has_secrets
 
@@ -38,14 +39,14 @@ def render(directory: Path, inventory: Path, family: str, force: bool, dry_run: 
     cluster = load_inventory(inventory)
     trees = write_files(cluster, family, directory, force=force, dry_run=dry_run)
     if dry_run:
-        return would(f"write {trees.count} files for {len(trees.by_host)} hosts to {directory}", output)
+        return would(f"write {trees.count} files for {plural(len(trees.by_host), 'host')} to {directory}", output)
     _warn(cluster)
     render_result(trees, output, text=_show, document=partial(_document, family))
     return ExitCode.OK
 
 
 def _show(trees: FileTrees) -> None:
-    echo(f"{trees.count} files for {len(trees.by_host)} hosts were written to {trees.directory}")
+    echo(f"{trees.count} files for {plural(len(trees.by_host), 'host')} were written to {trees.directory}")
     if trees.shared:
         echo(f"large files that are the same on all hosts are in {trees.directory / SHARED}")
 

@@ -61,6 +61,10 @@ class TrustPlan:
     def to_store(self) -> list[KeyDecision]:
         return [*self._with(KeyVerdict.COPIED), *self.added]
 
+    @property
+    def trusts_all(self) -> bool:
+        return all(decision.is_trusted for decision in self.decisions)
+
     def apply(self) -> None:
         """Raises MesosctlError if the cluster's known_hosts cannot be written."""
         if self.to_store:

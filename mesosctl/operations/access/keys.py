@@ -17,7 +17,7 @@ from mesosctl.operations.context import Context
 from mesosctl.operations.parts import key_files
 from mesosctl.operations.preconditions import all_hosts_selected
 from mesosctl.resources.program import APPLY
-from mesosctl.support.text import host_list
+from mesosctl.support.text import host_list, plural
 from mesosctl.tasks.ssh_keys import key_of
 
 ACCESS = tasks.stage("access")
@@ -131,7 +131,7 @@ class RevokeKeys(Operation[Plan, Outcome]):
                 "changed",
                 fix="install another key there, set ssh.key or ssh.password in the inventory, or type a password (-k)",
             )
-        question = f"Remove the keys of {context.cluster.name} from {len(context.limit.hosts)} hosts?"
+        question = f"Remove the keys of {context.cluster.name} from {plural(len(context.limit.hosts), 'host')}?"
         return replace(_preview(context, key_files.revoked(context.cluster)), question=question)
 
     def impact(self, plan: Plan, context: Context) -> Impact:

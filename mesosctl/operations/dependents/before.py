@@ -137,6 +137,7 @@ def losses(taken: Sequence[Withdrawal], listing: Listing) -> list[Loss]:
 
 def _dependents(listing: Listing) -> Iterator[Dependent]:
     for app in listing.apps:
+        # Not through AppState: a run without changes would have to import all of Marathon's model.
         urls = msgspec.convert((app.get("diagnosis") or {}).get("urls", ()), list[AppUrl])
         yield Dependent(app["id"], app["id"], app, [url for url in urls if url.state == UrlState.SERVED])
     for pod in listing.pods:
