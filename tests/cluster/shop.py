@@ -66,7 +66,8 @@ class Customers:
     def ask(self, method: str, path: str) -> Answer:
         try:
             with self._connect() as channel:
-                connection = http.client.HTTPSConnection(NAME)
+                # The channel is already encrypted. An HTTPSConnection would load all of the system's authorities.
+                connection = http.client.HTTPConnection(NAME)
                 connection.sock = channel
                 connection.request(method, path)
                 response = connection.getresponse()
