@@ -29,7 +29,7 @@ DETECTED = ("cpus", "mem", "disk", "ports")
 """Resources that an agent detects if they are not set."""
 
 
-class Difference(NamedTuple):
+class FlagDifference(NamedTuple):
     kind: Literal["flag", "attribute", "resource"]
     name: str
     old: str
@@ -47,14 +47,14 @@ class Difference(NamedTuple):
 
 @dataclass
 class Changes:
-    more: list[Difference] = field(default_factory=list)
+    more: list[FlagDifference] = field(default_factory=list)
     """Differences that `additive` admits."""
-    unknown: list[Difference] = field(default_factory=list)
+    unknown: list[FlagDifference] = field(default_factory=list)
     """Differences that it may admit: only the agent knows one of the values."""
-    other: list[Difference] = field(default_factory=list)
+    other: list[FlagDifference] = field(default_factory=list)
 
     @property
-    def all(self) -> list[Difference]:
+    def all(self) -> list[FlagDifference]:
         return [*self.other, *self.unknown, *self.more]
 
 
@@ -111,7 +111,7 @@ def _by_policy(before: Configured, flags: Mapping[str, str]) -> Reconfiguration:
     changes = compare(before.flags, flags)
     old_role, new_role = before.flags.get("default_role", "*"), flags.get("default_role", "*")
     if before.runtime == "apache" and old_role != new_role:  # the bundled runtime does not use it
-        changes.other.append(Difference("flag", "default_role", old_role, new_role))
+        changes.other.append(FlagDifference("flag", "default_role", old_role, new_role))
     refused = changes.other if flags.get(POLICY) == "additive" else changes.all
     if not refused:
         return Reconfiguration(Fate.STAYS)
@@ -164,7 +164,7 @@ def compare(before: Mapping[str, str], now: Mapping[str, str]) -> Changes:
         old, new = (" ".join(flags.get(name, "").split()) for flags in (before, now))
         if old != new:
             group = changes.more if name == "domain" and not old else changes.other
-            group.append(Difference("flag", name, old, new))
+            group.append(FlagDifference("flag", name, old, new))
     _compare_items("attribute", before.get("attributes", ""), now.get("attributes", ""), changes)
     _compare_items("resource", before.get("resources", ""), now.get("resources", ""), changes)
     return changes
@@ -184,7 +184,7 @@ def _compare_items(kind: Literal["attribute", "resource"], before: str, now: str
             group = changes.more
         else:
             group = changes.other
-        group.append(Difference(kind, name, old, new))
+        group.append(FlagDifference(kind, name, old, new))
 
 
 def excess(held: Sequence[str], amount: str) -> str:
