@@ -168,7 +168,8 @@ def test_a_candidate_whose_session_ended_stands_again_at_the_end(zookeeper: ZooK
                 (last,) = sorted(other.get_children(f"/{path}"))[1:]
                 other.delete(f"/{path}/{last}")
                 deleted = int(last.removeprefix("json.info_"))
-                await eventually_async(lambda: other.get_children(f"/{path}") != [f"json.info_{deleted - 1:010}"])
+                only_leader = [f"json.info_{deleted - 1:010}"]
+                await eventually_async(lambda: other.get_children(f"/{path}") != only_leader, WAIT_SECONDS)
                 assert f"json.info_{deleted + 1:010}" in other.get_children(f"/{path}")
             assert leader.leads
             assert not follower.leads
@@ -276,7 +277,7 @@ def test_an_agent_whose_session_ends(zookeeper: ZooKeeper, path: str, monkeypatc
         (session,) = sessions
         before = session.id
         session._client._call(_SESSION_EXPIRED, None)  # as kazoo's own test harness does
-        await eventually_async(lambda: session.connected and session.id != before)
+        await eventually_async(lambda: session.connected and session.id != before, WAIT_SECONDS)
 
     async def scenario(one: FakeMaster, two: FakeMaster) -> None:
         link = MasterLink(zookeeper.url(path), 0.01, AgentWithNothing(), LoopClock(), TIMEOUT)

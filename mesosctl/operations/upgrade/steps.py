@@ -222,7 +222,7 @@ def beyond_versions(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
             if component.stage in _STAGES and component.service not in host_facts.enabled
         ]
         reasons += [f"{name}: {', '.join(new)} not installed yet"] if new else []
-        # An addition counts too, because its rollback is a reduction. ZFS and Btrfs grow without anybody's doing.
+        # An addition counts too, because its rollback is a reduction. The size of ZFS and Btrfs varies by itself.
         of_agent = agent_changes.differences(cluster, host, host_facts).all
         reasons += [f"{name}: {change}" for change in of_agent if not change.is_grown_disk]
     return reasons
