@@ -27,6 +27,7 @@ from tests.waiting import TIMEOUT, eventually
 
 SERVERS = ("h1", "h2", "h3")
 LOCK = "/run/mesosctl.lock"
+RUN_ID = r"\d{8}T\d{6}-[0-9a-f]{6}"
 DAEMON = "/etc/docker/daemon.json"
 CONTENT = (
     "find /etc /root /usr/local /usr/bin/gitproxy /var/lib/zookeeper/myid -type f "
@@ -109,7 +110,7 @@ def write(cluster: Cluster, text: str) -> bool:
 
 def holder(cluster: Cluster, host: str) -> str:
     """The run that holds a host's lock, "" for none."""
-    return cluster.sh(host, f"cut -d ' ' -f 1 {LOCK} 2>/dev/null || :").strip()
+    return cluster.sh(host, f"cat {LOCK} 2>/dev/null || :").partition(" ")[0]
 
 
 def is_idle(cluster: Cluster, host: str) -> bool:
@@ -248,7 +249,7 @@ def changes_of_other_runs(cluster: Cluster) -> list[str]:
     """The hosts' logs of changes, without the paused run: its programs may still be finishing their stage."""
     paused_run = holder(cluster, "h1")
     lines = [line for host in SERVERS for line in cluster.sh(host, "cat /var/lib/mesosctl/changes").splitlines()]
-    assert paused_run
+    assert re.fullmatch(RUN_ID, paused_run)
     assert lines
     return [line for line in lines if paused_run not in line]
 
