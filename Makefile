@@ -5,6 +5,8 @@ BIN := $(VENV)/bin
 LAB := demo
 # The distribution's Python, if it will do: hosts run that one, and it is a quarter faster than a plain build from source.
 PYTHON ?= $(shell /usr/bin/python3 -c 'import ensurepip, tomllib' 2>/dev/null && echo /usr/bin/python3 || echo python3)
+# Python compiles what it imports. pip would compile everything, which takes a third of its time.
+INSTALL := $(BIN)/pip install --quiet --no-compile --editable
 PYTEST := $(BIN)/pytest --durations=15
 HOSTS_NEED := $(shell sh tests/why-no-hosts.sh)
 REPORTS := $(VENV)/reports
@@ -63,7 +65,7 @@ test-slow: system compiled  ## Everything else; PART=feature, PART=matrix or a s
 
 # Programs that tests start as another user cannot write bytecode, so each of them would compile its modules.
 compiled: $(VENV)/.ready
-	$(BIN)/python -m compileall -q mesosctl tests
+	$(BIN)/python -m compileall -q -j 0 mesosctl tests
 
 fuzz: $(VENV)/.ready  ## The unit tests with generated cases that are new each time
 	MESOSCTL_TESTS_BY_CHANCE=1 $(BIN)/pytest tests/unit
@@ -117,14 +119,14 @@ system:
 	@sh tests/install-system-packages.sh
 
 $(VENV)/.ready: $(VENV)/.dev
-	$(BIN)/pip install --quiet --editable '.[test]'
+	$(INSTALL) '.[test]'
 	touch $@
 
 $(VENV)/.dev: pyproject.toml
 	@command -v $(PYTHON) >/dev/null || { echo "python3 is missing: apt-get install python3 python3-venv" >&2; exit 1; }
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { echo "Python 3.11 or newer is needed" >&2; exit 1; }
 	$(PYTHON) -m venv $(VENV) || { echo "python3-venv is missing: apt-get install python3-venv" >&2; exit 1; }
-	$(BIN)/pip install --quiet --editable '.[dev]'
+	$(INSTALL) '.[dev]'
 	touch $@
 
 clean:
