@@ -7,7 +7,6 @@ import json
 import os
 import subprocess
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 
 import msgspec
@@ -31,14 +30,6 @@ CONTENTS = Contents(
         mesos={"": Znode()}, marathon={"/registry": Znode(b"4")}, others={"/kafka": Znode(acl=((31, "a", "b"),))}
     ),
 )
-
-
-@pytest.fixture(scope="module", autouse=True)
-def cheap() -> Iterator[None]:
-    """Passphrases that are quickly tried."""
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(sealed, "COST", 2)
-        yield
 
 
 @pytest.fixture(scope="module")
