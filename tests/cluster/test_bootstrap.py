@@ -48,6 +48,7 @@ def test_a_hand_edited_file_is_seen_and_put_back(cluster: Cluster) -> None:
     screen = cluster.mesosctl("plan", expect=2).stdout
     assert "-# by hand" in screen
     assert PASSWORD not in screen
+    assert quote(PASSWORD, safe="") not in screen, "which is how wgetrc spells it"
     put_back = cluster.changed("bootstrap", "--yes")
     assert sorted(put_back) == [
         "h2 block proxy in /etc/wgetrc",

@@ -144,7 +144,7 @@ def test_a_changed_flag_restarts_one_after_the_other(cluster: Cluster, nginx: Ap
 
 
 def test_manual_start_as_in_the_guide(cluster: Cluster, nginx: Api) -> None:
-    before = nginx.running("nginx")
+    before = eventually(lambda: nginx.running("nginx"))
     cluster.sh("h1", "systemctl stop marathon")
     hand = f"./bin/start --master zk://{cluster.servers()}/mesos --zk zk://{cluster.servers()}/marathon"
     cluster.sh("h1", f"systemd-run --quiet --unit=hand --working-directory=/usr/local/marathon sh -c 'exec {hand}'")

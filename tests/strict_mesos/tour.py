@@ -84,6 +84,7 @@ TOUR = """
 0 patch: --yes => up to date
 0 drain: h1 --yes
 0 undrain: h1
+0 app wait: db
 4 remove: h1 --yes
 2 remove: h2 --force --dry-run -i two.yaml
 2 replace: h2 h3={third} --force --dry-run -i two.yaml
