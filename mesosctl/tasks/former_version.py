@@ -60,7 +60,7 @@ def bring_back(services: Sequence[str]) -> list[Command]:
 def discard() -> Command:
     """Deletes the kept files. Without their list they count as deleted."""
     return Command(
-        name="removal of the previous version",
+        name="removal of the files kept for a rollback",
         check=f"[ ! -e {KEPT} ]",
         apply=f"rm -f {KEPT}/paths && rm -rf {KEPT}",
     )

@@ -128,7 +128,8 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
         elif code is ExitCode.OK and done.outcome.report.count(Status.CHANGED):
             # Services that are enabled but not started belong to a cluster that does not run yet.
             is_idle = any(result.actions == {Action.ENABLE} for _, result in done.outcome.report.results())
-            undo = "; mesosctl rollback restores the previous version" if done.plan.upgrade else ""
+            can_undo = done.plan.upgrade and not done.plan.upgrade.other_changes
+            undo = "; mesosctl rollback restores the previous version" if can_undo else ""
             tell(f"\nNext: mesosctl {'start-cluster' if is_idle else 'status'}{undo}")
 
 
@@ -150,6 +151,8 @@ def _show_versions(cluster: Cluster, plan: BootstrapPlan) -> None:
         say(f"No canary: {upgrade.why_no_canary}. Services will still restart one at a time.")
     else:
         say(versions.canary_line(upgrade.canaries))
+    if upgrade.other_changes:
+        say("The inventory's other changes can prevent a rollback. To be sure of one, upgrade without them first.")
 
 
 @click.command(short_help="Undo everything that mesosctl changed on the hosts.")

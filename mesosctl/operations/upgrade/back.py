@@ -49,7 +49,7 @@ class Rollback(Operation[RollbackPlan, Outcome]):
                 return RollbackPlan(pending=False, report=asked, former=former)
             raise RefusedError(
                 "there is no upgrade to roll back",
-                fix="a finalized upgrade cannot be rolled back; see docs/upgrades.md#roll-back",
+                fix="`mesosctl audit` shows whether the last one was finalized or already rolled back",
             )
         upgrade.refuse_rollback(former)
         hosts = [host for host in context.limit.hosts if host.name in former.releases or host.name not in before]

@@ -36,6 +36,8 @@ class ImplicitUpgrade:
     before: Mapping[str, HostStatus]
     canaries: Sequence[Host]
     why_no_canary: str
+    other_changes: str
+    """What else the run changes that rules out a canary and can prevent a rollback; "" if nothing."""
     finalizes_earlier: bool
     """The hosts keep one previous version, so an earlier upgrade can no longer be rolled back."""
 
@@ -72,27 +74,35 @@ def planned(context: Context, dry_run: Report, *, use_canary: bool) -> ImplicitU
     before, _ = canary.statuses(context)
     with context.run() as run:
         former = upgrade.former(run)
-    why_not = _why_no_canary(context, pending) if use_canary else "--no-canary is given"
+    other_changes = _other_changes(context, pending)
+    why_not = _why_no_canary(context, other_changes) if use_canary else "--no-canary is given"
     return ImplicitUpgrade(
         dry_run=dry_run,
         before=before,
         canaries=[] if why_not else upgrade.canaries(due, before),
         why_no_canary=why_not,
+        other_changes=other_changes,
         finalizes_earlier=former.blocks([host.name for host in due]),
     )
 
 
-def _why_no_canary(context: Context, pending: set[tuple[str, str]]) -> str:
-    """A canary has to work together with hosts that have not been changed yet."""
+def _other_changes(context: Context, pending: set[tuple[str, str]]) -> str:
     cluster = context.cluster
-    if context.limit.stages is not None:
-        return "--limit selects stages"
     if upgrade.beyond_versions(cluster, context.facts):
-        return "the inventory also changes roles, members, directories or what agents offer"
+        return "roles, members, directories or what agents offer"
     if tls.phases(tls.as_found(cluster, context.facts), context.facts) or any(
         _changes_shared(context, host, pending) for host in context.limit.hosts
     ):
-        return "the inventory also changes addresses, ports, passwords or TLS, which all hosts must agree on"
+        return "addresses, ports, passwords or TLS, which all hosts must agree on"
+    return ""
+
+
+def _why_no_canary(context: Context, other_changes: str) -> str:
+    """A canary has to work together with hosts that have not been changed yet."""
+    if context.limit.stages is not None:
+        return "--limit selects stages"
+    if other_changes:
+        return f"the inventory also changes {other_changes}"
     try:
         spare_voter(context)
     except RefusedError:

@@ -148,7 +148,7 @@ def finalize_steps() -> list[Step]:
 
 def lock_out_step() -> Step:
     """Releases up to 0.3 would silently downgrade the hosts. They refuse any host that has this file."""
-    mark = Command(name="mark against earlier releases", check=f"[ -e {FORMAT} ]", apply=f"echo 2 >{FORMAT}")
+    mark = Command(name="mark against mesosctl 0.3 and earlier", check=f"[ -e {FORMAT} ]", apply=f"echo 2 >{FORMAT}")
     return Step(LOCK_OUT, lambda cluster, host, facts: [mark])
 
 
@@ -234,8 +234,7 @@ def refuse_upgrade(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
         raise RefusedError(
             "an upgrade changes versions only, but the inventory differs from the cluster in more than that; nothing "
             "was changed:\n" + "\n".join(f"  - {reason}" for reason in reasons),
-            fix="undo this in the inventory until the upgrade is finalized, or make the change first, with "
-            "`mesosctl bootstrap` of the version that the cluster has",
+            fix="undo this in the inventory, upgrade and finalize, and then make the change with `mesosctl bootstrap`",
         )
 
 
@@ -341,7 +340,7 @@ def refuse_rollback(former: Former) -> None:
     """Raise RefusedError if a host that was upgraded cannot be rolled back."""
     if former.obstacles:
         raise RefusedError(
-            "the previous version cannot be restored, because the cluster was changed after the upgrade; nothing was "
-            "changed:\n" + "\n".join(f"  - {reason}" for reason in former.obstacles),
+            "the previous version cannot be restored, because the cluster has changed in more than its version; "
+            "nothing was changed:\n" + "\n".join(f"  - {reason}" for reason in former.obstacles),
             fix="undo those changes with `mesosctl bootstrap`, or keep the new version: mesosctl upgrade --finalize",
         )

@@ -133,3 +133,12 @@ def test_a_change_of_hosts_announces_another_version(line, cli, hosts, monkeypat
     assert "This also changes the version" in cli(line, 2).out
     declare("3.8.4", "a")
     assert "changes the version" not in cli(line, 2).out
+
+
+@pytest.mark.parametrize("options", ["", "--no-canary"])
+@pytest.mark.parametrize("change", [another_port, lambda hosts: steps.beyond_versions.return_value.append("m4 joins")])
+def test_no_rollback_is_promised_after_a_change_that_can_prevent_it(change, options, mesosctl, hosts):
+    change(hosts)
+    screen = mesosctl(f"bootstrap -y {options}").out
+    assert "can prevent a rollback" in screen
+    assert screen.endswith(("Next: mesosctl status\n", "Next: mesosctl start-cluster\n"))
