@@ -19,6 +19,7 @@ from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
+from mesosctl.inspection import unfinished_upgrade
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
@@ -85,6 +86,7 @@ def diagnose(
         causes += _agents(status, _hosts(causes))
         causes += _health(cluster, status, _hosts(causes))
         causes += _orphans(status)
+        causes += unfinished_upgrade.problems(status.hosts)
     return [_with_command(_in_inventory_order(cluster, cause)) for cause in merged(causes)]
 
 

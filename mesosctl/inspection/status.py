@@ -195,6 +195,8 @@ def read(answer: PrintedValues, host: Host, mask: Callable[[str], str] = str) ->
         release=answer.first("release"),
         version=answer.first("version"),
         former_version=(answer.first("former") or UNKNOWN_VERSION) if answer.all("former") else "",
+        upgrading=bool(answer.first("upgrading")),
+        awaiting_restart=tuple(answer.all("awaiting_restart")),
         certificates=certificate_expiry.read(answer.all("certificates")),
     )
     problems = (replace(problem, hosts=(host.name,)) for problem in _problems(answer, host_status, mask))

@@ -27,6 +27,7 @@ elif [ -x "$prefix/sbin/mesos-master" ]; then
 fi
 if [ -f "$S/former/paths" ]; then
 	tell former "$([ ! -L "$former_release" ] || version "${release%/*}/$(readlink "$former_release")")"
+	[ -f "$S/former/complete" ] || tell upgrading 1
 fi
 
 # keeps_exiting PROPERTIES: succeeds if systemd keeps restarting a service. Between two starts it seems to run.
@@ -61,6 +62,7 @@ set -- $services
 while [ $# -gt 0 ]; do
 	_service=$1 _log=$2
 	shift 2
+	[ ! -e "$S/dirty/$_service" ] || tell awaiting_restart "$_service"
 	if [ -d /run/systemd/system ]; then
 		_shown=${_unread%%"$nl"*} _unread=${_unread#*"$nl"}
 		tell unit "$_service $_shown"

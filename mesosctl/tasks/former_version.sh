@@ -114,9 +114,11 @@ former_is_back() {
 	[ -z "$changed" ]
 }
 
-# former_bring_back SERVICE: the services that have read a file are restarted later.
+# former_bring_back SERVICE: the services that have read a file are restarted later, so the host is between two
+# versions again.
 former_bring_back() {
 	open_state
+	rm -f "$F/complete" || return
 	former_changed "$1"
 	printf %s "$changed" >"$F/turn" || return
 	while read -r _path _state _note _services; do

@@ -114,6 +114,10 @@ class HostStatus:
     """The version of that release: that of mesosctl for the bundled runtime."""
     former_version: str = ""
     """The version that `rollback` would restore, "" if there is no upgrade to undo."""
+    upgrading: bool = False
+    """Whether an upgrade or a rollback has begun here, and is not marked as complete."""
+    awaiting_restart: tuple[str, ...] = ()
+    """The services whose programs or configuration have changed since mesosctl last started them."""
     failure: HostFailure | None = None
     problems: tuple[Problem, ...] = ()
     """Problems that stop its services now or soon: full disks, stopped processes, and the reasons why services keep

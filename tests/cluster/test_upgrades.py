@@ -57,6 +57,16 @@ def installed(cluster):
     return [cluster.sh(host, INSTALLED) for host in ("h1", "h2")]
 
 
+def interrupt(cluster, *arguments, after):
+    """Run a command, and press Ctrl-C once it has printed a text."""
+    command = [sys.executable, "-m", "mesosctl", *arguments, "--yes", "--verbose"]
+    with subprocess.Popen(command, env=cluster.environment(), stdout=subprocess.PIPE, text=True) as process:
+        assert any(after in line for line in process.stdout)
+        process.send_signal(signal.SIGINT)
+        process.communicate()
+    assert process.returncode == ExitCode.INTERRUPTED
+
+
 def test_a_failed_canary_is_rolled_back_and_the_others_are_left_alone(cluster, previous, workload):
     before = installed(cluster)
     agent = cluster.sh("h2", "systemctl show -p MainPID mesos-agent")
@@ -77,6 +87,9 @@ def test_the_last_release_takes_over_again_after_a_rollback(cluster, previous, w
     before = installed(cluster)
     with workload.unharmed():
         agent_flags(cluster, gc_delay="6days")
+        interrupt(cluster, "upgrade", after="== configure")
+        refused = cluster.mesosctl("upgrade", "--finalize", "--yes", expect=ExitCode.REFUSED).stderr
+        assert "marathon must still restart" in refused
         cluster.mesosctl("upgrade", "--to", __version__, "--yes")
         assert all(__version__ in host and "6days" in host for host in installed(cluster))
         assert "mesosctl rollback" in cluster.status_text()
@@ -116,12 +129,7 @@ def test_an_inventory_of_another_cluster_with_the_same_name_is_refused(cluster):
 
 def test_secure_continues_after_an_interruption(cluster, workload):
     with workload.unharmed():
-        command = [sys.executable, "-m", "mesosctl", "secure", "--yes", "--verbose"]
-        with subprocess.Popen(command, env=cluster.environment(), stdout=subprocess.PIPE, text=True) as process:
-            assert any("zookeeper TLS used done" in line for line in process.stdout)
-            process.send_signal(signal.SIGINT)
-            process.communicate()
-        assert process.returncode == ExitCode.INTERRUPTED
+        interrupt(cluster, "secure", after="zookeeper TLS used done")
         cluster.mesosctl("secure", "--yes")
     for host in ROLES:
         settings = cluster.sh(host, "cat /etc/zookeeper/conf/zoo.cfg").split()

@@ -35,9 +35,7 @@ FINALIZE = "mesosctl upgrade --finalize"
     help="Install this version of Mesos, or with zookeeper=VERSION of ZooKeeper, from the hosts' package sources "
     "instead of the newest one there. Fails if the inventory or this mesosctl requires a different version.",
 )
-@click.option(
-    "--finalize", is_flag=True, help="Keep the new version and delete the previous one. Rollback is then impossible."
-)
+@click.option("--finalize", is_flag=True, help="Keep the new version for good. Rollback is then impossible.")
 @change_options
 @run_options
 def upgrade(
@@ -149,7 +147,9 @@ def _show_versions(cluster: Cluster, plan: UpgradePlan) -> None:
             present = {name: host.version or "no version" for name, host in plan.before.items()}
             tell(f"All hosts are up to date: Mesos {versions_text(present)}")
         return
-    for line in [*versions.forward(cluster, plan.report, plan.before, plan.packages)] or ["Configuration only"]:
+    resumes = any(host.upgrading for host in plan.before.values())
+    without_versions = "This continues an unfinished upgrade" if resumes else "Configuration only"
+    for line in [*versions.forward(cluster, plan.report, plan.before, plan.packages)] or [without_versions]:
         tell(line)
     restarts: dict[str, list[str]] = {}
     for name, result in plan.report.results():

@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from mesosctl.inspection import unfinished_upgrade
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import MesosKind
 from mesosctl.model.report import Report, Status
@@ -47,8 +48,11 @@ def present(cluster: Cluster, hosts: Sequence[HostStatus]) -> Iterator[str]:
 
 
 def unfinalized(hosts: Sequence[HostStatus]) -> Iterator[str]:
-    """A line about an upgrade that can be rolled back, if there is one."""
-    if upgraded := [host for host in hosts if host.former_version]:
+    """The lines about an upgrade that can be rolled back, if there is one."""
+    if unfinished := unfinished_upgrade.problems(hosts):
+        yield from (f"Unfinished upgrade on {host_list(problem.hosts, 60)}: {problem.text}" for problem in unfinished)
+        yield f"  → {unfinished_upgrade.FINISH}"
+    elif upgraded := [host for host in hosts if host.former_version]:
         # A host with ZooKeeper alone has no version of Mesos, before or after.
         former = {host.host: host.former_version for host in upgraded if host.version}
         changed = any(host.version not in ("", host.former_version) for host in upgraded)

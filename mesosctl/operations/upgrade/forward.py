@@ -6,12 +6,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from mesosctl.engine.failure_causes import advised_for
+from mesosctl.inspection import unfinished_upgrade
 from mesosctl.model import Host
 from mesosctl.model.report import Report, Status
 from mesosctl.operations.access import agent_logins
 from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun, Precondition, planned
 from mesosctl.operations.context import Context
 from mesosctl.operations.preconditions import spare_voter
+from mesosctl.operations.refusals import refuse
 from mesosctl.operations.upgrade import canary, choice, package_versions
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.resources.program import APPLY, Mode
@@ -104,6 +106,7 @@ class Finalize(Operation[FinalizePlan, Outcome]):
         hosts, asked = canary.statuses(context)
         if not any(host.former_version for host in hosts.values()):
             return FinalizePlan(pending=False, report=asked)
+        refuse(unfinished_upgrade.problems(list(hosts.values())))
         steps = [*agent_logins.ending_shared(context), upgrade.lock_out_step(), *upgrade.finalize_steps()]
         plan = planned(context, steps, f"Finalize the upgrade of {context.cluster.name}?")
         return FinalizePlan(**plan.fields(), upgraded=list(hosts.values()))

@@ -41,6 +41,12 @@ IDS = (
     ),
     declare(
         IdKind.REFUSAL,
+        "unfinished-upgrade",
+        meaning="`upgrade --finalize`: an upgrade or a rollback has not reached every service. `doctor` names it too.",
+        advice="Run the interrupted command again.",
+    ),
+    declare(
+        IdKind.REFUSAL,
         "no-room",
         meaning="`patch`, `reboot`: tasks of an agent would fit on no other agent while it reboots.",
         advice="Add an agent, or scale those apps down. If you accept it, the tasks are down until the host is back.",
