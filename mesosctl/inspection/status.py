@@ -20,7 +20,7 @@ from mesosctl.inspection import control_machine, disasters, unlisted
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.problems.documents import as_cause, as_failure
-from mesosctl.resources.program import without_comments
+from mesosctl.resources.program import unindented, without_comments
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.support.polling import wait_until
 from mesosctl.tasks import certificate_expiry, components
@@ -145,7 +145,7 @@ def gather(run: Run) -> ClusterStatus:
         questions = [component.probe.ask(cluster, host) for component in present]
         questions += [interpreter.question(), certificate_expiry.question(cluster), control_machine.question(cluster)]
         of_services = script("engine/free_space.sh", {}) + script("inspection/status.sh", variables)
-        return "".join((without_comments(of_services), *questions))
+        return unindented(without_comments("".join((of_services, *questions))))
 
     answers = ask(run, "status", body)
     hosts = tuple(
