@@ -6,9 +6,7 @@ does nothing.
 
 from __future__ import annotations
 
-import contextlib
 import json
-import socket
 import statistics
 import subprocess
 import sys
@@ -19,6 +17,7 @@ from pathlib import Path
 from tests.bench.measure import measure as measure_process
 from tests.bench.processes import cpu_seconds
 from tests.ports import free_port
+from tests.waiting import eventually, is_listening
 
 LIMIT = 60.0
 
@@ -43,19 +42,19 @@ def measure(folder: Path, rounds: int) -> dict[str, dict[str, float]]:
 
 
 def _until_it_listens(name: str, flags: list[str], port: int, log: Path) -> tuple[float, float]:
-    """Seconds of wall time and of the processor. TimeoutError where it does not."""
+    """Start a server, and return the wall and CPU seconds until it listens."""
     start = time.monotonic()
     with log.open("ab") as output:
         process = subprocess.Popen(
             [sys.executable, "-m", f"mesosctl.runtime.{name}", *flags], stdout=output, stderr=output
         )
     try:
-        while True:
-            with contextlib.suppress(ConnectionRefusedError), socket.create_connection(("127.0.0.1", port)):
-                break
-            if time.monotonic() > start + LIMIT:
-                raise TimeoutError(log.read_text(errors="replace")[-2000:])
-            time.sleep(0.002)
+        eventually(
+            lambda: is_listening("127.0.0.1", port),
+            LIMIT,
+            explain=lambda: log.read_text(errors="replace")[-2000:],
+            interval=0.002,
+        )
         wall = time.monotonic() - start
         return wall, cpu_seconds(process.pid)
     finally:

@@ -10,7 +10,6 @@ import json
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -20,6 +19,7 @@ from mesosctl.cli.connection import connect
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.waiting import look
 from mesosctl.lab import Lab
+from mesosctl.support.polling import wait_until
 from tests.chaos.__main__ import End, hosts, on_signals
 from tests.chaos.steps import TROUBLE, say, step, until
 from tests.cluster.conftest import Cluster
@@ -153,9 +153,7 @@ def _one(cluster: Cluster, outage: Outage) -> tuple[bool, dict[str, Any]]:
     try:
         if not outage.volume:
             marathon.create(app)
-        end = time.monotonic() + CHANCE_SECONDS
-        while not (ran := runs()) and time.monotonic() < end:
-            time.sleep(0.5)
+        ran = bool(wait_until(runs, timeout=CHANCE_SECONDS, interval=0.5))
         report = _doctor(cluster)
     finally:
         _do(cluster, outage.host, outage.end)

@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 from mesosctl.clients.errors import Exists, Locked, NotFound, Unavailable
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError
-from mesosctl.support.polling import retry
+from mesosctl.support.polling import retry, wait_until
 from mesosctl.transport import TransportError
 from tests.chaos.steps import PATIENCE, until
 from tests.cluster.campaign import AGENTS
@@ -96,11 +96,9 @@ class App:
         return self.look()
 
     def settle(self) -> Tasks:
-        """The tasks as soon as they are what they should be, or after a time as they are then."""
-        end = time.monotonic() + PATIENCE
-        while not (now := self.look()).settled and time.monotonic() < end:
-            time.sleep(1)
-        return now
+        """Wait for the tasks to settle, and return them even if they do not."""
+        wait_until(lambda: self.look().settled, timeout=PATIENCE, interval=1)
+        return self.look()
 
     def look(self) -> Tasks:
         known = {

@@ -117,8 +117,8 @@ class Site:
         ]:
             processes.kill(*pids)
 
-    def wait(self, condition: Callable[[], object], complaint: Callable[[], str] = str) -> None:
-        eventually(condition, explain=lambda: f"{complaint()}\n{ends_of_logs(self.folder)}")
+    def wait(self, condition: Callable[[], object], complaint: Callable[[], str] = str) -> Any:
+        return eventually(condition, explain=lambda: f"{complaint()}\n{ends_of_logs(self.folder)}")
 
     def stop(self) -> None:
         """All agents with their tasks, and the masters."""

@@ -58,9 +58,7 @@ class World:
         return next((item for item in queue if item["app"]["id"] == id), None)
 
     def until(self, condition: Any) -> Any:
-        found: list[Any] = []
-        self.site.wait(lambda: found.append(condition()) or found[-1], self._tell)
-        return found[-1]
+        return self.site.wait(condition, self._tell)
 
     def _tell(self) -> str:
         tasks = [(each["id"], each["host"], each["state"]) for each in self.marathon.get("/v2/tasks").json["tasks"]]
