@@ -105,7 +105,7 @@ class Tail:
         lines: list[str] = []
         while True:
             size, data = self._read(self._offset, CHUNK)
-            if size < self._offset:  # the file was begun anew
+            if size < self._offset:  # the file was truncated or replaced
                 self._offset, self._rest = 0, ""
                 continue
             if not data:

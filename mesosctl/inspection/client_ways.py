@@ -1,4 +1,4 @@
-"""The part of `doctor` that goes the way of clients."""
+"""The checks of `doctor` that request URLs, names and VIPs as clients do."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class ClientWays:
     urls: tuple[UrlProbe, ...] = ()
 
     def causes(self, troubled_apps: Collection[str]) -> Iterator[Problem]:
-        """`troubled_apps` are listed already, with the reason why their tasks do not answer."""
+        """The problems that the probes found. Silent tasks of `troubled_apps` are already listed with a reason."""
         if proxied := [probe for probe in self.names if probe.result is NameResult.PROXIED]:
             yield _cause("names-unusable", "tasks cannot use names or VIPs", proxied, "mesos-agent", _EXEMPT)
         if failed := [probe for probe in self.names if probe.failure and probe.result is not NameResult.PROXIED]:
@@ -46,7 +46,7 @@ class ClientWays:
 
 
 def go(run: Run, faulty: Collection[str]) -> ClientWays:
-    """Hosts that are known to be `faulty` are left out: their probes would only wait, and then repeat the fault."""
+    """Run the probes, except on `faulty` hosts: there they would only time out and repeat a known fault."""
 
     def program(host: Host) -> str:
         programs = {Role.NAMES: probe_clients.names_program(run.cluster), Role.INGRESS: probe_clients.urls_program()}

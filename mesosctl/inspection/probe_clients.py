@@ -1,4 +1,4 @@
-"""Goes the way of clients, for `doctor` and `verify`: to each URL through an ingress host, and to a name and a VIP.
+"""Probes for `doctor` and `verify` that act as clients: they request each URL at an ingress host, a name and a VIP.
 
 Each probe is a sh program for a host, and a function that reads what it prints.
 """

@@ -136,7 +136,7 @@ def _servers(context: Context) -> list[Host]:
 
 
 def _for_reboot(current: needs.Needs, is_resumed: bool) -> needs.Needs:
-    """A resumed run skips the hosts that have had their turn."""
+    """What `reboot` has to do on a host. A resumed run skips the hosts that it has already rebooted."""
     return replace(current, reboot=needs.ON_REQUEST if current.is_requested or not is_resumed else "")
 
 

@@ -117,7 +117,7 @@ def upgrade_steps(versions: Versions) -> list[Step]:
 
 
 def rollback_steps(running: Running, versions: Versions) -> list[Step]:
-    """Put the former version's files and packages back, restart what has read others, and forget the upgrade."""
+    """Restore the previous version's files and packages, restart the services affected, and forget the upgrade."""
 
     def back(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
         return former_version.bring_back([component.service for component in components.of(host)])
@@ -250,7 +250,7 @@ class Former:
     zookeepers: Mapping[str, str]
     """The version of ZooKeeper's former tarball by host, where another one was installed."""
     packages: Versions
-    """OS packages, with their former versions as those that are wanted."""
+    """OS packages, pinned to their previous versions."""
     obstacles: Sequence[str]
     """Why that version cannot return."""
     complete: Collection[str] = ()

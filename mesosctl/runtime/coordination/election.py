@@ -141,7 +141,7 @@ class Election:
         if self._node is None:
             await self.session.ensure(self.url.path)
         names = await self._candidates()
-        # The name alone proves nothing: if the path was created anew, another candidate may have the same number.
+        # The name alone proves nothing: if the path was recreated, another candidate may have the same number.
         if not await self._is_own(names):
             self._node = await self._enter(names)
             names = await self._candidates()

@@ -55,7 +55,11 @@ class TurnQueue(Generic[Work]):
 
 
 class FairShare(Generic[Work]):
-    """The app that holds the fewest slots goes next, and none holds more of the unreserved ones than it leaves free."""
+    """A pool of slots that apps share. The app that holds the fewest goes next.
+
+    An app gets a further slot only while it holds fewer than are free beyond the reserve. So an app whose work hangs
+    takes at most half of the unreserved slots.
+    """
 
     def __init__(self, slots: int) -> None:
         self._free = slots

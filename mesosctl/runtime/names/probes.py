@@ -1,4 +1,4 @@
-"""Goes the way of a task to the resolver and to a VIP, from this host and from containers. No app is contacted."""
+"""Probes the resolver and a VIP as a task would, from this host and from containers. No app is contacted."""
 
 from __future__ import annotations
 
