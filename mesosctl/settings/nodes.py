@@ -103,10 +103,13 @@ def _mark(mark: Any) -> Mark:
 def _syntax(error: yaml.MarkedYAMLError, text: str) -> str:
     problem = error.problem or "not YAML"
     mark = error.problem_mark
-    if "cannot start any token" in problem and mark is not None:
-        lines = text.splitlines()
-        if mark.line < len(lines) and lines[mark.line][mark.column : mark.column + 1] == "\t":
+    lines = text.splitlines()
+    if mark is not None and mark.line < len(lines):
+        line = lines[mark.line]
+        if "cannot start any token" in problem and line[mark.column : mark.column + 1] == "\t":
             return "a tab; YAML is indented with spaces"
+        if "mapping values are not allowed" in problem and re.fullmatch(r" +[\w.-]+", line[: mark.column]):
+            return "a key that is indented below a value; a key has either a value or further keys, not both"
     return _SYNTAX.get(problem, problem)
 
 

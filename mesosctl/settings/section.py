@@ -121,6 +121,16 @@ class Section(Kind):
     def _unknown(self, word: str, mark: nodes.Scalar, value: nodes.Node, path: KeyPath, reader: SettingsReader) -> str:
         """Report unknown keys. Returns the name of the key that was probably meant, or ""."""
         where = f" in `{'.'.join(path)}`" if path else ""
+        # Messages and the manual call a nested key `proxy.username`, so people write it that way.
+        outer, _, inner = word.partition(".")
+        section = self._by_word[outer].kind if outer in self._by_word else None
+        if inner and isinstance(section, Section):
+            reader.error(
+                mark,
+                f"unknown key `{word}`{where}; write `{inner}` indented below `{outer}:`",
+                expected=f"`{outer}` as a mapping with the keys {', '.join(section.keys)}",
+            )
+            return ""
         meant = nearest(word, self._by_word)
         reader.error(
             mark,

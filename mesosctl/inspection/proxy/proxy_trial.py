@@ -22,6 +22,10 @@ TARGET = "mesosctl.invalid"
 SECONDS = 15
 DOWNLOAD_FAILURES = ("package-download", "package-unknown")
 """The causes of failures that a refused login can explain."""
+ADD_LOGIN = (
+    "add the login to the inventory, as in: proxy: {http: URL, https: URL, username: NAME, password: env:VARIABLE}"
+)
+"""Shows the whole section, because the README's `proxy: URL` has no place for further keys."""
 
 
 def gather(run: Run, hosts: Sequence[Host] | None = None, proxy: Proxy | None = None) -> dict[str, list[ProxyTrial]]:
@@ -102,7 +106,7 @@ def _trial(proxy: Proxy, url: ProxyUrl, status: str, detail: str) -> ProxyTrial:
             fix = "correct proxy.username and proxy.password in the inventory"
         case "401" | "407":
             result, message = TrialResult.REFUSED, f"the proxy requires a login ({url})"
-            fix = "set proxy.username and proxy.password in the inventory"
+            fix = ADD_LOGIN
         case _ if status.startswith("2") or status in ("404", "500", "502", "503", "504"):
             result = TrialResult.ACCEPTED
             message = f"the proxy {'accepted the login' if proxy.username else 'answers'} ({url})"

@@ -77,8 +77,8 @@ def _address(url: str) -> ProxyUrl:
         fix = f"give {wrong.expected or PROXY_ADDRESS.expected}"
         raise UsageError(wrong.message or "this is not a proxy's URL", fix=fix) from None
     if address.username:
-        fix = "set proxy.username and proxy.password (env:NAME or file:PATH) in the inventory"
-        raise UsageError("other users of this machine could read a login on the command line", fix=fix)
+        what = "other users of this machine could read a login on the command line"
+        raise UsageError(what, fix=proxy_trial.ADD_LOGIN)
     return address.url
 
 
