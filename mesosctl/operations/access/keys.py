@@ -102,6 +102,11 @@ class RevokeOperator(Operation[Plan, Outcome]):
             "first logged in with. To lock them out, take that off the hosts too, and run `mesosctl keys rotate`"
             + (" and `mesosctl secure --rotate`" if context.cluster.vault else "")
         )
+        if users := [f"{user.name} ({user.level})" for user in context.cluster.users if user.is_active]:
+            context.events.warn(
+                f"warning: these users can still log in, even after a rotation: {', '.join(users)}. Remove those whose "
+                "password the key's owner knows: `mesosctl user remove NAME`"
+            )
         return _preview(context, keys)
 
     def impact(self, plan: Plan, context: Context) -> Impact:

@@ -335,6 +335,14 @@ def test_a_personal_key_is_not_passed_off_as_revoked(team):
     assert "keys outside mesosctl's block of authorized_keys stay" in text
 
 
+def test_revoking_an_operator_names_the_users_that_another_machine_added(team):
+    team.ben.run("user add benweb --level admin")
+    team.ben.run("user add gone --level read")
+    team.ben.run("user remove gone -y")
+    text = team.anna.run(f"keys revoke --operator 'ssh-rsa {'A' * 540} ben@laptop'").text
+    assert "can still log in, even after a rotation: benweb (admin). Remove" in " ".join(text.split())
+
+
 def test_app_commands_follow_a_rotation(team, monkeypatch):
     team.ben.run("secure --rotate -y")
     current, sent = vault.read(team.ben.state), []
