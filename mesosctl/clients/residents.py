@@ -13,6 +13,7 @@ from mesosctl.clients.answers import decoded
 from mesosctl.clients.errors import Exists, MarathonError, NotFound, Unavailable
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError
+from mesosctl.shared.marathon_model.answers.release import CRASHES
 from mesosctl.shared.marathon_model.answers.residents import PATH, Resident, ResidentList
 from mesosctl.support.polling import retry, wait_until
 from mesosctl.transport import TransportError
@@ -33,6 +34,10 @@ class ResidentsUnsupported(MarathonError):
 
 class ResidentTimeout(MesosctlError):
     """An instance has not reached a state in time."""
+
+
+class ResidentCrashing(MesosctlError):
+    """The tasks of an instance keep ending before it is healthy."""
 
 
 class Residents:
@@ -137,14 +142,23 @@ class Residents:
     # Waiting.
 
     def wait_ready(self, instance: str) -> Resident:
-        """Wait until the instance is healthy or suspended, or has failed to launch on a copy."""
+        """Wait until the instance is healthy or suspended, or has failed to launch on a copy.
+
+        Raises ResidentCrashing after as many crashes as fail a release. Those before this wait do not count, because
+        the app may have been repaired since.
+        """
+        first_incarnation = self.get(instance).incarnation
         ready_since: dict[int, float] = {}
 
         def is_proven(resident: Resident) -> bool:
-            if not resident.ready:
-                return (resident.suspended and resident.stopped) or bool(resident.launch_error)
-            since = ready_since.setdefault(resident.incarnation, time.monotonic())
-            return resident.has_health_checks or time.monotonic() - since >= UNCHECKED_SECONDS
+            if resident.ready:
+                since = ready_since.setdefault(resident.incarnation, time.monotonic())
+                return resident.has_health_checks or time.monotonic() - since >= UNCHECKED_SECONDS
+            if (resident.suspended and resident.stopped) or resident.launch_error:
+                return True
+            if (crashes := resident.incarnation - first_incarnation) >= CRASHES:
+                raise ResidentCrashing(f"it has crashed {crashes} times")
+            return False
 
         return self.wait(instance, is_proven, "healthy")
 

@@ -72,6 +72,8 @@ class MovingCluster:
         self.is_healthy = True
         self.unlaunchable: set[str] = set()
         """The agents on which no container starts."""
+        self.crashing: set[str] = set()
+        """The agents on which a task exits as soon as it has started."""
         self.full: set[str] = set()
         self.down: set[str] = set()
         self.steps = 0
@@ -149,6 +151,10 @@ class MovingCluster:
         assert volumes
         for volume in volumes:
             assert self.rows[volume] == list(range(self.written[instance])), "a task has started on outdated data"
+        if self.site.marathon.instance_of(task_id).agent.host in self.crashing:
+            self.site.status(task_id)
+            self.site.status(task_id, TaskState.TASK_FAILED, message="Command exited with status 127")
+            return
         self.tasks[task_id] = RunningTask(instance, volumes)
 
     def _write(self):

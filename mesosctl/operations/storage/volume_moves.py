@@ -25,7 +25,7 @@ from contextlib import contextmanager, suppress
 from mesosctl.clients import requirements
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.master import Agent, is_of
-from mesosctl.clients.residents import Residents, ResidentsUnsupported, ResidentTimeout
+from mesosctl.clients.residents import ResidentCrashing, Residents, ResidentsUnsupported, ResidentTimeout
 from mesosctl.clients.state import AppState
 from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
@@ -292,6 +292,8 @@ class _Mover:
             moved = self._residents.wait_ready(resident.id)
         except ResidentTimeout:
             raise self._failed_on_copy(resident, f"it is not healthy after {self._timeout:g} s") from None
+        except ResidentCrashing as crashing:
+            raise self._failed_on_copy(resident, crashing.what) from None
         assert moved.site
         if moved.launch_error and not moved.suspended:
             raise self._failed_on_copy(resident, printable(moved.launch_error))
@@ -310,8 +312,8 @@ class _Mover:
         return MesosctlError(
             f"{resident.app} does not work on the copy of its volume: {reason}. The copy is now the valid one; the "
             "original has been kept",
-            fix=f"`mesosctl app show {resident.app}` says why. Repair the app, or scale it to 0 to do without this "
-            "proof; then run this again",
+            fix=f"`mesosctl app show {resident.app}` says why. Repair the app, then run this again. If you scale it "
+            "to 0 instead, the next run deletes the original although the copy is untested",
         )
 
     def _return_to_original(self, resident: Resident) -> bool:

@@ -152,6 +152,17 @@ def test_the_original_stays_while_the_app_is_unhealthy_and_is_not_copied_again(m
     assert_moved(world, instances)
 
 
+@pytest.mark.parametrize("checks", [CHECKED, {}], ids=["checked", "unchecked"])
+def test_a_crash_loop_on_the_copy_ends_the_run_and_does_not_count_after_the_repair(world, mesosctl, checks):
+    world.deploy(database(**checks))
+    instances, world.crashing = world.site.marathon.instances(), {"a2", "a3"}
+    assert "on the copy of its volume: it has crashed 3 times" in " ".join(mesosctl("remove a1 -y", 1).err.split())
+    assert (len(world.volumes("a1")), cluster().has_host("a1")) == (1, True)
+    world.crashing, world.copy = set(), None
+    mesosctl("remove a1 -y")
+    assert_moved(world, instances)
+
+
 def test_a_failed_copy_leaves_the_app_running_where_it_was(mesosctl, world):
     def fail(*_):
         raise MesosctlError("the disk is full")
