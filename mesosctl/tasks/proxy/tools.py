@@ -8,7 +8,7 @@ and apt-transport-http(1); dnf.conf(5); git-config(1) core.gitProxy; socat(1) PR
 from __future__ import annotations
 
 from typing import NamedTuple
-from urllib.parse import urlsplit
+from urllib.parse import unquote, urlsplit
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
@@ -140,6 +140,12 @@ def warnings(cluster: Cluster) -> list[str]:
         )
     if tools.git and not login(proxy).isascii():
         messages.append("socat 1.7 garbles credentials with non-ASCII characters, so the proxy will refuse git://")
+    # git decodes the login, and libcurl before 8.8 decodes it again. No encoding suits both the old and the new ones.
+    if tools.git and unquote(login(proxy)) != login(proxy):
+        messages.append(
+            "git with libcurl before 8.8 misreads a login that has % before two hex digits, so the proxy will refuse "
+            "it; choose another password"
+        )
     return messages
 
 

@@ -393,3 +393,9 @@ def test_a_binary_authority_gets_the_command_that_converts_it(tmp_path: Path) ->
     (tmp_path / "inventory.yaml").write_text("masters: [127.0.0.2]\nproxy: {ca: ca.cer}\n")
     problems = read(tmp_path / "inventory.yaml").problems
     assert any("openssl x509 -inform der" in problem.message for problem in problems)
+
+
+@pytest.mark.parametrize(("password", "is_misread"), [("p%40ss", True), ("%aB", True), ("100%", False), ("%4g", False)])
+def test_a_password_that_git_decodes_twice_gets_a_warning(password: str, is_misread: bool) -> None:
+    warnings = proxy.warnings(cluster(password=Secret("env:PROXY", password)))
+    assert any("git with libcurl before 8.8 misreads" in warning for warning in warnings) is is_misread
