@@ -28,6 +28,19 @@ if [ -n "${SUDO_USER:-}" ]; then
 	case " $users " in *" $SUDO_USER "*) ;; *) users="$users $SUDO_USER" ;; esac
 	case " $ssh_users " in *" $SUDO_USER "*) ;; *) ssh_users="$ssh_users $SUDO_USER" ;; esac
 fi
+# sudo drops SSH_CONNECTION (client, its port, this host's address, sshd's port), but the process that started it has it.
+if [ -z "${SSH_CONNECTION:-}" ]; then
+	_pid=$PPID _files=
+	while [ "$_pid" -gt 1 ] && read -r _line <"/proc/$_pid/stat"; do
+		_files="$_files /proc/$_pid/environ"
+		_line=${_line##*) ? } # what follows the name and the state begins with the parent's id
+		_pid=${_line%% *}
+	done 2>/dev/null
+	# shellcheck disable=SC2086 # one word each
+	_line=$(LC_ALL=C grep -ahosE 'SSH_CONNECTION=[[:graph:]]+ [0-9]+ [[:graph:]]+ [0-9]+' $_files /dev/null)
+	_line=${_line%%"$nl"*}
+	SSH_CONNECTION=${_line#*=}
+fi
 tell clock "${clock:-$(date +%s.%N)}"
 (
 	ID="" VERSION_ID="" VERSION_CODENAME="" ID_LIKE=""
