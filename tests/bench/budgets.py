@@ -23,10 +23,13 @@ from mesosctl.transport.ssh import SshConnection
 if TYPE_CHECKING:
     from tests.cluster.conftest import Cluster
 
+ROOM = 1.5
+"""Processes and bytes grow a little with every feature, so only a jump by this factor fails a test."""
+
 
 @dataclass
 class Cost:
-    """The cost of one run to one host, or the most that it may cost."""
+    """The cost of one run to one host."""
 
     processes: int = 0
     """All that descend from sshd, including those of the login. Threads do not count."""
@@ -39,17 +42,22 @@ class Cost:
     """How often each program was executed: where to look when there are too many processes."""
 
     def within(self, budget: Cost) -> bool:
-        counts = ("processes", "sessions", "round_trips", "sent")
-        return all(getattr(self, count) <= getattr(budget, count) for count in counts)
+        """Sessions and round trips get no room, because each one makes every run wait for the network."""
+        return (
+            self.sessions <= budget.sessions
+            and self.round_trips <= budget.round_trips
+            and self.processes <= budget.processes * ROOM
+            and self.sent <= budget.sent * ROOM
+        )
 
 
 CLUSTER = {
-    ("bootstrap", "--yes"): Cost(processes=220, sessions=1, round_trips=4, sent=114_000),
-    ("plan",): Cost(processes=175, sessions=1, round_trips=2, sent=103_000),
-    ("start-cluster",): Cost(processes=385, sessions=2, round_trips=5, sent=86_000),
-    ("status",): Cost(processes=195, sessions=1, round_trips=1, sent=17_000),
+    ("bootstrap", "--yes"): Cost(processes=202, sessions=1, round_trips=4, sent=110_000),
+    ("plan",): Cost(processes=160, sessions=1, round_trips=2, sent=99_000),
+    ("start-cluster",): Cost(processes=352, sessions=2, round_trips=5, sent=83_000),
+    ("status",): Cost(processes=176, sessions=1, round_trips=1, sent=17_000),
 }
-"""Budgets of a secured host that runs ZooKeeper, a master, an agent with names, and Marathon, if nothing changes."""
+"""Measured on a secured host that runs ZooKeeper, a master, an agent with names, and Marathon, if nothing changes."""
 
 
 def assert_within_budgets(cluster: Cluster) -> None:

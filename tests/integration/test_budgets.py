@@ -9,8 +9,7 @@ from tests.bench.budgets import Cost, counting
 from tests.bench.targets import Targets, inventory, is_possible
 
 BUDGET = Cost(processes=36, sessions=1, round_trips=2, sent=82_000)
-"""Of an agent that has nothing to change. The host shares this machine's programs, so there is room for another Python
-or two."""
+"""Of an agent that has nothing to change."""
 
 
 @pytest.mark.skipif(not is_possible(), reason="needs root and mount namespaces")

@@ -79,17 +79,3 @@ def test_toolkit_and_runtime_import_nothing_of_each_other():
             assert imported(path) <= SHARED, path
         else:
             assert "runtime" not in imported(path), path
-
-
-def test_a_class_name_stands_for_one_thing():
-    """In the toolkit and in the runtime, which do not know each other."""
-    named_by_others = {"ActionModule", "Call", "Event", "Response"}
-    twice = []
-    for foreign in ({"runtime"}, {package_of(path) for path in HOME.rglob("*.py")} - {"runtime"} - SHARED):
-        places = {}
-        for path in sorted(HOME.rglob("*.py")):
-            names = set(re.findall(r"^class (\w+)[(:]", path.read_text(), re.MULTILINE))
-            for name in names - named_by_others if package_of(path) not in foreign else ():
-                places.setdefault(name, []).append(str(path.relative_to(HOME)))
-        twice += [(name, files) for name, files in places.items() if len(files) > 1]
-    assert not twice

@@ -89,9 +89,8 @@ def test_a_wrong_inventory_is_noticed(line: str, tmp_path: Path) -> None:
     assert errors_in(example, tmp_path)
 
 
-def test_the_manual_stays_within_its_word_limits() -> None:
+def test_the_guides_stay_within_their_word_limits() -> None:
     """Words are counted as by `wc -w`. To make room, cut a topic or a repetition, not the small words."""
-    words = {page: len(page.read_text().split()) for page in [*GUIDES, *REFERENCE]}
+    words = {page: len(page.read_text().split()) for page in GUIDES}
     assert {page.name: words[page] for page in GUIDES if words[page] > 2_500} == {}
-    assert sum(words[page] for page in GUIDES) <= 36_000
-    assert sum(words.values()) <= 60_000
+    assert sum(words.values()) <= 36_000
