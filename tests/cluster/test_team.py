@@ -1,4 +1,4 @@
-"""Two operators, a CI job and a machine with the last release take turns with one secured cluster.
+"""Two operators, a CI job and a machine with release 0.4.0 take turns with one secured cluster.
 
 The tests run in this order. The job follows the recipe in docs/teams.md.
 """

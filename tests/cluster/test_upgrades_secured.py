@@ -1,4 +1,4 @@
-"""A cluster that the last release secured gets a credential for each agent, while its app serves requests.
+"""A cluster that release 0.2.0 secured gets a credential for each agent, while its app serves requests.
 
 The tests run in this order on one cluster. That of test_upgrades.py cannot serve, because it has to begin open.
 """
