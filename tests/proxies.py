@@ -5,6 +5,7 @@ Neither asks a name server, and both reach only this machine.
 
 from __future__ import annotations
 
+import os
 import shutil
 import ssl
 import subprocess
@@ -86,8 +87,9 @@ def squid(address: str = "127.0.0.1") -> Iterator[Squid]:
         (folder / "hosts").write_text(f"127.0.0.1 {OUTSIDE}\n")
         settings = SQUID.format(address=address, port=port, tls_port=tls_port, folder=folder, outside=OUTSIDE)
         (folder / "squid.conf").write_text(settings)
-        for path in (folder, *folder.iterdir()):
-            shutil.chown(path, "proxy")
+        if os.geteuid() == 0:  # only then does Squid switch to its own user
+            for path in (folder, *folder.iterdir()):
+                shutil.chown(path, "proxy")
         with _running(["squid", "-N", "-n", f"test{port}", "-f", f"{folder}/squid.conf"], address, tls_port):
             yield Squid(
                 ProxyUrl("http", address, port), ProxyUrl("https", address, tls_port), ca, folder / "access.log"

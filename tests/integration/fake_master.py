@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import getpass
 import queue
 import threading
 import time
@@ -23,7 +24,7 @@ M = TypeVar("M", bound=agent_protocol.Message)
 
 AGENT_ID = AgentID("fake-S0")
 FRAMEWORK = FrameworkInfo(
-    user="root",
+    user=getpass.getuser(),
     name="test",
     id=FrameworkID("fake-0000"),
     roles=("*",),
