@@ -40,7 +40,11 @@ tests:
   rules:
     - if: $CI_PIPELINE_SOURCE != "schedule"
   script:
-    - .ci/run
+    - .ci/run # runs make test as an ordinary user, and the next tiers as root
+  artifacts:
+    when: always
+    reports:
+      junit: build/reports/*.xml
 
 # GitLab keeps schedules outside this file: add a nightly one under Build > Pipeline schedules.
 slow-tests:

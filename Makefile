@@ -1,5 +1,6 @@
-# The two commands of the README. Each makes the virtual environment and installs what it needs.
-# Where local hosts cannot be made, they install no system package, do what is possible, and say what they left out.
+# The two commands of the README, and the other tiers of tests. Each makes the virtual environment and installs what
+# it needs. Where local hosts cannot be made, `demo` and `test-programs` install no system package, do what is possible,
+# and say what they left out.
 VENV := .venv
 BIN := $(VENV)/bin
 LAB := demo
@@ -8,6 +9,9 @@ PYTHON ?= $(shell /usr/bin/python3 -c 'import ensurepip, tomllib' 2>/dev/null &&
 # Python compiles what it imports. pip would compile everything, which takes a third of its time.
 INSTALL := $(BIN)/pip install --quiet --no-compile --editable
 PYTEST := $(BIN)/pytest --durations=15
+# Sets of strings have the same order in every run, and so have the simulations. `make fuzz` tries other orders.
+UNIT_TESTS := PYTHONHASHSEED=0 $(PYTEST) tests/unit
+ONE_APP := tests/integration/test_demo.py
 HOSTS_NEED := $(shell sh tests/why-no-hosts.sh)
 REPORTS := $(VENV)/reports
 # With COMPLETE=1, as in CI, a skipped test is a failure.
@@ -16,7 +20,8 @@ FOR_HOSTS := chromium vagrant prometheus prometheus-alertmanager
 # With it, every pytest worker would compile the tests again, and every command of an earlier release its modules.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo demo-down unit test test-hosts test-slow compiled system fuzz lint lint-types lint-roles bench bench-runtime chaos clean
+.PHONY: demo demo-down test unit unit-with-needs test-programs test-hosts test-slow compiled system fuzz
+.PHONY: lint lint-style lint-types lint-roles bench bench-runtime chaos clean
 
 ifneq ($(HOSTS_NEED),)
 demo: $(VENV)/.dev
@@ -43,14 +48,27 @@ demo-down: $(VENV)/.dev
 	$(BIN)/python -m tests.demo down $(LAB)
 endif
 
-# Sets of strings have the same order in every run, and so have the simulations. `make fuzz` tries other orders.
-unit: $(VENV)/.dev  ## What needs neither root nor hosts
-	PYTHONHASHSEED=0 $(PYTEST) -n auto --exitfirst -m 'not slow' --junitxml $(REPORTS)/unit.xml tests/unit
+# It needs neither root, system packages, Docker nor the history. mypy uses one core, so it runs beside the unit tests.
+test: lint-style  ## The same for everybody: ruff, mypy, the unit tests, and one app on the real runtime
+	@$(MAKE) --no-print-directory --jobs=2 lint-types unit
+	$(BIN)/pytest --quiet --junitxml $(REPORTS)/app.xml $(ONE_APP)
+	@$(LEFT_OUT) $(REPORTS)/unit.xml $(REPORTS)/app.xml
+	@echo "make test has passed. The other tiers are described in CONTRIBUTING.md:"
+	@echo "  make test-programs   real programs on this machine; as root also the README's cluster"
+	@echo "  make test-hosts      what can lose data or quorum, on local hosts; needs root"
+	@echo "  make test-slow       long scenarios, other systems and versions; needs root"
 
-# These tests mostly wait for other programs, so there are more workers than cores.
-test: $(if $(HOSTS_NEED),,system) lint compiled unit  ## Lint, types, unit tests, the runtime on loopback, and the README's cluster
-	$(PYTEST) -n 4 -m 'not hosts and not slow' --junitxml $(REPORTS)/loopback.xml --ignore tests/unit tests
-	@$(LEFT_OUT) $(REPORTS)/unit.xml $(REPORTS)/loopback.xml
+unit: $(VENV)/.dev  ## The unit tests that need nothing of the machine
+	$(UNIT_TESTS) -n auto --exitfirst -m 'not needs and not slow' --junitxml $(REPORTS)/unit.xml
+
+unit-with-needs: $(VENV)/.ready
+	$(UNIT_TESTS) --quiet -m 'needs and not slow' --junitxml $(REPORTS)/unit-with-needs.xml
+
+# The tests on loopback mostly wait for other programs, so there are more workers than cores.
+test-programs: $(if $(HOSTS_NEED),,system) compiled  ## ansible-lint, what needs root or programs, and the README's cluster
+	@$(MAKE) --no-print-directory --jobs=2 --output-sync lint-roles unit-with-needs
+	$(PYTEST) -n 4 -m 'not hosts and not slow' --junitxml $(REPORTS)/loopback.xml --ignore tests/unit --ignore $(ONE_APP) tests
+	@$(LEFT_OUT) $(REPORTS)/unit-with-needs.xml $(REPORTS)/loopback.xml
 
 # Chromium drops its requests whenever a network interface appears, so the pages are tested after the labs.
 test-hosts: system compiled  ## What can lose data or quorum, on real hosts; the RHEL stand-in, Vagrant, Ansible, the pages
@@ -70,12 +88,14 @@ compiled: $(VENV)/.ready
 fuzz: $(VENV)/.ready  ## The unit tests with generated cases that are new each time
 	MESOSCTL_TESTS_BY_CHANCE=1 $(BIN)/pytest tests/unit
 
-lint: $(VENV)/.ready
-	$(BIN)/ruff check .
-	$(BIN)/ruff format --check .
+lint: lint-style $(VENV)/.ready
 	$(MAKE) --no-print-directory --jobs=2 --output-sync lint-types lint-roles
 
-lint-types: $(VENV)/.ready
+lint-style: $(VENV)/.dev
+	$(BIN)/ruff check .
+	$(BIN)/ruff format --check .
+
+lint-types: $(VENV)/.dev
 	$(BIN)/mypy
 
 lint-roles: $(VENV)/.ready

@@ -47,7 +47,7 @@ def pytest_configure(config: pytest.Config) -> None:
     for mark in slow_parts.MARKS:
         config.addinivalue_line("markers", f"{mark}: a part of `make test-slow`")
     if config.args_source is pytest.Config.ArgsSource.TESTPATHS and not config.option.markexpr:
-        config.option.markexpr = "not slow"  # a bare `pytest` is `make unit`, without the long simulations
+        config.option.markexpr = "not needs and not slow"  # a bare `pytest` is `make unit`
     _stop_ignoring_signals()
 
 
@@ -75,8 +75,16 @@ def pytest_collection_finish() -> None:
     gc.freeze()
 
 
+def pytest_sessionfinish() -> None:
+    """Spare pytest's last collection of garbage the work of looking at everything that the tests left behind.
+
+    pytest-xdist interrupts a worker that takes five seconds to end, which prints a traceback after a passing run.
+    """
+    gc.freeze()
+
+
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    needs.require(*needs.of_test(item.nodeid))
+    needs.require(*needs.of_test(item))
 
 
 @pytest.hookimpl(trylast=True)

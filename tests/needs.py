@@ -1,10 +1,16 @@
-"""What tests need of the machine. A test whose need is not met is skipped, and `tests.left_out` reports that."""
+"""What tests need of the machine. A test whose need is not met is skipped, and `tests.left_out` reports that.
+
+A single test declares its needs with `@pytest.mark.needs(…)`. `make test` leaves out unit tests with that mark on every
+machine, so that it is the same for everybody, and `make test-programs` runs them.
+"""
 
 from __future__ import annotations
 
 import functools
+import importlib.util
 import os
 import shutil
+import socket
 import subprocess
 import sys
 import sysconfig
@@ -17,11 +23,15 @@ LINUX = "Linux"
 ROOT = "root"
 HOSTS = "local hosts"
 """Root with all rights, as it takes for labs, Docker engines, namespaces and looking into other users' processes."""
+ANSIBLE = "ansible-core"
+IPV6 = "IPv6 on loopback"
+NO_FIREWALL = "a machine without ufw and firewalld"
 
 OF_TESTS = {
     "cluster/": (HOSTS,),
     "integration/": (LINUX,),
     "integration/test_access.py::*through_a_container": (HOSTS,),
+    "integration/test_access_matrix": (ROOT,),  # some rights depend on the user that a task runs as
     "integration/test_agent_recovery.py::*_disk": (HOSTS,),
     "integration/test_cli_app.py::test_over_ssh": (ROOT, "/usr/sbin/sshd"),
     "integration/test_cli_release": (ROOT, "haproxy"),
@@ -43,16 +53,8 @@ OF_TESTS = {
     "integration/test_task_processes.py::*its_secrets": (HOSTS,),
     "integration/test_task_user": (HOSTS,),
     "integration/*_of_another_user": (HOSTS,),
-    "unit/cli/test_lab.py::test_an_engine_ends": (HOSTS,),
-    "unit/components/*::test_apaches_start_scripts_are_replaced": (ROOT,),
-    "unit/components/*::test_an_expired_key": ("gpgv",),
-    "unit/components/*::test_git_reads": ("git",),
-    "unit/components/*::test_hosts_without_systemd_get": ("shellcheck",),
-    "unit/protocol/test_golden_replay.py::*agent/GET_files_browse": (ROOT,),  # the recorded files belong to root
-    "unit/protocol/test_golden_replay.py::*agent/LIST_FILES": (ROOT,),
-    "unit/transport/test_openssh.py::test_any_lines": (ROOT,),  # our default login is root, that of ssh is the user
 }
-"""By the beginning of a test's id. Any other word than the three above is a program, or the path of a file."""
+"""By the beginning of a test's id. Any other word than those above is a program, or the path of a file."""
 
 
 def require(*needs: str) -> None:
@@ -62,8 +64,10 @@ def require(*needs: str) -> None:
             pytest.skip(f"needs {lacking}")
 
 
-def of_test(node_id: str) -> list[str]:
-    return [need for start, needs in OF_TESTS.items() if fnmatch(node_id, f"tests/{start}*") for need in needs]
+def of_test(item: pytest.Item) -> list[str]:
+    listed = [need for start, needs in OF_TESTS.items() if fnmatch(item.nodeid, f"tests/{start}*") for need in needs]
+    marked = [need for mark in item.iter_markers("needs") for need in mark.args]
+    return listed + marked
 
 
 @functools.cache
@@ -74,8 +78,22 @@ def _lacking(need: str) -> str:
         is_present = sys.platform == "linux"
     elif need == ROOT:
         is_present = os.geteuid() == 0
+    elif need == ANSIBLE:
+        is_present = importlib.util.find_spec("ansible") is not None
+    elif need == IPV6:
+        is_present = _has_ipv6()
+    elif need == NO_FIREWALL:
+        is_present = not (shutil.which("ufw") or shutil.which("firewall-cmd"))
     elif need.startswith("/"):
         is_present = Path(need).exists()
     else:
         is_present = shutil.which(need) is not None
     return "" if is_present else need
+
+
+def _has_ipv6() -> bool:
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError:
+        return False
+    return True

@@ -1,5 +1,5 @@
 ---
-# The first two tiers for every push, and the slow one every night. See CONTRIBUTING.md.
+# The slow tier every night, and the others for every push. See CONTRIBUTING.md.
 name: tests
 on: # not pull_request: code from forks must not get root on the runner
   push:
@@ -16,7 +16,12 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # the tests upgrade from the last release
-      - run: .ci/run
+      - run: .ci/run # runs make test as an ordinary user, and the next tiers as root
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: reports
+          path: build/reports
   slow-tests:
     if: github.event_name != 'push'
     runs-on: [self-hosted, debian-12]

@@ -1,6 +1,6 @@
 """The README's inventory and commands, typed as they stand there, on five hosts whose only way out is a proxy.
 
-Only the addresses differ. `make test` uses hosts that already have the large packages; bare ones are `slow`.
+Only the addresses differ. `make test-programs` uses hosts that have the large packages; bare ones are `slow`.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ def test_the_readme_has_these_commands() -> None:
 
 @pytest.fixture
 def hosts(request: pytest.FixtureRequest) -> Iterator[Lab]:
-    """The one lab of `make test`. With `make_lab` this test would belong to `make test-hosts`."""
+    """The one lab of `make test-programs`. With `make_lab` this test would belong to `make test-hosts`."""
     with rhel.rhel_lab("chain", 5) if request.param == "rhel" else temporary_lab("chain", 5, request.param) as made:
         lab_proxy.cut_off(made)
         yield made

@@ -4,18 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import pytest
-from playwright.sync_api import Page
 
 from mesosctl import dev
 from tests import needs
-from tests.integration.browser import WAIT_MS, chromium
 from tests.integration.docker_engine import engine
 from tests.integration.fake_master import FakeMaster
 from tests.integration.programs import Programs
 from tests.integration.zookeeper import ZooKeeper
 from tests.ports import free_port
+
+if TYPE_CHECKING:
+    from playwright.sync_api import Page
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -63,6 +65,8 @@ def programs(tmp_path: Path) -> Iterator[Programs]:
 @pytest.fixture(scope="module")
 def browser_page() -> Iterator[Page]:
     """A page of Debian's Chromium."""
+    from tests.integration.browser import WAIT_MS, chromium  # `make test` does not install Playwright
+
     with chromium() as browser:
         page = browser.new_page()
         page.set_default_timeout(WAIT_MS)

@@ -37,6 +37,7 @@ from mesosctl.runtime.protocol.executor import Call
 from mesosctl.runtime.protocol.resources import Attribute, Resource, Value, Volume
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.resources import Resources
+from tests import needs
 from tests.unit.agent.restarts import Disk, KilledError, first_agent, next_agent, run_journal, volume
 from tests.unit.agent_bench import AGENT_ID, CUSTOM, MASTER, Bench, task
 
@@ -487,7 +488,7 @@ def test_volumes_are_made_shown_and_removed(tmp_path: Path) -> None:
         link_volumes(work_dir, str(sandbox), (stray,), None)
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+@pytest.mark.needs(needs.ROOT)
 def test_several_users_work_in_one_volume(tmp_path: Path) -> None:
     """The first owns it; the others are let in, and nobody else."""
     work_dir, sandbox = str(tmp_path / "work"), tmp_path / "sandbox"

@@ -15,6 +15,7 @@ from mesosctl.runtime.docker.image_accounts import parse_accounts
 from mesosctl.runtime.process.user import ROOT, Ids
 from mesosctl.shared.logins import LoginEntry, format_logins, hash_password
 from mesosctl.shared.marathon_model import parse_app, same_config, update_app
+from tests import needs
 from tests.unit.marathon_api import serving
 
 PASSWD = b"root:x:0:0::/:\npostgres:x:999:998::/:\nbroken\ntoor:x:0:7::/:\ngroup:x:65519:1::/:\npostgres:x:5:5::/:\n"
@@ -24,7 +25,6 @@ TWO_ENTRIES = [
     {"containerPath": "/var/lib/data", "hostPath": "data", "mode": "RW"},
     {"containerPath": "data", "mode": "RW", "persistent": {"size": 64}},
 ]
-as_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 
 
 def archive(content):
@@ -92,7 +92,7 @@ def test_ids_of_the_host_are_refused_where_setuid_programs_work():
             unprivileged_user(user, image(), ACCOUNT, setuid_works=True)
 
 
-@as_root
+@pytest.mark.needs(needs.ROOT)
 def test_files_follow_the_user_of_their_task(tmp_path):
     volume, outside = tmp_path / "volume", tmp_path / "outside"
     (volume / "base").mkdir(parents=True)
@@ -114,7 +114,7 @@ def test_files_follow_the_user_of_their_task(tmp_path):
     assert outside.stat().st_uid == 0
 
 
-@as_root
+@pytest.mark.needs(needs.ROOT)
 def test_a_new_user_gets_neither_files_of_the_host_nor_the_trash(tmp_path):
     volume, outside = tmp_path / "volume", tmp_path / "outside"
     trash = volume / ".trash-0123abcd"

@@ -19,6 +19,7 @@ from mesosctl import tasks
 from mesosctl.cli import root
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError
 from mesosctl.tasks.components import COMPONENTS
+from tests import needs
 
 ROLES = Path(__file__).parents[3] / "roles"
 NAMES = sorted(path.parent.name for path in ROLES.glob("*/tasks"))
@@ -138,6 +139,7 @@ def test_the_roles_apply_every_component_of_bootstrap_in_its_order() -> None:
     assert [name for name in applied if name in services] == services
 
 
+@pytest.mark.needs(needs.ANSIBLE)
 @pytest.mark.parametrize(
     ("done", "lines", "error"),
     [
@@ -147,7 +149,6 @@ def test_the_roles_apply_every_component_of_bootstrap_in_its_order() -> None:
     ],
 )
 def test_why_a_program_failed_is_for_it_to_say(done: dict[str, object], lines: list[str], error: str) -> None:
-    pytest.importorskip("ansible")
     from mesosctl.ansible.action import ActionModule
 
     action: Any = object.__new__(ActionModule)
@@ -158,8 +159,8 @@ def test_why_a_program_failed_is_for_it_to_say(done: dict[str, object], lines: l
     assert [line for line in seen if line] == lines
 
 
+@pytest.mark.needs(needs.ANSIBLE)
 def test_an_inventory_that_is_not_valid_ends_a_playbook(tmp_path: Path) -> None:
-    pytest.importorskip("ansible")
     inventory = tmp_path / "inventory.yaml"
     inventory.write_text("name: c\nhosts: {}\nprxy: {}\n")
     folder = Path(sys.executable).parent
@@ -190,6 +191,7 @@ LEADER, FOLLOWERS = (
 ENSEMBLE = ["z1", "z2", "z3"]
 
 
+@pytest.mark.needs(needs.ANSIBLE)
 @pytest.mark.parametrize(
     ("stage", "looks", "outside", "expected"),
     [
@@ -216,7 +218,6 @@ ENSEMBLE = ["z1", "z2", "z3"]
 def test_turns_of_a_play(
     stage: str, looks: list[dict[str, Any]], outside: list[dict[str, Any]], expected: list[tuple[str, bool]]
 ) -> None:
-    pytest.importorskip("ansible")
     from mesosctl.ansible.turns import turns
 
     group = [] if stage == "agents" else ENSEMBLE if stage == "zookeeper" else ["z1", "z2"]
@@ -226,6 +227,7 @@ def test_turns_of_a_play(
     assert turns(looks, stage, group, outside, check=True) == [{"hosts": everybody, "wait": True}]
 
 
+@pytest.mark.needs(needs.ANSIBLE)
 @pytest.mark.parametrize(
     ("stage", "looks", "reason"),
     [
@@ -234,15 +236,14 @@ def test_turns_of_a_play(
     ],
 )
 def test_a_restart_that_would_do_harm_ends_the_play(stage: str, looks: list[dict[str, Any]], reason: str) -> None:
-    pytest.importorskip("ansible")
     from mesosctl.ansible.turns import turns
 
     with pytest.raises(RefusedError, match=reason):
         turns(looks, stage, ENSEMBLE if stage == "zookeeper" else [])
 
 
+@pytest.mark.needs(needs.ANSIBLE)
 def test_a_play_ends_the_tasks_of_only_one_agent() -> None:
-    pytest.importorskip("ansible")
     from mesosctl.ansible.turns import turns
 
     looks = [{"host": name, "member": {"mode": "", "restarts": True, "ends_tasks": True}} for name in ("a1", "a2")]
@@ -251,8 +252,8 @@ def test_a_play_ends_the_tasks_of_only_one_agent() -> None:
         turns(looks, "packages")
 
 
+@pytest.mark.needs(needs.ANSIBLE)
 def test_hosts_without_changes_have_no_turn() -> None:
-    pytest.importorskip("ansible")
     from mesosctl.ansible.turns import turns
 
     assert (

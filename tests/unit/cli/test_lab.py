@@ -23,6 +23,7 @@ from mesosctl.lab.docker import DockerEngine
 from mesosctl.lab.inventory import inventory_text, roles
 from mesosctl.lab.state import LabState
 from mesosctl.model import Role
+from tests import needs
 
 SOURCES = """\
 # The office's mirror
@@ -202,6 +203,7 @@ def test_without_docker(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureF
     assert docker.INSTALL in said
 
 
+@pytest.mark.needs(needs.HOSTS)
 def test_an_engine_ends_when_its_start_is_interrupted(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     dockerd = tmp_path / "dockerd"
     dockerd.write_text("#!/bin/sh\nexec /bin/sleep 100\n")

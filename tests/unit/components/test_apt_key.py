@@ -51,6 +51,7 @@ def test_a_page_in_place_of_a_key_is_refused(tmp_path: Path, monkeypatch: pytest
     assert not path.exists()
 
 
+@pytest.mark.needs("gpgv")
 def test_an_expired_key_is_replaced_once_a_renewed_one_is_offered(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

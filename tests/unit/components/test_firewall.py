@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import errno
 import re
-import shutil
 import subprocess
 from dataclasses import replace
 from importlib.resources import files
@@ -29,6 +28,7 @@ from mesosctl.tasks.firewall import closing, edit, opening, rules
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.safety_checks.firewall import refusals
 from mesosctl.transport.http import HttpServer
+from tests import needs
 
 INVENTORY = """\
 name: c
@@ -83,7 +83,7 @@ def test_a_host_without_an_active_firewall_has_no_resources() -> None:
         assert component.resources(cluster, cluster.host("m1"), facts_of()) == []
 
 
-@pytest.mark.skipif(any(map(shutil.which, ("firewall-cmd", "ufw"))), reason="this machine has a firewall")
+@pytest.mark.needs(needs.NO_FIREWALL)
 def test_looking_for_a_firewall_starts_no_program(tmp_path: Path) -> None:
     script = files("mesosctl.facts").joinpath("firewall.sh").read_text()
     head = f"PATH={tmp_path} S={tmp_path} firewall=1 firewall_names=h.example; set -x\n"

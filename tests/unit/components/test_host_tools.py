@@ -110,7 +110,7 @@ def test_a_pre_release_of_python_is_pointed_out() -> None:
     assert advice(replace(facts, pythons=(("/usr/bin/python3.11", "3.11.0rc1"),)))[0] == "3.11.0rc1 is a pre-release"
 
 
-@pytest.mark.skipif(not shutil.which("perl"), reason="needrestart reads its configuration with Perl")
+@pytest.mark.needs("perl")  # needrestart reads its configuration with it
 def test_needrestart_leaves_the_clusters_services_alone() -> None:
     assert needrestart.resources(CLUSTER, HOST, assumed("debian")) == []
     [file] = needrestart.resources(

@@ -144,7 +144,7 @@ def test_a_configuration_file_of_others_is_refused_by_name(host: LocalHost, cont
     assert host.refusals([replace(file, content="changed\n")]) == [] or content == "ours\n"
 
 
-@pytest.mark.skipif(not Path("/var/lib/dpkg/status").exists(), reason="needs Debian's packages")
+@pytest.mark.needs("/var/lib/dpkg/status")
 def test_a_file_as_its_package_ships_it_is_nobodys(host: LocalHost) -> None:
     assert host.refusals([File(path="/etc/debian_version", content="", notify=("newcomer",))]) == []
 

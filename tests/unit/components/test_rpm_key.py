@@ -4,6 +4,8 @@ import os
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from mesosctl.model import Cluster
 from mesosctl.tasks import rpm_key
 
@@ -18,6 +20,7 @@ esac
 """
 
 
+@pytest.mark.needs("gpgv")
 def test_an_expired_key_is_replaced_once_a_renewed_one_is_offered(tmp_path):
     (tmp_path / "rpm").write_text(RPM)
     (tmp_path / "rpm").chmod(0o755)

@@ -22,6 +22,7 @@ from mesosctl.tasks.mesos import package as mesos_package
 from mesosctl.tasks.mesos import sbin, start_scripts
 from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
 from mesosctl.tasks.mesos.python import platform_of
+from tests import needs
 
 AGENT = Host(name="a", address="10.0.0.1", roles=frozenset({Role.AGENT}))
 CLUSTER = Cluster(name="c", hosts=(AGENT,), path=Path("inventory.yaml"), state_dir=Path("state"))
@@ -187,6 +188,7 @@ def test_programs_in_bin_get_links_in_sbin_and_only_those_are_removed(place: Pre
     assert place.links() == {"sbin/mesos-master"}
 
 
+@pytest.mark.needs(needs.ROOT)
 def test_apaches_start_scripts_are_replaced_and_return(place: Prefix) -> None:
     """They would leave it to systemd to start again what they have stopped."""
     own = place.prefix / "sbin/mesos-stop-cluster.sh"

@@ -127,22 +127,21 @@ def test_resources_have_one_name_each_and_become_a_program(case: str, family: st
         subprocess.run(["dash", "-n"], input=program.encode(), check=True)
 
 
+@pytest.mark.needs("shellcheck")
 def test_shell_files_pass_shellcheck() -> None:
-    shellcheck = shutil.which("shellcheck")
-    if not shellcheck:
-        pytest.skip("no shellcheck here")
     files = [path for path in GOLDEN.rglob("*") if path.is_file() and path.suffix != ".resources"]
     heads = {path: path.read_bytes()[:30] for path in files}
     shell = [path for path, head in heads.items() if head.startswith((b"#!/bin/sh", b"# shellcheck shell=sh"))]
     assert {path.name for path in shell} >= {"proxy.sh", "gitproxy", "zookeeper-server", "mesos-master-env.sh"}
     # SC2016: a value with a dollar sign is meant as it stands.
     run = subprocess.run(
-        [shellcheck, "--exclude=SC2016", *map(str, shell)], capture_output=True, text=True, check=False
+        ["shellcheck", "--exclude=SC2016", *map(str, shell)], capture_output=True, text=True, check=False
     )
     assert run.stdout == ""
     assert run.returncode == 0
 
 
+@pytest.mark.needs("shellcheck")
 @pytest.mark.parametrize("init", ["systemd", "script"])
 def test_hosts_without_systemd_get_a_plain_script(init: str) -> None:
     cluster = load("guide")

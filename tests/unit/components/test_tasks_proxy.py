@@ -5,7 +5,6 @@ from __future__ import annotations
 import configparser
 import os
 import re
-import shutil
 import subprocess
 import xml.etree.ElementTree as ElementTree
 from dataclasses import replace
@@ -245,6 +244,7 @@ def test_maven_settings_that_cannot_be_read_are_left_alone(existing: str) -> Non
     assert list(proxy.unmergeable(cluster(), facts)) == ["/root/.m2/settings.xml"]
 
 
+@pytest.mark.needs("git")
 def test_git_reads_its_configuration(tmp_path: Path) -> None:
     file = tmp_path / "gitconfig"
     file.write_text(content(resources(cluster()), "block proxy in /etc/gitconfig"))
@@ -283,9 +283,8 @@ def test_gitproxy_hides_the_password_and_takes_no_options_from_git(tmp_path: Pat
     assert gitproxy("h,exec=x", "9418").returncode == 2
 
 
+@pytest.mark.needs("apt-config")
 def test_apt_reads_its_configuration(tmp_path: Path) -> None:
-    if not shutil.which("apt-config"):
-        pytest.skip("no apt here")
     file = resources(cluster())["file /etc/apt/apt.conf.d/90mesosctl-proxy"]
     assert isinstance(file, File)
     assert file.mode == "0600"
@@ -313,15 +312,13 @@ def test_dnf_gets_the_password_as_it_is() -> None:
     assert parser["main"]["gpgcheck"] == "1"
 
 
+@pytest.mark.needs("/usr/sbin/visudo")
 def test_sudoers_are_valid(tmp_path: Path) -> None:
     file = resources(cluster())["file /etc/sudoers.d/mesosctl-proxy"]
     assert isinstance(file, File)
     assert file.mode == "0440"
-    visudo = shutil.which("visudo", path="/usr/sbin:/sbin:/usr/bin")
-    if not visudo:
-        pytest.skip("no visudo here")
     (tmp_path / "sudoers").write_text(file.content)
-    subprocess.run([visudo, "-cf", str(tmp_path / "sudoers")], check=True, capture_output=True)
+    subprocess.run(["/usr/sbin/visudo", "-cf", str(tmp_path / "sudoers")], check=True, capture_output=True)
 
 
 OFF = ProxyTools(profile=False, wget=False, docker=False, maven=False, git=False, packages=False, sudo=False)

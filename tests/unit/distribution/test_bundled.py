@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shutil
 import subprocess
 import sys
 import tomllib
@@ -101,13 +100,11 @@ def test_it_looks_like_mesos_own_install(prefix: Path) -> None:
     assert all((prefix / name).stat().st_mode & 0o111 for name in scripts | programs)
 
 
+@pytest.mark.needs("shellcheck")
 def test_scripts_pass_shellcheck(prefix: Path) -> None:
-    shellcheck = shutil.which("shellcheck")
-    if not shellcheck:
-        pytest.skip("no shellcheck here")
     scripts = [*prefix.glob("sbin/*"), *prefix.glob("libexec/mesos/*"), *prefix.glob("etc/mesos/*")]
     scripts.append(prefix / "lib" / "mesosctl" / "deploy.sh")
-    run = subprocess.run([shellcheck, *map(str, scripts)], capture_output=True, text=True, check=False)
+    run = subprocess.run(["shellcheck", *map(str, scripts)], capture_output=True, text=True, check=False)
     assert (run.stdout, run.returncode) == ("", 0)
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 from pathlib import Path
 
@@ -24,10 +23,9 @@ def test_every_shell_accepts_the_syntax(path: Path, shell: str) -> None:
     subprocess.run([shell, "-n", str(path)], check=True)
 
 
+@pytest.mark.needs("shellcheck")
 @pytest.mark.parametrize("path", SCRIPTS, ids=lambda path: path.name)
 def test_shellcheck_finds_nothing(path: Path) -> None:
-    if not shutil.which("shellcheck"):
-        pytest.skip("no shellcheck here")
     # SC2154: variables are set by the head of the program
     done = subprocess.run(
         ["shellcheck", "--shell=sh", "--exclude=SC2154", str(path)], capture_output=True, text=True, check=False

@@ -24,6 +24,7 @@ from mesosctl.runtime.http.local_peers import local_peer
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.docker import bridge
 from mesosctl.transport.endpoint import Endpoints
+from tests import needs
 
 
 def route(destination: str, device: str, *, via_gateway: bool = False) -> str:
@@ -163,13 +164,10 @@ def test_no_file_has_an_ipv6_address_and_a_port_without_brackets(family: str) ->
             assert "fd00::a:" not in repr(resource), resource.id
 
 
-@pytest.mark.parametrize("address", ["127.0.0.1", "::1"])
+@pytest.mark.parametrize("address", ["127.0.0.1", pytest.param("::1", marks=pytest.mark.needs(needs.IPV6))])
 def test_the_agent_finds_the_socket_of_an_executor(address: str) -> None:
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
-    try:
-        server = socket.create_server((address, 0), family=family)
-    except OSError:
-        pytest.skip("no IPv6 on loopback")
+    server = socket.create_server((address, 0), family=family)
     with server, socket.create_connection(server.getsockname()[:2]) as client:
         peer = local_peer(client.getsockname()[:2], client.getpeername()[:2])
         assert peer == (os.geteuid(), Path(f"/proc/self/fd/{client.fileno()}").stat().st_ino)

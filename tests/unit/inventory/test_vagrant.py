@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 import runpy
-import shutil
 import subprocess
 from pathlib import Path
 
@@ -55,6 +54,7 @@ def test_the_key_is_where_vagrant_has_it(monkeypatch: pytest.MonkeyPatch, tmp_pa
     assert key() == Path.home() / ".vagrant.d/insecure_private_key"
 
 
+@pytest.mark.needs("ruby")
 @pytest.mark.parametrize(
     "text",
     [
@@ -67,13 +67,10 @@ def test_the_key_is_where_vagrant_has_it(monkeypatch: pytest.MonkeyPatch, tmp_pa
     ],
 )
 def test_the_vagrantfile_reads_what_mesosctl_reads(text: str, tmp_path: Path) -> None:
-    ruby = shutil.which("ruby")
-    if not ruby:
-        pytest.skip("needs ruby")
     inventory = tmp_path / "inventory.yaml"
     inventory.write_text(text)
     show = "require ARGV[0]; Machines.read(ARGV[1]).each { |machine| puts machine.to_a.join(' ') }"
-    command = [ruby, "-e", show, str(ROOT / "vagrant/machines.rb"), str(inventory)]
+    command = ["ruby", "-e", show, str(ROOT / "vagrant/machines.rb"), str(inventory)]
     machines = subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()
     hosts = load_inventory(inventory).hosts
     assert sorted(machines) == sorted(
@@ -91,20 +88,19 @@ def test_the_vagrantfile_knows_every_list() -> None:
 
 def box(provider: str, release: str, choice: str = "") -> list[str]:
     """The name and the address of the box that the Vagrantfile uses."""
-    ruby = shutil.which("ruby")
-    if not ruby:
-        pytest.skip("needs ruby")
     show = "require ARGV[0]; puts Box.source(ARGV[2], ARGV[3], ARGV[4], ARGV[1]).to_a.compact"
-    command = [ruby, "-e", show, str(ROOT / "vagrant/box.rb"), str(ROOT), provider, release, *choice.split()]
+    command = ["ruby", "-e", show, str(ROOT / "vagrant/box.rb"), str(ROOT), provider, release, *choice.split()]
     return subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()
 
 
+@pytest.mark.needs("ruby")
 @pytest.mark.parametrize("release", Release)
 def test_libvirt_starts_from_the_box_that_is_built(release: Release) -> None:
     built = runpy.run_path(str(ROOT / "vagrant/build.py"))["box_file"](release)
     assert box("libvirt", release) == [built.stem, str(built)]
 
 
+@pytest.mark.needs("ruby")
 def test_only_a_box_given_by_name_has_no_address() -> None:
     assert box("virtualbox", "bookworm")[1].startswith("https://cloud-images.ubuntu.com/")
     assert box("libvirt", "bookworm", "ours/debian") == ["ours/debian"]
@@ -113,7 +109,7 @@ def test_only_a_box_given_by_name_has_no_address() -> None:
     assert local[0] != remote[0]
 
 
-@pytest.mark.skipif(not shutil.which("ruby"), reason="needs ruby")
+@pytest.mark.needs("ruby")
 @pytest.mark.parametrize(
     ("arguments", "stops"),
     [

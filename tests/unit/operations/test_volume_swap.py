@@ -11,8 +11,9 @@ import pytest
 from mesosctl.clients.trash import volume_holders
 from mesosctl.clients.volumes import Volume
 from mesosctl.operations.storage.volume_swap import SET_ASIDE, Swap, host_accounts, place_of_previous
+from tests import needs
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+pytestmark = pytest.mark.needs(needs.ROOT)
 ID = "db#data#53b04e4d-0000-4000-8000-000000000001"
 OLD, NEW = {"rows": "old", ".hidden": "old too"}, {"rows": "new", "-n": "new too"}
 

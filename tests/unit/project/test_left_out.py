@@ -1,4 +1,4 @@
-"""`make test` names the tests that it skipped, and in CI fails because of them."""
+"""Each tier names the tests that it skipped, and in CI fails because of them."""
 
 from tests import left_out
 

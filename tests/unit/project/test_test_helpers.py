@@ -19,3 +19,9 @@ def test_no_test_has_its_own_loop_with_a_deadline():
     """Use `tests.waiting`."""
     own = files_with(r"^\s*(end|deadline) = time\.monotonic\(\) \+")
     assert not {name for name in own if Path(name).name.startswith(("test_", "conftest"))}
+
+
+def test_no_unit_test_decides_by_itself_to_be_skipped():
+    """`make test` is the same for everybody. Use `pytest.mark.needs`, which moves a test to `make test-programs`."""
+    skipping = files_with(r"pytest\.(skip|importorskip|mark\.skip)|needs\.require\(")
+    assert not {name for name in skipping if name.startswith("unit/")}

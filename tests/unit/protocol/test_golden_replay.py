@@ -36,6 +36,7 @@ from mesosctl.runtime.protocol.executor import Call
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.resources import Resources
 from mesosctl.runtime.server_address import ServerAddress
+from tests import needs
 from tests.unit.agent_bench import Bench, usage
 from tests.unit.master.recorded_session import CALLS, SESSION, Session
 from tests.unit.master_cluster import AGENT, FRAMEWORK, Cluster
@@ -243,7 +244,12 @@ def answers(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Answer]:
     return found | play_agent(OF_IDLE_AGENT, tmp_path_factory.mktemp("agent"), ended=True)
 
 
-@pytest.mark.parametrize("recorded", EVERYTHING, ids=lambda each: each.id)
+def as_case(recorded: Recorded) -> object:
+    lists_files_of_root = recorded.id.startswith(("agent/GET_files_browse", "operator-agent/LIST_FILES"))
+    return pytest.param(recorded, id=recorded.id, marks=[pytest.mark.needs(needs.ROOT)] if lists_files_of_root else [])
+
+
+@pytest.mark.parametrize("recorded", [as_case(recorded) for recorded in EVERYTHING])
 def test_answers_differ_from_the_recording_only_where_allowed(answers: dict[str, Answer], recorded: Recorded) -> None:
     reviewed = allowed()
     found = differences(recorded, answers[recorded.id])

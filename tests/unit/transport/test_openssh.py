@@ -18,6 +18,7 @@ from hypothesis import strategies as st
 from mesosctl.errors import MesosctlError
 from mesosctl.transport import ssh_config
 from mesosctl.transport.ssh_config import NO_AGENT, Settings, SshConfiguration
+from tests import needs
 
 SSH = shutil.which("ssh")
 
@@ -123,7 +124,7 @@ def complete(settings: Settings) -> dict[str, object]:
     return asdict(settings) | {"user": settings.user or me, "port": settings.port or 22}
 
 
-@pytest.mark.skipif(SSH is None, reason="needs the OpenSSH client")
+@pytest.mark.needs("ssh")
 @pytest.mark.parametrize("text", READ_HERE.values(), ids=READ_HERE)
 def test_read_as_ssh_does(tmp_path: Path, text: str, monkeypatch: pytest.MonkeyPatch) -> None:
     expected = complete(said_by_ssh(written(tmp_path, text), "n1"))
@@ -148,7 +149,7 @@ LINES = [
 ]
 
 
-@pytest.mark.skipif(SSH is None, reason="needs the OpenSSH client")
+@pytest.mark.needs("ssh", needs.ROOT)  # our default login is root, that of ssh is the user
 @given(st.lists(st.sampled_from(LINES), min_size=1, max_size=9))
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture], max_examples=50)
 def test_any_lines_are_read_as_ssh_does(tmp_path: Path, lines: list[str]) -> None:
@@ -162,7 +163,7 @@ def test_no_proxy_jump_is_not_no_proxy_command(tmp_path: Path) -> None:
     assert SshConfiguration(file).settings("n1").proxy_command == "nc n1 22"
 
 
-@pytest.mark.skipif(SSH is None, reason="needs the OpenSSH client")
+@pytest.mark.needs("ssh")
 @pytest.mark.parametrize("text", LEFT_TO_SSH.values(), ids=LEFT_TO_SSH)
 def test_left_to_ssh(tmp_path: Path, text: str) -> None:
     file = written(tmp_path, text)
@@ -217,7 +218,7 @@ def test_a_bad_line_is_named(tmp_path: Path, text: str, line: int) -> None:
     assert f"{bad} line {line}: " in caught.value.what
 
 
-@pytest.mark.skipif(SSH is None, reason="needs the OpenSSH client")
+@pytest.mark.needs("ssh")
 def test_errors_of_ssh_are_shown(tmp_path: Path) -> None:
     file = written(tmp_path, "User a\nMatch no-such-condition x\n Port 23\n")
     with pytest.raises(MesosctlError, match="line 2") as caught:
@@ -225,7 +226,7 @@ def test_errors_of_ssh_are_shown(tmp_path: Path) -> None:
     assert caught.value.where == str(file)
 
 
-@pytest.mark.skipif(SSH is None, reason="needs the OpenSSH client")
+@pytest.mark.needs("ssh")
 def test_an_include_that_ssh_would_not_find(tmp_path: Path) -> None:
     """Beside the configuration is not where OpenSSH looks; it is read all the same, as long as ssh is not asked."""
     assert SshConfiguration(written(tmp_path, "Include included\n")).settings("n1").user == "inner"
