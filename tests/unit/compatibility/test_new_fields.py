@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from mesosctl.operations.dependents.listing import Listing
 from mesosctl.operations.upgrade.new_fields import casualties, unfinished_changes
 from mesosctl.operations.upgrade.steps import FEATURES
@@ -13,25 +15,30 @@ from tests.unit.compatibility.stored_names import outline
 RELEASED = Path(__file__).parents[2] / "data/formats/released_fields.txt"
 DEFINITIONS = ("marathon:app:", "marathon:pod:", "marathon:job:")
 
-USERS: dict[str, Listing] = {
-    "marathon:app:.healthChecks?[].host?": Listing(apps=[{"id": "/a", "healthChecks": [{"host": "a"}]}]),
-    "marathon:app:.readinessChecks?[].host?": Listing(apps=[{"id": "/a", "readinessChecks": [{"host": "a"}]}]),
-    "marathon:pod:.containers[].healthCheck?.http?.host?": Listing(
-        pods=[{"spec": {"id": "/a", "containers": [{"healthCheck": {"http": {"host": "a"}}}]}}]
-    ),
-}
+USERS: dict[str, Listing] = {}
 """For each field that is new, something that uses it."""
 
 
 def test_every_new_field_has_a_user_here() -> None:
     fields = {line.split()[0] for line in outline() if line.startswith(DEFINITIONS)}
     new = fields - set(RELEASED.read_text().split())
-    new = {field for field in new if "statesStrategy" not in field}  # earlier releases act as if it were always set
     assert new == USERS.keys(), "add a new field to mesosctl/operations/upgrade/new_fields.py, and to USERS"
 
 
 def test_a_rollback_names_who_uses_a_new_field() -> None:
     assert [field for field, user in USERS.items() if not casualties(user, lacks=FEATURES, keeps_names=True)] == []
+
+
+@pytest.mark.parametrize(
+    "user",
+    [
+        Listing(apps=[{"id": "/a", "healthChecks": [{"host": "a"}]}]),
+        Listing(apps=[{"id": "/a", "readinessChecks": [{"host": "a"}]}]),
+        Listing(pods=[{"spec": {"id": "/a", "containers": [{"healthCheck": {"http": {"host": "a"}}}]}}]),
+    ],
+)
+def test_a_rollback_to_0_4_names_who_gives_a_check_a_host(user: Listing) -> None:
+    assert [group.ids for group in casualties(user, lacks={"hostnames"}, keeps_names=True)] == [["/a"]]
 
 
 def test_a_rollback_names_who_is_still_growing() -> None:

@@ -77,7 +77,8 @@ def test_a_backup_or_export_sets_up_a_new_control_machine(
     assert cluster.proxy.password.reveal() == "secret"
     assert cluster.hosts[0].host_keys, "from known_hosts"
     for file, text in json.loads(recorded.content(release, "state.json.gz")).items():
-        assert file == "lock" or (cluster.state_dir / file).read_text() == text
+        is_of_that_machine = file == "lock" or file.startswith(".")
+        assert is_of_that_machine or (cluster.state_dir / file).read_text() == text
 
 
 def test_a_backup_holds_apps_tasks_agents_and_settings(release: str) -> None:
