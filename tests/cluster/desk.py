@@ -7,7 +7,7 @@ import pty
 import re
 import subprocess
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -25,6 +25,8 @@ class Desk:
     seconds: list[tuple[str, float]] = field(default_factory=list)
     """Each command so far, and how long it took."""
     followed: set[tuple[Path, str]] = field(default_factory=set)
+    runner: Sequence[str] = ("bash", "-c")
+    """The program that runs a command, which is its last argument."""
 
     def type(self, command: str, expect: int = ExitCode.OK) -> str:
         """What a command prints."""
@@ -35,7 +37,7 @@ class Desk:
         start = time.monotonic()
         try:
             done = subprocess.run(
-                ["bash", "-c", command],
+                [*self.runner, command],
                 cwd=self.folder,
                 env=self.environment,
                 stdin=keyboard,
