@@ -52,6 +52,7 @@ OF_TESTS = {
     "integration/test_pymesos": ("gcc", f"{sysconfig.get_path('include')}/Python.h"),
     "integration/test_task_processes.py::*its_secrets": (HOSTS,),
     "integration/test_task_user": (HOSTS,),
+    "integration/test_tunnel": (ROOT, "/usr/sbin/sshd", "socat"),
     "integration/*_of_another_user": (HOSTS,),
 }
 """By the beginning of a test's id. Any other word than those above is a program, or the path of a file."""

@@ -114,7 +114,8 @@ _OPTIONS: tuple[Callable[[Any], Any], ...] = (
     click.option(
         "--via-ssh",
         is_flag=True,
-        help="Connect to Marathon and the agents over SSH, if their ports cannot be reached from here.",
+        help="Connect to Marathon and the agents over SSH, if their ports cannot be reached from here. Behind a "
+        "bastion or NAT, that is the default.",
     ),
 )
 

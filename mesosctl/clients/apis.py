@@ -14,14 +14,14 @@ if TYPE_CHECKING:
     from mesosctl.clients.volumes import AgentReport, Connect
     from mesosctl.model import Cluster, Host
     from mesosctl.transport.http import HttpServer, Login
-    from mesosctl.transport.ssh import Forwarder
+    from mesosctl.transport.route import Routes
 
 
 class ClusterApis:
     """Creates each client on first use, so that commands import only what they need.
 
     `url` and `login` replace the inventory's address and login of Marathon. With `via_ssh` all connections go through
-    a host of the cluster.
+    a host of the cluster; otherwise `transport.route` decides.
     """
 
     def __init__(
@@ -88,13 +88,13 @@ class ClusterApis:
 
     def close(self) -> None:
         """End the connections over SSH."""
-        if forwarder := self.__dict__.get("_forwarder"):
-            forwarder.close()
+        if routes := self.__dict__.get("_routes"):
+            routes.close()
 
     def _to_agents(self, cluster: Cluster) -> Connect:
         from mesosctl.clients import endpoints
 
-        _ = self._forwarder  # created now, because several threads will connect
+        _ = self._routes  # created now, because several threads will connect
         return lambda url: self._server(url, endpoints.agent_login(cluster, url))
 
     def _server(self, url: str, login: Login | None) -> HttpServer:
@@ -106,7 +106,7 @@ class ClusterApis:
 
         if not self._ca_file:
             endpoints.require_vault(self.cluster)
-        dial = self._forwarder.dial if self._forwarder else None
+        dial = self._routes.dial
         authorities = endpoints.authorities(self.cluster)
         advice = {} if self._ca_file else endpoints.advice(self.cluster)
         renew = functools.partial(self._renewed, self.cluster, url, login)
@@ -119,10 +119,8 @@ class ClusterApis:
         return None
 
     @functools.cached_property
-    def _forwarder(self) -> Forwarder | None:
-        if not self.cluster or not (self._via_ssh or any(host.ssh.address for host in self.cluster.hosts)):
-            return None
-        from mesosctl.model import Role
-        from mesosctl.transport.ssh import Forwarder
+    def _routes(self) -> Routes:
+        from mesosctl.transport.route import Routes
 
-        return Forwarder(self.cluster, next(iter(self.cluster.with_role(Role.MARATHON)), self.cluster.hosts[0]))
+        assert self.cluster
+        return Routes(self.cluster, via_ssh=self._via_ssh)

@@ -36,19 +36,19 @@ def session(cluster: Cluster, servers: Sequence[Host] = (), seconds: float = CON
     from kazoo.handlers.threading import KazooTimeoutError, SequentialThreadingHandler
     from kazoo.security import CREATOR_ALL_ACL, OPEN_ACL_UNSAFE, READ_ACL_UNSAFE
 
-    from mesosctl.transport.ssh import Forwarder
+    from mesosctl.transport.route import Routes
 
     servers = servers or cluster.with_role(Role.ZOOKEEPER)
     if not servers:
         raise MesosctlError("no host has the role zookeeper", where=str(cluster.path))
-    forwarder = Forwarder(cluster, servers[0])
+    routes = Routes(cluster, via_ssh=True)
     turns = cycle(servers)
     failures: list[TransportError] = []
 
     def dial(**_: object) -> socket.socket:
         """The next server, whichever kazoo means: it knows them by names that count for nothing."""
         try:
-            return forwarder.dial(next(turns).name, cluster.zookeeper.client_port)
+            return routes.dial(next(turns).name, cluster.zookeeper.client_port)
         except TransportError as error:
             failures.append(error)
             raise ConnectionRefusedError(str(error)) from None
@@ -82,4 +82,4 @@ def session(cluster: Cluster, servers: Sequence[Host] = (), seconds: float = CON
     finally:
         client.stop()
         client.close()
-        forwarder.close()
+        routes.close()

@@ -11,9 +11,10 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.program import assemble
 from mesosctl.templates.filters import sh
-from mesosctl.transport import TransportError
-from mesosctl.transport.http import CONNECT_SECONDS
-from mesosctl.transport.ssh import Forwarder
+from mesosctl.transport import NoTunnel, TransportError
+from mesosctl.transport.http import CONNECT_SECONDS, dial_directly
+from mesosctl.transport.route import Routes
+from mesosctl.transport.tunnel import Forwarder
 
 _AT_ONCE = 128
 _KNOCK = f"""\
@@ -32,7 +33,8 @@ class SshRoute:
     def __init__(self, cluster: Cluster) -> None:
         self._masters = {host.address: host for host in cluster.with_role(Role.MASTER)}
         self._master_port = cluster.mesos.master.port
-        self._forwarder = Forwarder(cluster, cluster.hosts[0])
+        self._forwarder = Forwarder(cluster)
+        self._routes = Routes(cluster)
         self._via: Host | None = None
         """The master that was dialled last, which is the leader once one is found."""
         self._direct = False
@@ -42,12 +44,12 @@ class SshRoute:
             self._via = self._masters[host]
         if self._via and not self._direct:
             try:
-                return self._forwarder.dial(host, port, via=self._via)
-            except TransportError as error:
-                if error.cause != "unreachable" or host != self._via.address:
+                return self._forwarder.dial_from(self._via, host, port)
+            except NoTunnel as error:
+                if error.cause != "unreachable" or host != self._via.address or self._routes.is_only_inside(host):
                     raise
                 self._direct = True
-        return socket.create_connection((host, port), CONNECT_SECONDS)
+        return dial_directly(host, port)
 
     def knock(self, source: Host, targets: Sequence[tuple[str, int]]) -> Mapping[tuple[str, int], str]:
         lines = [

@@ -8,7 +8,8 @@ The steps of a call, `connection = transport.connect(host)` and then `connection
 4. `login`: private keys, SSH agent, passwords. `prompted_login` asks for what is missing, through `prompts`.
 5. `session`: one command on the connection; `sudo` makes it root's, and `shell` runs several programs in it.
 
-`ssh` puts these together, and `ssh_errors` explains what went wrong. `http` is separate.
+`ssh` puts these together, and `ssh_errors` explains what went wrong. `http` is separate: `route` decides whether
+its connections are direct, or go through a host (`tunnel`).
 
 The engine sees only `Transport` and `Connection` below. This module imports neither Fabric nor Paramiko, so that
 commands that need no connection start quickly.
@@ -90,3 +91,10 @@ class TransportError(MesosctlError):
         self.cause = cause
         self.host = host
         super().__init__(what, where=host, fix=fix)
+
+
+class NoTunnel(TransportError):
+    """A host cannot carry a connection to a service: it is down, refuses the login, or forbids forwarding."""
+
+    is_bastions = False
+    """Whether the fault is that of the host's bastion."""

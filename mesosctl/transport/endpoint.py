@@ -186,6 +186,17 @@ def destination(host: Host) -> tuple[str, Ssh]:
     return address, replace(host.ssh, port=port) if port else host.ssh
 
 
+def member(cluster: Cluster, host: str) -> Host | None:
+    """The host with this name or address. URLs have both in lower case."""
+    return _members(cluster).get(host.lower())
+
+
+@once_per_cluster
+def _members(cluster: Cluster) -> dict[str, Host]:
+    by_address = {host.address.lower(): host for host in reversed(cluster.hosts)}
+    return by_address | {host.name.lower(): host for host in cluster.hosts}
+
+
 @once_per_cluster
 def _places(cluster: Cluster) -> dict[str | tuple[str, int], Host]:
     """The hosts by name, and by address and SSH port; the first one if several share these."""

@@ -1,7 +1,7 @@
 """HTTP requests to the cluster's own programs, over one connection that is kept open.
 
-Uses the standard library's client over a socket that the caller may provide (`mesosctl.transport.ssh` provides channels
-of an SSH connection). Proxies of the environment are ignored, because hosts of the cluster are reached directly.
+Uses the standard library's client over a socket that the caller may provide (`mesosctl.transport.route` provides them
+for a cluster). Proxies of the environment are ignored, because hosts of the cluster are not reached through them.
 Certificates and their names are always verified.
 """
 
@@ -100,7 +100,7 @@ class HttpServer:
         self.has_login = login is not None
         self._authorization = {"Authorization": login.header} if login else {}
         self._tls = _context(ca_file, authorities) if parts.scheme == "https" else None
-        self._dial = dial or _direct
+        self._dial = dial or dial_directly
         self._advice = advice or {}
         self._renew = renew
         self._connection: http.client.HTTPConnection | None = None
@@ -265,7 +265,7 @@ class HttpServer:
         return TransportError("unreachable", f"cannot be reached ({_text(error)})", host=self.name, fix=hint)
 
 
-def _direct(host: str, port: int) -> socket.socket:
+def dial_directly(host: str, port: int) -> socket.socket:
     connection = socket.create_connection((host, port), CONNECT_SECONDS)
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # keystrokes must not wait for each other
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)

@@ -7,6 +7,7 @@ For the same reason a host that has rejected the accepted answer does not get it
 
 from __future__ import annotations
 
+import copy
 import threading
 from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
@@ -64,6 +65,12 @@ class Prompts:
         self.logged_in: set[str] = set()
         """Servers that have accepted a login. If one refuses later, as while it boots, no question stalls the run."""
         self._answers: dict[Question, _Answers] = {}
+
+    def without_questions(self) -> Prompts:
+        """Shares these answers, but asks for no others."""
+        quiet = copy.copy(self)
+        quiet.terminal = None
+        return quiet
 
     def accepted(self, question: Question, host: str = "") -> str:
         """The answer that has worked, or "" if there is none or this host has rejected it."""

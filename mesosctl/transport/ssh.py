@@ -5,14 +5,13 @@ including those to bastions, with a policy that accepts only stored keys. All co
 keys, the agent, known_hosts files, OpenSSH configurations, and the connection to a bastion.
 
 `OnlyKey` and `WithoutOperatorKey` log in with fewer means, to prove that one key opens a host, or that the host opens
-without it. `Forwarder` makes TCP connections that begin on a host.
+without it.
 """
 
 from __future__ import annotations
 
 import math
 import os
-import socket
 import threading
 import time
 from collections import deque
@@ -24,6 +23,7 @@ from pathlib import Path
 from typing import Any, BinaryIO
 
 from paramiko import Channel, ChannelException, MissingHostKeyPolicy, PKey, SSHClient, SSHConfig, SSHException
+from paramiko.common import OPEN_FAILED_CONNECT_FAILED
 
 from mesosctl.model import Cluster, Host
 from mesosctl.model.state import ClusterState
@@ -195,7 +195,7 @@ class SshTransport:
         try:
             return future.result()
         except TransportError as error:
-            raise TransportError(
+            raise BastionError(
                 error.cause, f"its bastion {jump.name}: {error.what}", host=endpoint.host, fix=error.fix
             ) from None
 
@@ -228,6 +228,10 @@ def _identity(endpoint: SshEndpoint | None) -> tuple[Any, ...]:
         endpoint.proxy_command,
         *_identity(endpoint.jump),
     )
+
+
+class BastionError(TransportError):
+    """The failure is the bastion's, so every host behind it would have it."""
 
 
 class KeyShown(Exception):
@@ -356,8 +360,20 @@ class SshConnection:
         return Completed(status, session.errors)
 
     def channel(self, address: str, port: int) -> Channel:
-        """A TCP connection from the host. Raises paramiko's ChannelException if it fails."""
-        opened: Channel = self._connection.transport.open_channel("direct-tcpip", (address, port), ("127.0.0.1", 0))
+        """A TCP connection from the host.
+
+        Raises paramiko's ChannelException if the host makes none, and ConnectionLost if the host itself is gone.
+        """
+        protocol, timeout, began = self._connection.transport, self._host.ssh.connect_timeout, time.monotonic()
+        try:
+            protocol.ping()  # its answer tells a silent target from a silent host
+            opened: Channel = protocol.open_channel("direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=timeout)
+        except ChannelException:
+            raise
+        except (SSHException, EOFError, OSError) as error:
+            if protocol.is_active() and protocol.wire.heard >= began:
+                raise ChannelException(OPEN_FAILED_CONNECT_FAILED, "no answer") from None
+            raise ConnectionLost(str(error)) from None
         return opened
 
     def close(self) -> None:
@@ -444,74 +460,3 @@ class WithoutOperatorKey(SshTransport):
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
         self._keyring = WithoutClusterKey(ClusterState(cluster.state_dir).operator_key)
-
-
-FORWARDED = 65536
-"""Bytes that are transferred at once between a channel and its socket."""
-PROHIBITED, CONNECT_FAILED = 1, 2
-"""Why a server opens no channel, RFC 4254 5.1."""
-
-
-class Forwarder:
-    """Opens connections from the hosts of a cluster: from the target host itself, or from `entry` to others."""
-
-    def __init__(self, cluster: Cluster, entry: Host) -> None:
-        self._cluster = cluster
-        self._entry = entry
-        self._transport = SshTransport(cluster)
-        self._connections: dict[str, SshConnection] = {}
-
-    def connection(self, host: Host) -> SshConnection:
-        """Raises TransportError."""
-        if host.name not in self._connections:
-            self._connections[host.name] = self._transport.connect(host)
-        return self._connections[host.name]
-
-    def dial(self, host: str, port: int, *, via: Host | None = None) -> socket.socket:
-        """A connection to a port of a host, given by name or address. Raises TransportError."""
-        known = next((member for member in self._cluster.hosts if host in (member.name, member.address)), None)
-        via = via or known or self._entry
-        connection = self.connection(via)
-        target = known.address if known else host
-        try:
-            channel = connection.channel(target, port)
-        except ChannelException as error:
-            raise _refused(error, via, target, port) from None
-        except SSHException as error:
-            raise TransportError("connection-lost", f"the connection was lost ({error})", host=via.name) from None
-        return _socket(channel)
-
-    def close(self) -> None:
-        self._transport.close()
-
-
-def _refused(error: ChannelException, via: Host, target: str, port: int) -> TransportError:
-    fix = "is it running on that host?"
-    if error.code == PROHIBITED:
-        fix = f"allow forwarding (AllowTcpForwarding) on {via.name}"
-    cause = "refused" if error.code == CONNECT_FAILED else "unreachable"
-    return TransportError(cause, f"cannot connect to {target} port {port} ({error.text})", host=via.name, fix=fix)
-
-
-def _socket(channel: Channel) -> socket.socket:
-    """A socket connected to the channel. Closing it closes the channel."""
-    ours, theirs = socket.socketpair()
-
-    def outwards() -> None:
-        with suppress(OSError, SSHException, EOFError):
-            while data := theirs.recv(FORWARDED):
-                channel.sendall(data)
-            channel.shutdown_write()
-
-    def inwards() -> None:
-        with suppress(OSError, SSHException, EOFError):
-            while data := channel.recv(FORWARDED):
-                theirs.sendall(data)
-        with suppress(OSError):
-            theirs.shutdown(socket.SHUT_RDWR)  # wakes the other thread
-        with suppress(OSError, SSHException, EOFError):  # the connection may have ended first
-            channel.close()
-
-    for carry in (outwards, inwards):
-        threading.Thread(target=carry, daemon=True).start()
-    return ours

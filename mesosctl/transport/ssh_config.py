@@ -14,19 +14,21 @@ import pwd
 import re
 import shutil
 import socket
-import subprocess
 import threading
 from collections.abc import Iterable, Iterator, Mapping
-from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Ssh
 from mesosctl.model.known_hosts import matches
 from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
+
+if TYPE_CHECKING:
+    from concurrent.futures import Future
 
 MAX_INCLUDES = 16
 """Depth at which OpenSSH gives up on files that include each other."""
@@ -145,6 +147,8 @@ class SshConfiguration:
 
     def _asked_once(self, name: str, user: str | None, port: int | None, host: str) -> Settings:
         """The output of `ssh -G`, which runs once for each server, whatever the number of threads."""
+        from concurrent.futures import Future  # most configurations need neither this nor `subprocess`
+
         key = (name, user, port)
         with self._lock:
             future = self._asked.get(key)
@@ -224,6 +228,8 @@ class SshConfiguration:
 
     def _ask(self, name: str, user: str | None, port: int | None, host: str) -> Settings:
         """Run `ssh -G`."""
+        import subprocess
+
         program = shutil.which("ssh")
         if program is None:
             raise MesosctlError(

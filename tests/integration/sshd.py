@@ -5,6 +5,7 @@ from __future__ import annotations
 import fcntl
 import os
 import shutil
+import signal
 import subprocess
 import threading
 from collections.abc import Iterator
@@ -70,6 +71,12 @@ class Sshd:
         for pid in processes.descendants(self._process.pid):
             if "sshd" in processes.read(pid, "comm"):
                 processes.kill(pid, number=number)
+
+    def freeze(self) -> None:
+        """Answer nothing from now on, as a host that has dropped off the network."""
+        assert self._process is not None
+        self._process.send_signal(signal.SIGSTOP)
+        self.signal_sessions(signal.SIGSTOP)
 
     def stop(self) -> None:
         """Kill listener and sessions at once, as a power cut would."""

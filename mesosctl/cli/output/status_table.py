@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import os
+import shlex
+from collections.abc import Iterator, Sequence
+from pathlib import Path
 
 import click
 
@@ -11,7 +14,9 @@ from mesosctl.cli.output import versions
 from mesosctl.cli.output.health_lines import app_lines, certificate_lines
 from mesosctl.cli.screen import echo
 from mesosctl.inspection import control_machine
+from mesosctl.inspection.pages import ForwardedPage, forwarded_pages
 from mesosctl.inspection.status import ClusterStatus
+from mesosctl.inventory import find
 from mesosctl.model import Cluster
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
@@ -24,6 +29,8 @@ from mesosctl.tasks.zookeeper.component import ZooKeeperMember
 COLOURS = {"good": "green", "warning": "yellow", "bad": "red"}
 DOWN = ("unreachable", "refused", "timeout", "connection-lost")
 """After any other failure, such as a missing password, the host may be perfectly well."""
+COMMAND = "    mesosctl "
+"""Begins a line that is there to be copied, and so is never broken."""
 
 
 def show(cluster: Cluster, status: ClusterStatus) -> None:
@@ -32,7 +39,7 @@ def show(cluster: Cluster, status: ClusterStatus) -> None:
     else:
         lines = [*_table(status.hosts), *_failures(status.hosts), *_verdict(cluster, status)]
     for line in lines:
-        echo(wrapped(line))
+        echo(line if line.startswith(COMMAND) else wrapped(line))
 
 
 def unprotected_ports(cluster: Cluster) -> list[int]:
@@ -111,6 +118,7 @@ def _verdict(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
     )
     if ports := unprotected_ports(cluster):
         yield f"Ports that need no password: {', '.join(map(str, ports))}; see mesosctl check"
+    yield from _tunnel_lines(cluster, forwarded_pages(cluster, status))
     yield from _out_of_date(status) if status.out_of_date else login_lines(cluster)
     if not status.green:
         yield "Run mesosctl doctor to see the causes and how to fix them"
@@ -121,6 +129,17 @@ def _out_of_date(status: ClusterStatus) -> Iterator[str]:
     if refusal := status.out_of_date:
         yield click.style(refusal.text[0].upper() + refusal.text[1:], fg="yellow", bold=True)
         yield f"  → {refusal.fix}"
+
+
+def _tunnel_lines(cluster: Cluster, pages: Sequence[ForwardedPage]) -> Iterator[str]:
+    is_found_anyway = Path(os.environ.get(find.VARIABLE) or find.DEFAULT).resolve() == cluster.path.resolve()
+    inventory = [] if is_found_anyway else ["-i", str(cluster.path)]
+    for via in dict.fromkeys(page.via for page in pages):
+        own = [page for page in pages if page.via == via]
+        places = " and ".join(f"{page.title} at {page.url}" for page in own)
+        forwardings = [word for page in own for word in ("-L", page.forwarding)]
+        yield f"To open {places} through SSH, keep this running:"
+        yield COMMAND + shlex.join(["ssh", *inventory, via, "-N", *forwardings])
 
 
 def login_lines(cluster: Cluster) -> Iterator[str]:

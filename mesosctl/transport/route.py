@@ -1,0 +1,154 @@
+"""How the control machine reaches the services of a cluster: directly, or through SSH. Every client dials here.
+
+The way of SSH is the evidence. If it does not lead straight to the address at which a host's peers reach it, then that
+address probably means nothing on this machine, or means another machine.
+"""
+
+from __future__ import annotations
+
+import socket
+import threading
+from enum import Enum, auto
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from mesosctl.errors import MesosctlError
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.support.addresses import is_loopback
+from mesosctl.transport import NoTunnel
+from mesosctl.transport.endpoint import Endpoints, destination, member
+from mesosctl.transport.http import dial_directly
+from mesosctl.transport.prompts import current_prompts
+
+if TYPE_CHECKING:
+    from mesosctl.transport.tunnel import Forwarder
+
+OWN_HOST_KEYS = Path("/etc/ssh")
+SSH_PORT = 22
+_ANSWERABLE = ("authentication", "passphrase")
+"""The causes of failed logins that a typed password may remove."""
+
+
+class Way(Enum):
+    DIRECT = auto()
+    TUNNEL_FIRST = auto()
+    """Through SSH. Those who have no SSH login, or may not forward, can still have a direct route."""
+    TUNNEL = auto()
+
+
+class Routes:
+    """The ways to the hosts of a cluster. With `via_ssh`, all of them are tunnels. Shared by all threads."""
+
+    def __init__(self, cluster: Cluster, *, via_ssh: bool = False) -> None:
+        self._cluster = cluster
+        self._endpoints = Endpoints(cluster)
+        self._always_tunnels = via_ssh or any(host.ssh.address for host in cluster.hosts)
+        self._ways: dict[str, Way] = {}
+        self._instead_of_trying: Way | None = None
+        """Replaces TUNNEL_FIRST once a tunnel has failed, so that a command does not repeat a failing login."""
+        self._forwarders: dict[bool, Forwarder] = {}
+        self._lock = threading.Lock()
+
+    def way(self, host: Host) -> Way:
+        if host.name not in self._ways:
+            self._ways[host.name] = self._decide(host)
+        return self._ways[host.name]
+
+    def dial(self, address: str, port: int) -> socket.socket:
+        """A connection to a port of a host, given by name or address. Raises OSError, TransportError."""
+        way = Way.TUNNEL if self.is_only_inside(address) else self.way(self._host_for(address))
+        if way is Way.TUNNEL_FIRST:
+            way = self._instead_of_trying or way
+
+        match way:
+            case Way.DIRECT:
+                return dial_directly(address, port)
+            case Way.TUNNEL:
+                return self._forwarder(may_ask=True).dial(address, port)
+            case Way.TUNNEL_FIRST:
+                return self._dial_either_way(address, port)
+
+    def is_only_inside(self, address: str) -> bool:
+        """Whether this is the loopback address of another machine, which must never be dialled from this one."""
+        return is_loopback(address) and not self._is_this_machine(self._host_for(address))
+
+    def close(self) -> None:
+        for forwarder in self._forwarders.values():
+            forwarder.close()
+
+    def _decide(self, host: Host) -> Way:
+        if self._always_tunnels or self.is_only_inside(host.address):
+            return Way.TUNNEL
+        if self._is_this_machine(host):
+            return Way.DIRECT
+        server = self._ssh_server(host)
+        return Way.DIRECT if server and _is_same_place(server[0], host.address) else Way.TUNNEL_FIRST
+
+    def _dial_either_way(self, address: str, port: int) -> socket.socket:
+        """Nobody is asked for an SSH password before it is clear that there is no other way."""
+        try:
+            return self._forwarder(may_ask=False).dial(address, port)
+        except NoTunnel as error:
+            obstacle = error
+
+        try:
+            connection = dial_directly(address, port)
+        except OSError as error:
+            if obstacle.cause in _ANSWERABLE and current_prompts().terminal:
+                self._instead_of_trying = Way.TUNNEL
+                return self._forwarder(may_ask=True).dial(address, port)
+            what = f"{obstacle.what}; without SSH, port {port} cannot be reached either ({error.strerror or error})"
+            raise NoTunnel(obstacle.cause, what, host=obstacle.host, fix=obstacle.fix) from None
+        self._instead_of_trying = Way.DIRECT
+        return connection
+
+    def _forwarder(self, *, may_ask: bool) -> Forwarder:
+        from mesosctl.transport.tunnel import Forwarder  # importing Paramiko takes longer than many commands
+
+        with self._lock:
+            if may_ask not in self._forwarders:
+                self._forwarders[may_ask] = Forwarder(self._cluster, may_ask=may_ask)
+            return self._forwarders[may_ask]
+
+    def _host_for(self, address: str) -> Host:
+        """An address that only the cluster has told us is reached as its first server is."""
+        servers = self._cluster.with_role(Role.MARATHON) or self._cluster.with_role(Role.MASTER) or self._cluster.hosts
+        return member(self._cluster, address) or servers[0]
+
+    def _ssh_server(self, host: Host) -> tuple[str, int] | None:
+        """The address and port to which SSH connects. None if there is a bastion or a ProxyCommand in between."""
+        try:
+            endpoint = self._endpoints.of(host)
+        except MesosctlError:  # a faulty ~/.ssh/config must not stop those who need no SSH
+            address, ssh = destination(host)
+            return None if ssh.jump else (address, ssh.port)
+        return None if endpoint.jump or endpoint.proxy_command else (endpoint.address, endpoint.port)
+
+    def _is_this_machine(self, host: Host) -> bool:
+        """Another port of loopback is usually forwarded to another machine, unless this one's sshd has its keys."""
+        server = self._ssh_server(host)
+        if not server or not any(map(is_loopback, _addresses_of(server[0]))):
+            return False
+        return server[1] == SSH_PORT or not _own_host_keys().isdisjoint(map(_without_comment, host.host_keys))
+
+
+def _is_same_place(one: str, other: str) -> bool:
+    return one.lower() == other.lower() or not _addresses_of(one).isdisjoint(_addresses_of(other))
+
+
+def _addresses_of(name: str) -> set[str]:
+    try:
+        return {str(entry[4][0]) for entry in socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)}
+    except (OSError, UnicodeError):
+        return set()
+
+
+def _own_host_keys() -> set[str]:
+    try:
+        return {_without_comment(path.read_text()) for path in OWN_HOST_KEYS.glob("ssh_host_*_key.pub")}
+    except OSError:
+        return set()
+
+
+def _without_comment(public_key: str) -> str:
+    return " ".join(public_key.split()[:2])
