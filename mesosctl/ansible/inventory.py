@@ -103,9 +103,7 @@ class AnsibleInventory:
         """The options of ssh for a host."""
         options = self._common(host)
         if not endpoint.identities:
-            # Naming the cluster's key turns OpenSSH's default keys off, and a new host accepts only those.
-            keys = (Path("~/.ssh", name).expanduser() for name in DEFAULT_KEYS)
-            options += [word for key in keys if key.exists() for word in ("-o", f'IdentityFile="{key}"')]
+            options += [word for key in _default_keys() for word in ("-o", f'IdentityFile="{key}"')]
         if endpoint.jump:
             options += ["-o", f"ProxyCommand={self._forward(host, endpoint.jump)}"]
         elif host.ssh.jump:
@@ -123,7 +121,9 @@ class AnsibleInventory:
         if bastion.jump:
             before = self._forward(host, bastion.jump)
         own_key = self._state.operator_key
-        keys = [identity.path for identity in bastion.identities] or ([own_key] if own_key.exists() else [])
+        keys = [identity.path for identity in bastion.identities]
+        if not keys and own_key.exists():
+            keys = [own_key, *_default_keys()]
         options = [
             "BatchMode=yes",
             f"ProxyCommand={before}",
@@ -134,6 +134,11 @@ class AnsibleInventory:
         words += [word for key in keys for word in ("-i", str(key))]
         words += ["-l", bastion.user, "-p", str(bastion.port), bastion.address]
         return f"ssh -W '[%h]:%p' {shlex.join(words).replace('%', '%%')}"
+
+
+def _default_keys() -> list[Path]:
+    """Naming the cluster's key turns these off, but a bastion or a new host accepts no other."""
+    return [key for name in DEFAULT_KEYS if (key := Path("~/.ssh", name).expanduser()).exists()]
 
 
 def _lookup(cluster: Cluster, secret: Secret) -> str:
