@@ -32,7 +32,7 @@ from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service, is_shared
 from mesosctl.security import vault
 from mesosctl.settings.mask import Mask
-from mesosctl.tasks import safety_checks
+from mesosctl.tasks import open_cluster, safety_checks
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.components import removing_lost_roles
 from mesosctl.tasks.identity import SERVERS
@@ -218,6 +218,8 @@ class HostComponents:
                 vault.keep(self._cluster)
             self._complete(facts)  # with what other processes have learned meanwhile
             self._notes += origins.notes(self._cluster.origins.left_out)
+            if not facts.enabled and (exposure := open_cluster.warning(self._cluster, is_new=True)):
+                self._notes.append(exposure)
             if write:
                 cache.remember(self._cluster)
             cluster = completion.for_run(self._survey(facts), names, store=write)

@@ -30,6 +30,7 @@ def inventory_text(name: str, addresses: Mapping[str, str], host_keys: Mapping[s
     """
     lines = [
         f"# Inventory of the lab {name}, written by `mesosctl lab up`.",
+        "# No passwords: whoever reaches the hosts can run commands as root. For real hosts, use `mesosctl init`.",
         f"name: {name}",
         "ssh:",
         "  user: root",

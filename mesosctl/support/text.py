@@ -112,6 +112,11 @@ def plural(count: int, word: str) -> str:
     return f"{count} {word}{'' if count == 1 else 's'}"
 
 
+def either(words: Sequence[str]) -> str:
+    """`a, b or c`."""
+    return " or ".join([", ".join(words[:-1]), words[-1]] if len(words) > 1 else words)
+
+
 def some(names: Sequence[str], kind: str) -> str:
     """Names for a message: all of a few, the first of many with their number, e.g. `a, b, … (120 tasks)`."""
     return ", ".join(names[:SHOWN]) + (f" … ({len(names)} {kind})" if len(names) > SHOWN else "")

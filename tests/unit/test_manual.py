@@ -78,6 +78,37 @@ def test_every_inventory_is_valid(tmp_path: Path) -> None:
     assert not wrong, "\n".join(wrong)
 
 
+def is_open(example: str) -> bool:
+    """Whether it describes hosts that would get no passwords. Other parts of an inventory say nothing about that."""
+    document = yaml.safe_load(example)
+    is_secured_by_default = "hosts" not in document or "defaults" in document
+    own_passwords = ("operators: all", "http_credentials:", "zookeeper: {credentials:")
+    has_own_passwords = all(key in example for key in own_passwords)
+    return not document.get("secure", is_secured_by_default) and not has_own_passwords
+
+
+def test_no_example_leads_to_a_cluster_without_passwords() -> None:
+    pages = [*PAGES, *sorted(ROOT.glob("roles/**/README.md"))]
+    examples = [(page, example) for page in pages for example in inventories(page.read_text())]
+    examples += [(file, file.read_text()) for file in ROOT.glob("inventory.*.yaml")]
+    assert any("\nhosts:" in example for _, example in examples)
+    assert [f"{page.relative_to(ROOT)}:\n{example}" for page, example in examples if is_open(example)] == []
+
+
+def test_ansibles_examples_have_passwords_too() -> None:
+    """Ansible's groups are like `hosts`: they bring no defaults."""
+    blocks = [block for page in [*PAGES, *ROOT.glob("roles/**/README.md")] for block in code_blocks(page.read_text())]
+    examples = [yaml.safe_load(block) for block in blocks if re.search(r"^mesosctl_cluster:", block, re.MULTILINE)]
+    assert examples
+    for example in examples:
+        assert not is_open(yaml.safe_dump({"hosts": {}, **example["mesosctl_cluster"]})), example
+
+
+@pytest.mark.parametrize("example", ["hosts: {}", "masters: [m1]\nsecure: false", "defaults: 1\nsecure: false"])
+def test_an_open_example_is_noticed(example: str) -> None:
+    assert is_open(example)
+
+
 def test_commands_are_found_in_sentences_tables_and_pipes() -> None:
     page = "Run `mesosctl\nplan`.\n\n| `mesosctl a \\| mesosctl b -` |\n\n    cat x | mesosctl c && mesosctl d  # e\n"
     assert sorted(commands(page)) == [["a"], ["b", "-"], ["c"], ["d"], ["plan"]]

@@ -35,6 +35,12 @@ class _LabGroup(click.Group):
                 formatter.write_dl([(name.ljust(width), self.commands[name].get_short_help_str(80)) for name in names])
 
 
+WITHOUT_PASSWORDS = (
+    "note: this inventory has no passwords, so every account of this machine will be able to run commands as root on "
+    "the hosts. For passwords and TLS, add `defaults: 1` before the first bootstrap."
+)
+
+
 @click.group(cls=_LabGroup)
 def lab() -> None:
     """Create and remove throw-away hosts on this machine.
@@ -99,6 +105,7 @@ def _show_new(inventory: Path | None, made: labs.Lab) -> None:
         echo(f"up: {names}; the inventory is {inventory}")
     else:
         echo(made.inventory_text(), nl=False)
+    echo(WITHOUT_PASSWORDS, err=True)
 
 
 @lab.command("list")

@@ -118,6 +118,8 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
         _show_versions(self.cluster, plan)
         if plan.report and plan.pending and not (dry_run or self.yes):
             summary.show_remarks(plan.report)
+        if plan.exposure:  # last, so that it stands next to the question
+            tell(f"warning: {plan.exposure}", err=True)
 
     def show_advice(self, done: Performed[BootstrapPlan, Upgraded], code: ExitCode) -> None:
         if not done.outcome:

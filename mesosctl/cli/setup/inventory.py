@@ -64,7 +64,12 @@ def _role_option(role: str, *names: str, help: str) -> Callable[[Function], Func
     help="Host name of your apps, such as '*.apps.example.com', for the ingress' certificate. Can be repeated.",
 )
 @click.option("--from", "existing", is_flag=True, help="Read a cluster that was set up by hand from these hosts.")
-@click.option("--open", "is_open", is_flag=True, help="Leave out passwords and TLS (`secure: true`).")
+@click.option(
+    "--open",
+    "is_open",
+    is_flag=True,
+    help="Leave out passwords and TLS. Anyone who reaches the cluster can then run commands as root.",
+)
 @dry_run_option
 @ask_login_option
 @ask_sudo_option

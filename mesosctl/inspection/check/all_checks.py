@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
 from statistics import median
@@ -28,6 +28,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.model.report import HostFailure
 from mesosctl.problems import Problem, Severity
+from mesosctl.support.text import either
 from mesosctl.tasks import certificate_expiry
 from mesosctl.tasks.components import open_ports
 from mesosctl.tasks.settle import settled
@@ -83,7 +84,7 @@ def _authentication(cluster: Cluster) -> Problem:
     """Passwords: a cluster works without them, but the operator should know what that allows."""
     risks = []
     for action, ports in open_ports(cluster).items():
-        any_port = _either([f"{port.number} ({port.what})" for port in ports])
+        any_port = either([f"{port.number} ({port.what})" for port in ports])
         risks.append(f"anyone who can connect to {any_port} can {action}")
     if not risks:
         message = "every service requires a password for changes"
@@ -113,11 +114,6 @@ def _volume_trash(cluster: Cluster) -> Iterator[Problem]:
         "add `volume_retention: 7days` to the inventory and run mesosctl bootstrap; `0secs` keeps it as it is",
         severity=Severity.WARNING,
     )
-
-
-def _either(words: Sequence[str]) -> str:
-    """`a, b or c`."""
-    return " or ".join([", ".join(words[:-1]), words[-1]] if len(words) > 1 else words)
 
 
 def _unreached(host: Host, failure: HostFailure) -> Iterator[Problem]:

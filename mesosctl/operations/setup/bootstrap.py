@@ -20,6 +20,7 @@ from mesosctl.operations.upgrade import canary, implicit
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.resources.program import APPLY, Mode
 from mesosctl.support.text import host_list
+from mesosctl.tasks import open_cluster
 from mesosctl.tasks.common import agent_hostname, is_address
 from mesosctl.tasks.safety_checks import authority, state_folder
 
@@ -28,6 +29,8 @@ from mesosctl.tasks.safety_checks import authority, state_folder
 class BootstrapPlan(Plan):
     upgrade: implicit.ImplicitUpgrade | None = None
     """None if the hosts keep their versions."""
+    exposure: str = ""
+    """Who will be able to run commands as root, if new hosts are set up without passwords."""
 
 
 @dataclass
@@ -57,6 +60,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
             proxy.review(context, command="bootstrap", overrides=context.preview)
 
     def preview(self, plan: BootstrapPlan, context: Context) -> BootstrapPlan:
+        plan = replace(plan, exposure=_exposure(context))
         if masters := _masters_to_tell(context):
             names = host_list([host.name for host in masters], 60)
             context.events.say(
@@ -95,6 +99,17 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
         upgraded = canary.roll_out(context, before, canaries, steps, implicit=True)
         proxy.name_outdated_apps(context)
         return upgraded
+
+
+def _exposure(context: Context) -> str:
+    facts = context.facts
+    selected = [host.name for host in context.limit.hosts if host.roles and host.name in facts]
+    if all(facts[name].enabled for name in selected):
+        return ""
+
+    is_taken_over = any(problem.id == "mesos-foreign" for problem in context.accepted.problems)
+    is_new = not is_taken_over and not any(of_host.enabled for of_host in facts.values())
+    return open_cluster.warning(context.cluster, is_new=is_new)
 
 
 def _masters_to_tell(context: Context) -> list[Host]:

@@ -18,7 +18,7 @@ from mesosctl.problems import Problem, Severity, merged
 from mesosctl.support.text import plural
 from mesosctl.tasks.identity import servers
 
-LEFT_TO_THE_RUN = (SAFETY, "lock", "proxy-override")
+LEFT_TO_THE_RUN = (SAFETY, "lock", "proxy-override", "authentication")
 """`bootstrap` looks after these itself. The lock that the check would find is its own."""
 INSTALLED_BY_BOOTSTRAP = ("tools", "python", "selinux")
 """Their warnings announce what `bootstrap` is about to do, and its plan lists that."""

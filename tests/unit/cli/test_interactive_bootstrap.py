@@ -1,5 +1,6 @@
 """What `bootstrap` does by itself on a terminal: host keys and preflight checks, on fake hosts."""
 
+import re
 from dataclasses import replace
 from pathlib import Path
 
@@ -121,3 +122,30 @@ def test_accepting_is_not_offered_if_no_host_lets_us_in(mesosctl, hosts, questio
     said = mesosctl("bootstrap", 4).err
     assert "[ssh]" in said
     assert "--accept" not in said
+
+
+AS_ROOT = "will be able to run commands on the agents as root, without a password"
+
+
+@pytest.mark.parametrize(("line", "code"), [("bootstrap", 0), ("bootstrap --yes", 0), ("plan", 2)])
+def test_the_first_bootstrap_of_an_open_cluster_says_who_will_be_root(line, code, mesosctl, hosts, questions):
+    said = mesosctl(line, code).err
+    assert said.count(AS_ROOT) == 1
+    assert re.search(r"anyone who can connect to port 5050 .*, 5051 .* or 8080 ", said)
+    assert "add `defaults: 1` and `secure: true`" in said
+
+
+def test_the_advice_of_that_warning_closes_the_cluster(mesosctl, hosts):
+    inventory = Path("inventory.yaml")
+    inventory.write_text(inventory.read_text() + "defaults: 1\nsecure: true\n")
+    assert AS_ROOT not in mesosctl("plan", 2).err
+
+
+def test_an_installed_open_cluster_is_warned_only_when_it_gets_a_new_host(mesosctl, hosts):
+    for name in (*SERVERS, "a1"):
+        hosts[name].facts = replace(hosts[name].facts, enabled=frozenset({"zookeeper"}))
+    assert AS_ROOT not in mesosctl("plan", 2).err
+
+    inventory = Path("inventory.yaml")
+    inventory.write_text(inventory.read_text().replace("  a1:", "  a2: {address: 10.0.0.5, roles: [agent]}\n  a1:"))
+    assert f"{AS_ROOT}\n  → to turn on passwords and TLS, run: mesosctl secure" in mesosctl("plan", 2).err

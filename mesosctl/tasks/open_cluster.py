@@ -1,0 +1,28 @@
+"""Says who can run commands as root in a cluster without passwords, wherever one is about to be made."""
+
+from __future__ import annotations
+
+from mesosctl.model import Cluster
+from mesosctl.support.text import either
+from mesosctl.tasks.components import open_ports
+from mesosctl.tasks.mesos.service import RUN_COMMANDS
+
+
+def warning(cluster: Cluster, *, is_new: bool) -> str:
+    """The risk and the way out, or "" if no commands can be run without a password.
+
+    `is_new`: nothing is installed yet, so the inventory alone decides.
+    """
+    ports = open_ports(cluster).get(RUN_COMMANDS)
+    if not ports:
+        return ""
+
+    if not is_new:
+        fix = "to turn on passwords and TLS, run: mesosctl secure"
+    elif cluster.defaults:
+        fix = "for passwords and TLS, set `secure: true` in the inventory before the first bootstrap"
+    else:
+        fix = "for passwords and TLS, add `defaults: 1` and `secure: true` to the inventory before the first bootstrap"
+
+    any_port = either([f"{port.number} ({port.what})" for port in ports])
+    return f"anyone who can connect to port {any_port} will be able to {RUN_COMMANDS}, without a password\n  → {fix}"
