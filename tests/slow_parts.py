@@ -30,6 +30,7 @@ FEATURES = {
     "ingress": ("cluster/test_ingress*", "integration/test_acme", "integration/test_ingress"),
     "names": ("cluster/test_names", "cluster/test_network_managers", "integration/test_name*"),
     "networks": (
+        "cluster/test_entries",
         "cluster/test_readers",
         "cluster/test_firewall",
         "cluster/test_networks",

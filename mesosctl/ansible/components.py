@@ -38,7 +38,7 @@ from mesosctl.tasks.components import removing_lost_roles
 from mesosctl.tasks.identity import SERVERS
 from mesosctl.tasks.proxy import tools as proxy
 from mesosctl.tasks.record import cache, revision
-from mesosctl.tasks.safety_checks import identity, membership
+from mesosctl.tasks.safety_checks import identity, machines, membership
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.zookeeper import tls
 
@@ -188,6 +188,7 @@ class HostComponents:
             with _alone(cluster):
                 self._complete(facts)  # another process may have cached a newer revision
                 cache.refresh(self._cluster, {host.name: facts})
+        refuse(machines.under_other_entries(cluster, {host.name: facts}, {}), self._accepted)
         refuse(membership.refusals(cluster, {host.name: facts}, {}), self._accepted)
         if write:
             with _alone(cluster):
@@ -229,7 +230,9 @@ class HostComponents:
         """Return the cluster with the record's next revision. It is cached first, so that all servers get the same."""
         if cluster.record and not cluster.record.revision and not self._host.roles & SERVERS:
             return cluster  # the servers may have a record that this machine has not seen, with another id
-        revised = record.next_revision(cluster, {self._host.name: facts}, names, write=write)
+        # A role cannot tell which other hosts the playbook reaches, and the servers have their turn before the agents.
+        everyone = [host.name for host in cluster.hosts]
+        revised = record.next_revision(cluster, {self._host.name: facts}, names, write=write, reached=everyone)
         if revised and write:
             cache.keep(cluster, revised)
         return replace(cluster, record=revised)

@@ -88,6 +88,6 @@ def agent_login(cluster: Cluster, agent_url: str) -> Login | None:
     vault, target = cluster.vault, urlsplit(agent_url)
     if vault and not cluster.moving and target.port == cluster.mesos.agent.port:
         for host in cluster.with_role(Role.AGENT):
-            if target.hostname in (host.name.lower(), host.address.lower()) and vault.is_confined(host.name):
+            if target.hostname in [alias.lower() for alias in host.aliases] and vault.is_confined(host.name):
                 return Login(OPERATOR, vault.derived_passwords(agent_principal(host.name))[0])
     return login(cluster, Role.AGENT)

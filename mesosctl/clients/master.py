@@ -288,7 +288,7 @@ def agent_of(host: Host, agents: Sequence[Agent]) -> Agent | None:
 
 def is_of(agent: Agent, host: Host) -> bool:
     address = agent.endpoint.rpartition(":")[0].strip("[]")
-    return host.address in (address, agent.hostname) or host.name == agent.hostname
+    return host.address == address or agent.hostname in host.aliases
 
 
 def agent_from(view: Json) -> Agent:

@@ -107,7 +107,7 @@ class Trash:
         """The tasks and live volumes of apps and pods. For apps without volumes, only their hosts are asked."""
         asks_all = any(has_volumes(app) or is_pod(app) for app in apps)
         names = {task.get("host") for app in apps for task in app.get("tasks") or ()}
-        hosts = [host for host in self._cluster.hosts if asks_all or names & {host.name, host.address}]
+        hosts = [host for host in self._cluster.hosts if asks_all or names & {*host.aliases}]
         return self._live({app["id"] for app in apps}.__contains__, hosts)
 
     def holdings_below(self, groups: Sequence[str]) -> list[Holdings]:

@@ -8,7 +8,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import File
 from mesosctl.tasks import certificate_expiry, components, ports, proxy_url
 from mesosctl.tasks.balancers import acme_packages
-from mesosctl.tasks.common import is_address
+from mesosctl.tasks.common import is_address, is_named_after_foreign_address
 from mesosctl.tasks.mesos import interpreter
 from mesosctl.tasks.proxy import tools as proxy
 from mesosctl.templates.filters import sh
@@ -17,7 +17,7 @@ from mesosctl.templates.filters import sh
 def program(cluster: Cluster, host: Host, *, prerequisites: bool = True) -> str:
     """The shell program that facts/host.sh is extended with for `Extra.PREFLIGHT`, and for `Extra.PREREQUISITES`."""
     calls = list(ports.calls(cluster, host))
-    names = [host.name, *(other.name for other, _ in calls)]
+    names = [one.name for one in (host, *(other for other, _ in calls)) if not is_named_after_foreign_address(one)]
     variables = {
         "names": " ".join(name for name in dict.fromkeys(names) if not is_address(name)),
         "knocks": "\n".join(f"{other.address} {port.number}" for other, port in calls),

@@ -94,7 +94,7 @@ def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, dee
         "ports": " ".join(f"{port.number}:{port.program}" for port in ports.listening(cluster, host)),
         "mesos_launcher": LAUNCHER,
         "mesos_conf": configuration_directory(cluster),
-        **firewall_rules.variables(cluster, host),
+        **firewall_rules.variables(cluster),
     }
     for topic in TOPICS.values():
         head |= topic.variables(cluster, host)

@@ -109,6 +109,11 @@ class Run:
         self._survey, self._connections = survey, survey._connections
         self._started -= survey.report.seconds
 
+    def continue_with(self, cluster: Cluster) -> None:
+        """Use a cluster with the same hosts, which the facts have completed."""
+        self.cluster = cluster
+        self.hosts = [cluster.host(host.name) for host in self.hosts]
+
     def aside(self, hosts: Sequence[Host]) -> Run:
         """A run on other hosts, with the same lock and connections, and a report of its own."""
         action = self.report.action

@@ -63,8 +63,6 @@ class FirewallFacts:
     ufw: bool = False
     """It is active."""
     ufw_ipv6: bool = False
-    addresses: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """What this host finds for those that it has to let in, if their `address` is a name."""
 
     @property
     def active(self) -> str:
@@ -81,9 +79,6 @@ def read(answer: PrintedValues) -> FirewallFacts:
     """The facts in a host's answer."""
     zones, rich_rules = _firewalld(answer.all("firewalld"))
     ufw_rules = dict(_ufw(answer.all("ufw_rule")))
-    addresses: dict[str, tuple[str, ...]] = {}
-    for name, address in answer.pairs("firewall_name"):
-        addresses[name] = (*addresses.get(name, ()), address)
     records = (line.split() for line in answer.all("firewall_added"))
     return FirewallFacts(
         added=tuple(dict.fromkeys(FirewallRule(*words) for words in records if len(words) == 4)),
@@ -96,7 +91,6 @@ def read(answer: PrintedValues) -> FirewallFacts:
         firewalld_error=answer.first("firewalld_error"),
         ufw=bool(answer.first("ufw")),
         ufw_ipv6=bool(answer.first("ufw_ipv6")),
-        addresses=addresses,
     )
 
 

@@ -1,9 +1,8 @@
 # Facts about firewalld and ufw; read by firewall.py. See host.sh for tell and note.
-# The head of the program sets firewall (1: mesosctl manages it) and firewall_names (of the hosts that it has to let in).
+# The head of the program sets firewall (1: mesosctl manages it).
 if [ -f "$S/firewall" ]; then
 	while read -r _line; do note firewall_added "$_line"; done <"$S/firewall"
 fi
-_active=
 if [ "$firewall" = 1 ] || [ "$deep" = 1 ]; then
 	# systemd has these only while the unit runs
 	if [ -L /run/systemd/units/invocation:firewalld.service ] || [ -d /sys/fs/cgroup/systemd/system.slice/firewalld.service ] ||
@@ -11,7 +10,6 @@ if [ "$firewall" = 1 ] || [ "$deep" = 1 ]; then
 		_out=$(timeout 120 firewall-cmd --list-all-zones 2>&1 && echo %permanent && timeout 120 firewall-cmd --permanent --list-all-zones 2>&1)
 		case $? in
 		0)
-			_active=1
 			printf '%s\n' "$_out" | sed -n "/^[^ 	]/s/^/$n firewalld /p; /^ *\(target\|interfaces\|sources\|services\|ports\):\|^	rule /s/^/$n firewalld /p"
 			[ "$deep" != 1 ] || for _service in $(printf '%s\n' "$_out" | sed -n 's/^ *services://p' | tr ' ' '\n' | sort -u); do
 				_file=/etc/firewalld/services/$_service.xml
@@ -32,16 +30,8 @@ if [ "$firewall" = 1 ] || [ "$deep" = 1 ]; then
 		case $_line in ENABLED=*[Yy][Ee][Ss]*) _enabled=1 ;; esac
 	done </etc/ufw/ufw.conf
 	if [ -n "$_enabled" ] && locate ufw && iptables -w -S ufw-user-input >/dev/null 2>&1; then
-		_active=1
 		note ufw 1
 		sed -n "s/^### tuple ### /$n ufw_rule /p; s/^IPV6=[\"']*[Yy][Ee][Ss].*/$n ufw_ipv6 1/p" \
 			/etc/default/ufw /etc/ufw/user.rules /etc/ufw/user6.rules 2>/dev/null
 	fi
-fi
-if [ -n "$_active" ] && [ -n "$firewall_names" ]; then
-	for _name in $firewall_names; do
-		timeout 5 getent ahosts "$_name" | while read -r _address _kind _; do
-			[ "$_kind" != STREAM ] || tell firewall_name "$_name $_address"
-		done
-	done
 fi

@@ -18,7 +18,8 @@ from mesosctl.model.users import Users, parse_users
 from mesosctl.support.frozen import frozen
 
 MESOS_FLAGS = (
-    *("work_dir", "quorum", "registry", "port", "ip", "hostname", "domain", "attributes", "resources", "default_role"),
+    *("work_dir", "quorum", "registry", "port", "hostname", "domain", "attributes", "resources", "default_role"),
+    *("ip", "advertise_ip"),
     *("containerizers", "launcher", "runtime_dir", "cgroups_root", "cgroups_hierarchy", "recover"),
     *("authenticate_frameworks", "authenticate_http_frameworks", "authenticate_agents"),
     *("authenticate_http_executors", "authenticate_http_readwrite", "jwt_secret_key", "volume_retention"),
@@ -90,6 +91,8 @@ class MesosFacts:
     runtime, `…/replicated_log` of Apache Mesos."""
     masters: tuple[str, ...] = ()
     """The addresses of all masters, from the host's start scripts."""
+    registered_as: str = ""
+    """The name under which the bundled agent last registered, whatever its flags say now."""
     tasks: tuple[str, ...] = ()
     """Ids of the tasks that run on the agent, from its checkpoints."""
     grouped: tuple[str, ...] = ()
@@ -160,6 +163,7 @@ def read(answer: PrintedValues) -> MesosFacts:
         secret_keys=merge_keys(filter(KEY.fullmatch, answer.all("mesos_secret_key"))),
         data=frozenset(answer.all("mesos_data")),
         masters=tuple(line.strip() for line in answer.all("mesos_address")),
+        registered_as=answer.first("mesos_registered_as"),
         tasks=tuple(answer.all("mesos_task")),
         grouped=tuple(answer.all("mesos_grouped")),
         owners={task: framework for framework, task in answer.pairs("mesos_owner")},

@@ -170,6 +170,7 @@ for _program in mesos-master mesos-agent; do
 			tell mesos_checkpoint bundled
 			# its executors use the port that it last ran with, whatever the file has said since
 			read -r _info <"$_dir/meta/slaves/latest/slave.info" || :
+			case $_info in *'"hostname":"'*) _name=${_info#*'"hostname":"'} && note mesos_registered_as "${_name%%\"*}" ;; esac
 			case $_info in *'"port":'*) _info=${_info#*'"port":'} && tell mesos_flag "$_program MESOS_port=${_info%%[!0-9]*}" ;; esac
 			;;
 		*) tell mesos_checkpoint apache ;;

@@ -4,16 +4,39 @@ from __future__ import annotations
 
 import base64
 import re
-from collections.abc import Iterator
-from ipaddress import IPv4Address, IPv4Network
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import field
+from ipaddress import IPv4Address, IPv4Network, IPv6Network, ip_address, ip_network
+from itertools import pairwise
 from typing import NamedTuple
 
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
+from mesosctl.model.places import PlaceKind, is_ip, is_loopback
 from mesosctl.support.frozen import frozen
 
 _RTF_GATEWAY = 0x2
+_INTERNAL_DEVICE = re.compile(r"lo|docker.*|br-[0-9a-f]{12}|(veth|virbr|lxcbr|lxdbr|cni|podman|mesos-).*")
+"""Devices that lead only to the host's own containers and virtual machines."""
+_END_OF_ANSWER = "0.0.0.1"
+"""getent prints nothing for an unknown name, so each name is followed by this address, which it repeats."""
+
+
+class Interface(NamedTuple):
+    device: str
+    ip: str
+    prefix_length: int
+
+    @property
+    def network(self) -> IPv4Network | IPv6Network:
+        return ip_network((self.ip, self.prefix_length), strict=False)
+
+    @property
+    def faces_outward(self) -> bool:
+        """Whether other machines may reach the address."""
+        address = ip_address(self.ip)
+        return not (address.is_loopback or address.is_link_local or _INTERNAL_DEVICE.fullmatch(self.device))
 
 
 class IpRoute(NamedTuple):
@@ -35,15 +58,20 @@ class NetworkFacts:
     """Facts about the addresses and routes of a host. Peers and settings are collected only for Docker's
     bridge: on agents, before the engine starts and in the preflight check."""
 
-    addresses: tuple[str, ...] = ()
-    """Its IP addresses; only the declared one if the login arrived there, and none without the program `ip`."""
-    resolved: tuple[str, ...] | None = None
-    """The addresses that the host finds for its `address`; None if that is not a name."""
+    machine: str = ""
+    """The same for all logins to one running machine, and different for its clones; "" if unknown."""
+    interfaces: tuple[Interface, ...] = ()
+    """Only that of its entry if the login arrived there, and none without the program `ip`."""
+    login_address: str = ""
+    """The own address at which the login arrived."""
+    lookups: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """The addresses that the host finds for the entries that are names: its own, the servers', and on a server all.
+    With its own entry it also looks up its host name."""
     routes: tuple[IpRoute, ...] = ()
     """Without the default route."""
     peers: tuple[IPv4Address, ...] = ()
-    """Addresses that only the host knows: of the servers and proxies that the inventory gives by name and, before the
-    engine starts, of its name servers and open connections."""
+    """Addresses that only the host knows: of the proxies that the inventory gives by name and, before the engine
+    starts, of its name servers and open connections."""
     daemon_json: str | None = None
     """The settings of an engine that is not running; None without that file."""
     bridge_flags: bool = False
@@ -51,27 +79,42 @@ class NetworkFacts:
     name_servers: tuple[LocalNameServer, ...] = ()
     """Collected on hosts with names. Those at a single address are known only in the preflight check."""
 
+    @property
+    def addresses(self) -> tuple[str, ...]:
+        return tuple(interface.ip for interface in self.interfaces)
+
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
     """The shell variables that `facts/network.sh` reads."""
     bridged = host.has(Role.AGENT) and cluster.docker.source != "none"
+    own_name = _names((host,))
+    others = _names_of_all(cluster) if host.is_server else _names_of_servers(cluster)
     return {
-        "own_address": host.address,
-        "own_name": host.address if _is_name(host.address) else "",
+        "own_address": "" if host.place or is_loopback(host.entry) else host.entry,
+        "own_name": "1" if own_name else "",
+        "lookups": " ".join(dict.fromkeys((*own_name, *others))),
+        "end_of_answer": _END_OF_ANSWER,
         "bridged": "1" if bridged else "",
         "has_names": "1" if host.has(Role.NAMES) else "",
-        "peer_names": _peer_names(cluster) if bridged else "",
+        "proxy_names": " ".join(name for name in cluster.proxy.servers if not is_ip(name)) if bridged else "",
     }
 
 
 @once_per_cluster
-def _peer_names(cluster: Cluster) -> str:
-    servers = [host.address for host in cluster.hosts if host.roles != {Role.AGENT}]
-    return " ".join(dict.fromkeys(filter(_is_name, [*servers, *cluster.proxy.servers])))
+def _names_of_all(cluster: Cluster) -> tuple[str, ...]:
+    return _names(cluster.hosts)
 
 
-def _is_name(address: str) -> bool:
-    return ":" not in address and not re.fullmatch(r"[\d.]+", address)
+@once_per_cluster
+def _names_of_servers(cluster: Cluster) -> tuple[str, ...]:
+    return _names(host for host in cluster.hosts if host.is_server)
+
+
+def _names(hosts: Iterable[Host]) -> tuple[str, ...]:
+    """The entries that a name server may know. It would only take long to deny an alias again."""
+    unknown_to_others = (PlaceKind.FOUND, PlaceKind.GIVEN)
+    resolvable = (host for host in hosts if not (host.place and host.place.kind in unknown_to_others))
+    return tuple(host.entry for host in resolvable if not is_ip(host.entry))
 
 
 def read(answer: PrintedValues) -> NetworkFacts:
@@ -80,14 +123,38 @@ def read(answer: PrintedValues) -> NetworkFacts:
     # four words for each connection, the last of them the peer's address and port
     connected = dict.fromkeys(peer.rpartition(":")[0] for peer in answer.first("connections").split()[3::4])
     return NetworkFacts(
-        addresses=tuple(address.strip() for address in answer.all("address")),
-        resolved=next((tuple(addresses.split()) for _, addresses in answer.pairs("resolved")), None),
+        machine=answer.first("machine"),
+        interfaces=tuple(map(_interface, answer.all("address"))),
+        login_address=answer.first("login_address"),
+        lookups=_lookups(answer.first("looked_up").split(), answer.first("answers").split()),
         routes=tuple(_routes(answer.all("route"))),
         peers=tuple(dict.fromkeys(filter(None, map(ipv4, [*answer.all("peer"), *connected])))),
         daemon_json=base64.b64decode(settings[0]).decode(errors="replace") if settings else None,
         bridge_flags=bool(answer.first("bridge_flags")),
         name_servers=tuple(map(_name_server, answer.all("name_server"))),
     )
+
+
+def _interface(line: str) -> Interface:
+    """`ADDRESS[/LENGTH] [DEVICE]`."""
+    network, _, device = line.strip().partition(" ")
+    ip, _, length = network.partition("/")
+    return Interface(device, ip, int(length) if length else ip_address(ip).max_prefixlen)
+
+
+def _lookups(names: list[str], words: list[str]) -> dict[str, tuple[str, ...]]:
+    """Read the words that `getent ahosts` printed. If it ran out of time, the last names are missing."""
+    answers: list[tuple[str, ...]] = []
+    addresses: list[str] = []
+    for address, kind in pairwise(words):
+        if kind != "STREAM":
+            continue
+        if address == _END_OF_ANSWER:
+            answers.append(tuple(dict.fromkeys(addresses)))
+            addresses = []
+        else:
+            addresses.append(address.partition("%")[0])
+    return dict(zip(names, answers, strict=False))
 
 
 def _name_server(line: str) -> LocalNameServer:

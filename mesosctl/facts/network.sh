@@ -1,16 +1,33 @@
 # Facts about a host's addresses and routes; read by network.py. See host.sh for tell and note.
-# The head of the program sets has_names, own_address, own_name (the same if it is a name) and, for a host with Docker, peer_names.
+# The head of the program sets has_names, own_address (its entry, if that may be one), lookups (names), own_name (1 if its
+# entry is among them), end_of_answer and, for a host with Docker, proxy_names.
+if read -r _boot </proc/sys/kernel/random/boot_id && read -r _line </proc/1/stat && read -r _hostname </proc/sys/kernel/hostname; then
+	# Containers share their machine's boot id, so the start of init and the host name count too.
+	# shellcheck disable=SC2086 # numbers
+	set -- ${_line##*) }
+	note machine "$_boot ${20:-} $_hostname"
+fi 2>/dev/null
 # An engine that is about to start takes a network for its bridge, so all addresses and peers of the host matter.
 new_bridge=$bridged
 case $told in *"$n docker_pid "[0-9]*) new_bridge= ;; esac
 # shellcheck disable=SC2086 # lists of words
 set -- ${SSH_CONNECTION:-}
-if [ "$deep" != 1 ] && [ -z "$new_bridge" ] && [ "${3:-}" = "$own_address" ]; then
+note login_address "${3:-}"
+if [ "$deep" != 1 ] && [ -z "$new_bridge" ] && [ "${3:-none}" = "$own_address" ]; then
 	note address "$3"
 else
-	ip -o address show 2>/dev/null | while read -r _ _ _ _address _; do tell address "${_address%/*}"; done
+	ip -o address show 2>/dev/null | while read -r _ _name _ _address _; do tell address "$_address $_name"; done
 fi
-[ -z "$own_name" ] || tell resolved "$own_name $(timeout 5 getent ahosts "$own_name" | sed -n 's/ *STREAM.*//p' | tr '\n' ' ')"
+if [ -n "$lookups" ]; then
+	[ -z "$own_name" ] || lookups="$lookups ${_hostname:-}"
+	set -f --
+	for _name in $lookups; do set -- "$@" "$_name" "$end_of_answer"; done
+	# shellcheck disable=SC2046 # one process for all names, and one line for its answer
+	set -- $(timeout $((10 + $# / 100)) getent ahosts "$@")
+	set +f
+	note looked_up "$lookups"
+	note answers "$*"
+fi
 # Unlike `ip route`, this costs no process, and works before iproute2 is installed.
 _count=0
 [ ! -r /proc/net/route ] || while [ $((_count += 1)) -le 2000 ] && read -r _name _address _ _flags _ _ _ _mask _; do
@@ -18,7 +35,7 @@ _count=0
 done </proc/net/route
 if [ -n "$new_bridge" ] || [ "$bridged$deep" = 11 ]; then
 	# shellcheck disable=SC2086 # a list of names
-	[ -z "$peer_names" ] || timeout 10 getent ahostsv4 $peer_names | sed -n "s/^\([0-9.]*\) *STREAM.*/$n peer \1/p"
+	[ -z "$proxy_names" ] || timeout 10 getent ahostsv4 $proxy_names | sed -n "s/^\([0-9.]*\) *STREAM.*/$n peer \1/p"
 fi
 if [ -n "$has_names" ] && { [ "$deep" = 1 ] || grep -qsE '^ *[0-9]+: 0+:0035 ' /proc/net/udp /proc/net/udp6; }; then
 	ss -Hlntup 'sport = :53' 2>/dev/null | while read -r _ _ _ _ _local _ _users; do

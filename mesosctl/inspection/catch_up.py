@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
+from mesosctl.model.places import is_ip
 from mesosctl.model.record import Record, read_cached
 from mesosctl.model.state import ClusterState
 from mesosctl.support.text import some
@@ -21,8 +22,8 @@ def is_behind(cluster: Cluster) -> bool:
     if cluster.vault and not state.secrets.exists():
         return True
     if record := read_cached(state):
-        return not {host.address for host in cluster.hosts} <= record.roles.keys()
-    return not all(host.host_keys for host in cluster.hosts)
+        return not {host.entry for host in cluster.hosts} <= {*record.roles, *record.other_addresses}
+    return not all(host.host_keys and is_ip(host.ip) for host in cluster.hosts)
 
 
 def catch_up(cluster: Cluster) -> Record | None:

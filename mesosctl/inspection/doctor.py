@@ -43,6 +43,7 @@ BOOTSTRAP = "mesosctl bootstrap"
 CHECKS = {
     "ssh": "unreachable",
     "sudo": "no root access",
+    "address": "wrong address",
     "clock-skew": "wrong clock",
     "ports": "port taken",
     "node-ports": "blocked connections",

@@ -16,6 +16,7 @@ from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_age
 from mesosctl.inspection.check import proxy
 from mesosctl.inspection.check.all_checks import faults
 from mesosctl.inspection.client_ways import ClientWays
+from mesosctl.inspection.deep_survey import gather_deeply
 from mesosctl.inspection.doctor import diagnose, installed_certificates
 from mesosctl.inspection.proxy import proxy_causes
 from mesosctl.inspection.status import ClusterStatus, gather, with_disasters
@@ -40,8 +41,8 @@ class Examination:
 
 def examine(run: Run, *, probe: bool) -> Examination:
     """Raises KeyboardInterrupt."""
+    gather_deeply(run, prerequisites=False)
     cluster = run.cluster
-    run.gather(deep=True, prerequisites=False)
     proxy.gather(run)
     certificates = installed_certificates(run)
     status = with_disasters(run, gather(run))

@@ -17,7 +17,7 @@ from mesosctl.tasks.mesos.master import unpacked_agents
 
 def problems(cluster: Cluster, answers: Mapping[str, PrintedValues]) -> Iterator[Problem]:
     """`answers` are those of the hosts to the questions of `status`."""
-    listed = {alias for host in cluster.hosts for alias in (host.name, host.address)}
+    listed = {alias for host in cluster.hosts for alias in host.aliases}
     listed.update(master_flags(cluster, host)["hostname"] for host in cluster.with_role(Role.MASTER))
     listed.update(agent_hostname(cluster, host) for host in cluster.with_role(Role.AGENT))
     leaders = {address for answer in answers.values() for address in addresses_in(answer.first("follows"))}

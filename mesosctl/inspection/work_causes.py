@@ -41,7 +41,7 @@ def drained(status: ClusterStatus) -> tuple[str, ...]:
 
 def of_apps(cluster: Cluster, status: ClusterStatus) -> Iterator[Problem]:
     """Agents that apps wait for, although nothing is wrong with their hosts."""
-    agents = {name for host in cluster.with_role(Role.AGENT) for name in (host.name, host.address)}
+    agents = {name for host in cluster.with_role(Role.AGENT) for name in host.aliases}
     bound = [app for app in status.troubled if app.cause == "volume"]
     homeless = [app for app in status.troubled if app.cause in _LACKS_AGENTS]
     for host in sorted({host for app in bound for host in app.hosts}):

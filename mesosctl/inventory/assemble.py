@@ -10,7 +10,7 @@ from typing import Any
 from mesosctl.errors import MesosctlError, Severity
 from mesosctl.inventory import editions, host_settings, spec_lists
 from mesosctl.inventory.spec import OWN
-from mesosctl.model import Cluster, Host, Keys, Mesos, NoProxy, Proxy, Role, Secret, Ssh, Tls
+from mesosctl.model import Cluster, Host, Keys, Mesos, NoProxy, Proxy, Role, Secret, Ssh, Tls, learned
 from mesosctl.model.distribution import Capability, Clusterd
 from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.origins import Origins
@@ -45,6 +45,7 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Clus
         _host(key, given, _login(ssh, given, reader), ids.get(key), stored) for key, given in declared.items()
     )
     hosts = host_settings.applied(hosts, declared, values.pop(host_settings.KEY, {}), reader)
+    hosts = learned.at_places(hosts, learned.read(ClusterState(folder)).places)  # before certificates are compared
     hosts = _certified(hosts, values.get("mesos", Mesos()).tls, reader)
     if isinstance(values.get("distribution"), Clusterd) and not reader.given(("mesos", "prefix")):
         values["mesos"] = replace(values.get("mesos", Mesos()), prefix=Clusterd.PREFIX)

@@ -103,11 +103,11 @@ def _names(cluster: Cluster, reader: SettingsReader) -> None:
         if first is not host:
             reader.complain(("hosts", host.name), f"`{host.name}` and `{first.name}` are the same name")
     for host in cluster.hosts:
-        other = names.get(host.address.lower())
-        if other and other.name != host.name and other.address != host.address:
+        other = names.get(host.entry.lower())
+        if other and other.name != host.name and other.entry != host.entry:
             reader.complain(
                 ("hosts", host.name, "address"),
-                f"the address of `{host.name}` is the name of another host, which has the address {other.address}",
+                f"the address of `{host.name}` is the name of another host, which has the address {other.entry}",
                 involved=(("hosts", other.name, "address"),),
             )
 
@@ -115,13 +115,13 @@ def _names(cluster: Cluster, reader: SettingsReader) -> None:
 def _addresses(cluster: Cluster, reader: SettingsReader) -> None:
     seen: dict[str, Host] = {}
     for host in cluster.hosts:
-        first = seen.setdefault(host.address.lower(), host)
+        first = seen.setdefault(host.entry.lower(), host)
         if first is host:
             continue
         same = first.ssh.port == host.ssh.port
         reader.complain(
             ("hosts", host.name, "address"),
-            f"`{host.name}` and `{first.name}` have the same address {host.address}"
+            f"`{host.name}` and `{first.name}` have the same address {host.entry}"
             + ("" if same else "; only their SSH ports differ"),
             involved=(("hosts", first.name, "address"), ("hosts", host.name, "ssh", "port")),
             severity=Severity.ERROR if same else Severity.WARNING,
@@ -132,11 +132,11 @@ def _ssh_addresses(cluster: Cluster, reader: SettingsReader) -> None:
     seen: dict[tuple[object, ...], Host] = {}
     for host in cluster.hosts:
         ssh = host.ssh
-        first = seen.setdefault(((ssh.address or host.address).lower(), ssh.port, ssh.jump, ssh.config), host)
-        if first.address.lower() != host.address.lower():
+        first = seen.setdefault(((ssh.address or host.entry).lower(), ssh.port, ssh.jump, ssh.config), host)
+        if first.entry.lower() != host.entry.lower():
             reader.complain(
                 ("hosts", host.name, "ssh", "address"),
-                f"SSH would reach `{host.name}` and `{first.name}` at the same address, {ssh.address or host.address}",
+                f"SSH would reach `{host.name}` and `{first.name}` at the same address, {ssh.address or host.entry}",
                 involved=(("ssh", "address"), ("hosts", first.name, "ssh", "address")),
                 expected="a different ssh.address for each host",
             )
@@ -156,8 +156,8 @@ def _ipv6(cluster: Cluster, reader: SettingsReader) -> None:
 
 def _lost_hosts(cluster: Cluster, reader: SettingsReader) -> None:
     for host in cluster.hosts:
-        if host.address in cluster.lost_hosts:
-            message = f"`{host.name}` has the address {host.address}, which is listed in lost_hosts"
+        if host.entry in cluster.lost_hosts:
+            message = f"`{host.name}` has the address {host.entry}, which is listed in lost_hosts"
             reader.complain(
                 ("lost_hosts",),
                 message,

@@ -50,6 +50,8 @@ def without_host(path: Path, name: str, data: bytes | None = None) -> bytes:
             document = document.without_key(own)
         if not cluster.origins.has_lists:
             document = document.without_key(("hosts", name))
+        elif host.ssh.address:
+            document = _with_name_of_last_neighbour(document, cluster, host)
     return _checked(cluster, document.data)
 
 
@@ -82,7 +84,7 @@ def with_successor(
         )
         document = document.with_items(changes)
         for own in _own_entries(document, host):
-            document = document.with_sibling(own, in_set(own[-1]), document.value(own), keep=keep)
+            document = _with_copy_of_settings(document, own, in_set(own[-1]), keep=keep)
         if not cluster.origins.has_lists:
             document = _with_copy_of_host(document, old, HostEntry(address, new), zookeeper_id, keep=keep)
     return _checked(cluster, document.data)
@@ -93,13 +95,17 @@ def with_member(path: Path, data: bytes, member: Member) -> bytes:
     cluster, document, settings = _cluster(path, data), Document(data), dict(member.settings)
     with _or_by_hand(path, f"put {member.name} back into it, and run this again"):
         if not cluster.origins.has_lists:
+            settings.pop("address", None)  # that of `host_settings`, which still has it
             entry = {"address": member.address, "roles": list(member.roles), **settings}
             end = document.line_numbers(("hosts",)).stop
             return document.with_key(("hosts", member.name), entry, flow(entry), line=end).data
         ssh = settings.pop("ssh", {})
         settings.pop("zookeeper_id", None)
         name = None if member.name == name_of(member.address) else member.name
-        item = host_entry.text(HostEntry(member.address, name, ssh.get("user"), int(ssh.get("port", 0)) or None))
+        way_in = HostEntry(member.address, port=int(ssh.get("port", 0)) or None)
+        if "address" in ssh:  # one of several hosts behind an address
+            name, way_in = member.name, host_entry.parse(ssh["address"])
+        item = host_entry.text(way_in._replace(name=name, user=ssh.get("user")))
         for role in map(Role, member.roles):
             key = list_key(document.node(()), role)
             if key or role not in ON_THE_MASTERS:
@@ -123,7 +129,7 @@ def require_zookeeper_ids(cluster: Cluster, data: bytes, members: Sequence[Membe
         if cluster.origins.has_lists or all(document.value(("hosts", host.name, "zookeeper_id")) for host in servers):
             return
     recorded = {member.address: member.settings.get("zookeeper_id") for member in members}
-    ids = ", ".join(f"{host.name}: {recorded.get(host.address) or 'an unused one'}" for host in servers)
+    ids = ", ".join(f"{host.name}: {recorded.get(host.entry) or 'an unused one'}" for host in servers)
     raise RefusedError(
         "ZooKeeper's ids follow the order of the hosts, from which a server was deleted",
         fix=f"first set zookeeper_id explicitly for each host ({ids})",
@@ -251,8 +257,22 @@ def _sets(document: Document) -> list[KeyPath]:
 
 def _own_entries(document: Document, host: Host) -> list[KeyPath]:
     """Those of `host_settings` that are named after the host, and are not sets."""
-    entries = ((host_settings.KEY, word) for word in dict.fromkeys((host.name, host.address)))
+    entries = ((host_settings.KEY, word) for word in dict.fromkeys((host.name, host.entry)))
     return [entry for entry in entries if document.node(entry) and document.value((*entry, "hosts")) is None]
+
+
+def _with_copy_of_settings(document: Document, entry: KeyPath, word: str, *, keep: bool) -> Document:
+    """Copies an entry of `host_settings`, except for the address."""
+    settings = {key: value for key, value in document.value(entry).items() if key != "address"}
+    if document.node((*entry, "address")) and not settings:
+        return document if keep else document.without_key(entry)
+
+    def without_address(text: str) -> str:
+        text = "".join(_without_key(text.splitlines(keepends=True), "address"))
+        pair = r"""address:\s*["']?[0-9a-fA-F.:]+["']?"""
+        return re.sub(rf"(?<=[{{, ]){pair}\s*,\s*|,\s*{pair}(?=\s*}})", "", text, count=1)
+
+    return document.with_sibling(entry, word, settings, without_address, keep=keep)
 
 
 def _replacing(host: Host, replacement: ItemChange) -> ItemChange:
@@ -266,7 +286,23 @@ def _replacing(host: Host, replacement: ItemChange) -> ItemChange:
 
 def _means(item: str, host: Host) -> bool:
     """Whether an entry of a list, or a member of a set, stands for this host."""
-    return host_entry.parse(item).address.lower() in (host.address.lower(), host.name.lower())
+    entry = host_entry.parse(item)
+    return entry.address.lower() in (host.entry.lower(), host.name.lower()) or entry.destination == host.ssh.address
+
+
+def _with_name_of_last_neighbour(document: Document, cluster: Cluster, leaving: Host) -> Document:
+    """The only host that remains behind an address would be named after that address, without its port."""
+    gateway = (leaving.ssh.address or "").rpartition(":")[0]
+    behind = [host for host in cluster.hosts if (host.ssh.address or "").rpartition(":")[0] == gateway]
+    neighbours = [host for host in behind if host is not leaving]
+    if len(neighbours) != 1:
+        return document
+
+    def with_name(item: str) -> list[str]:
+        entry = host_entry.parse(item)
+        return [host_entry.text(entry._replace(name=neighbours[0].name)) if entry.port else item]
+
+    return document.with_items(dict.fromkeys(_lists(document), _replacing(neighbours[0], with_name)))
 
 
 def _with_copy_of_host(document: Document, old: str, new: HostEntry, zookeeper_id: int, *, keep: bool) -> Document:

@@ -13,6 +13,7 @@ from typing import Any
 from mesosctl import model
 from mesosctl.model import Cluster, Disk, DiskType, Host, Role
 from mesosctl.model.distribution import Capability
+from mesosctl.model.places import Place, PlaceKind
 from mesosctl.settings import flags, host_range
 from mesosctl.settings import formats as form
 from mesosctl.settings.flag_values import FlagValue
@@ -109,6 +110,13 @@ ENTRY = Section(
         default=None,
         example="[a1, a2]",
     ),
+    Key(
+        "address",
+        form.IP_ADDRESS,
+        "The address at which the other hosts reach it, if it has several. Default: the survey finds it.",
+        default=None,
+        example="10.0.0.11",
+    ),
     *OVERRIDES,
 )
 HOST_SETTINGS = MapOf(
@@ -131,7 +139,38 @@ def applied(
             layer[host.name][KEY, name] = values
     for host in hosts:
         of_host[host.name]["hosts", host.name] = own[host.name]
-    return tuple(_with_layers(host, (of_sets[host.name], of_host[host.name]), reader) for host in hosts)
+    hosts = [_with_layers(host, (of_sets[host.name], of_host[host.name]), reader) for host in hosts]
+    addresses = _given_addresses(entries, by_word, reader)
+    return tuple(_at_address(host, addresses.get(host.name, host.address)) for host in hosts)
+
+
+def _given_addresses(
+    entries: Mapping[str, Values], by_word: Mapping[str, Host], reader: SettingsReader
+) -> dict[str, str]:
+    """By the names of their hosts."""
+    addresses: dict[str, str] = {}
+    for name, values in entries.items():
+        address = values.get("address")
+        if not address:
+            continue
+        holders = [other for other, given in addresses.items() if given == address]
+        holders += [by_word[address].name] if address in by_word else []
+
+        if "hosts" in values:
+            reader.complain(
+                (KEY, name, "address"), "a set of hosts cannot share an address", expected="an entry for each host"
+            )
+        elif name in by_word and (others := set(holders) - {by_word[name].name}):
+            reader.complain((KEY, name, "address"), f"`{min(others)}` has the same address {address}")
+        elif name in by_word:
+            addresses[by_word[name].name] = address
+    return addresses
+
+
+def _at_address(host: Host, address: str) -> Host:
+    if address == host.address:
+        return host
+    return replace(host, address=address, place=Place(entry=host.address, ip=address, kind=PlaceKind.GIVEN))
 
 
 def _members(name: str, values: Values, by_word: Mapping[str, Host], reader: SettingsReader) -> Iterator[Host]:

@@ -5,7 +5,8 @@ The order of the lists means nothing: the hosts are sorted, so reordering change
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import re
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from ipaddress import ip_address
 from typing import Any, NamedTuple
@@ -50,16 +51,19 @@ def as_hosts(values: dict[str, Any], reader: SettingsReader) -> dict[str, dict[s
     if any(reader.broken((key,)) for key in LISTS.values()):
         reader.invalidate(("hosts", ANY))
     hosts: dict[str, dict[str, Any]] = {}
-    for listed in sorted(_merged(mentions, reader), key=_order):
+    gateways = _gateways(mentions)
+    for listed in sorted(_merged(mentions, gateways, reader), key=_order):
         entry = listed.entry
-        name = entry.name or name_of(entry.address)
+        is_forwarded = entry.address.lower() in gateways
+        address = forwarded_name(entry) if is_forwarded else entry.address
+        name = entry.name or name_of(address)
         if name in hosts:
             message = f"`{name}` is the name of two hosts, {hosts[name]['address']} and {entry.address}"
             reader.error(listed.mark, message, expected="a different name for each host")
             reader.invalidate(("hosts", ANY))
             continue
-        ssh = _ssh(entry)
-        hosts[name] = {"address": entry.address, "roles": tuple(listed.roles), "ssh": ssh}
+        ssh = _ssh(entry, is_forwarded=is_forwarded)
+        hosts[name] = {"address": address, "roles": tuple(listed.roles), "ssh": ssh}
         reader.place(("hosts", name), listed.mark)
         for key in ssh:
             reader.place(("hosts", name, "ssh", key), listed.mark)
@@ -72,6 +76,21 @@ def name_of(address: str) -> str:
         return address
     name = "ip-" + address.replace(":", "-")
     return f"{name}0" if name.endswith("-") else name
+
+
+def forwarded_name(entry: HostEntry) -> str:
+    """What stands for one of several hosts behind an address: 127.0.0.1:2201 becomes ip-127-0-0-1-2201."""
+    words = re.sub(r"[.:]", "-", entry.address)
+    return f"ip-{words}-{entry.port}" if entry.has_ip_address else f"{words}-{entry.port}"
+
+
+def _gateways(mentions: Sequence[_Mention]) -> set[str]:
+    """The addresses that are listed with several SSH ports, each of which leads to another host."""
+    ports: dict[str, set[int]] = {}
+    for mention in mentions:
+        if mention.entry.port:
+            ports.setdefault(mention.entry.address.lower(), set()).add(mention.entry.port)
+    return {address for address, of_address in ports.items() if len(of_address) > 1}
 
 
 def _take_zookeeper_parts(mention: _Mention, values: dict[str, Any], reader: SettingsReader) -> None:
@@ -126,12 +145,17 @@ def _refuse_other_client_ports(mentions: Sequence[_Mention], reader: SettingsRea
             reader.error(server.mark, message, expected=f"its port, or `zookeeper.client_port: {port}`")
 
 
-def _merged(mentions: Sequence[_Mention], reader: SettingsReader) -> list[_Listed]:
-    """One host for all entries with the same address."""
-    hosts: dict[str, _Listed] = {}
+def _merged(mentions: Sequence[_Mention], gateways: Collection[str], reader: SettingsReader) -> list[_Listed]:
+    """One host for all entries with the same address, and behind a gateway with the same port."""
+    hosts: dict[tuple[str, int | None], _Listed] = {}
     entries = host_entry.with_addresses([mention.entry for mention in mentions])
     for (mark, role, _), entry in zip(mentions, entries, strict=True):
-        listed = hosts.setdefault(entry.address.lower(), _Listed(entry, mark))
+        address = entry.address.lower()
+        if address in gateways and not entry.port:
+            reader.error(mark, f"{entry.address} leads to several hosts", expected="its SSH port too")
+            continue
+
+        listed = hosts.setdefault((address, entry.port if address in gateways else None), _Listed(entry, mark))
         if role in listed.roles:
             reader.warning(mark, f"{entry.address} is listed twice in `{LISTS[role]}`")
         listed.roles.add(role)
@@ -146,20 +170,22 @@ def _merged(mentions: Sequence[_Mention], reader: SettingsReader) -> list[_Liste
     return list(hosts.values())
 
 
-def _order(listed: _Listed) -> tuple[bool, int, int, str]:
+def _order(listed: _Listed) -> tuple[bool, int, int, str, int]:
     """Servers first, then by address."""
-    is_server = bool(listed.roles & {Role.MASTER, Role.ZOOKEEPER, Role.MARATHON})
+    is_server, port = bool(listed.roles & {Role.MASTER, Role.ZOOKEEPER, Role.MARATHON}), listed.entry.port or 0
     try:
         address = ip_address(listed.entry.address)
     except ValueError:
-        return not is_server, 0, 0, listed.entry.address.lower()
-    return not is_server, address.version, int(address), ""
+        return not is_server, 0, 0, listed.entry.address.lower(), port
+    return not is_server, address.version, int(address), "", port
 
 
-def _ssh(entry: HostEntry) -> dict[str, Any]:
+def _ssh(entry: HostEntry, *, is_forwarded: bool) -> dict[str, Any]:
     ssh: dict[str, Any] = {}
     if entry.user:
         ssh["user"] = entry.user
-    if entry.port:
+    if is_forwarded:
+        ssh["address"] = entry.destination
+    elif entry.port:
         ssh["port"] = entry.port
     return ssh

@@ -77,7 +77,12 @@ SSH = Section(
 HOST = Section(
     model.Host,
     "One machine.",
-    Key("address", form.ADDRESS, "The address at which other hosts reach it. Default: the host's name.", default=None),
+    Key(
+        "address",
+        form.ADDRESS,
+        "Its IP address, or a name or alias from which the survey finds that. Default: the host's name.",
+        default=None,
+    ),
     Key(
         "roles",
         ListOf(ROLE, minimum=1, example="zookeeper, master, marathon"),

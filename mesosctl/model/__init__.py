@@ -27,6 +27,7 @@ from mesosctl.model.distribution import (
     mesos_kind_of,
 )
 from mesosctl.model.origins import Origins
+from mesosctl.model.places import Place
 from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.users import Users
 from mesosctl.model.vault import Vault
@@ -104,7 +105,7 @@ class Ssh:
     """How to reach a host, and to become root there."""
 
     address: str | None = None
-    """`host[:port]` at which the control machine reaches sshd; None: the host's `address`, and `port`."""
+    """`host[:port]` at which the control machine reaches sshd; None: the host's `entry`, and `port`."""
     user: str = "root"
     port: int = 22
     key: Path | None = None
@@ -142,11 +143,13 @@ class Disk:
 
 @frozen(kw_only=True)
 class Host:
-    """A machine. The cluster and the operator call it `name`, the others connect to `address`."""
+    """A machine. The operator calls it `name` and lists it as `entry`. The other hosts connect to `address`."""
 
     name: str
     address: str
     roles: frozenset[Role]
+    place: Place | None = None
+    """None if `address` is the entry."""
     ssh: Ssh = Ssh()
     host_keys: tuple[str, ...] = ()
     """Public host keys pinned in the inventory or stored by `hosts trust`: `ssh-ed25519 AAAA…`."""
@@ -175,6 +178,21 @@ class Host:
     """Whether the cluster has names."""
     left_out: frozenset[Role] = frozenset()
     """Roles that it would have by default, but that its system does not support."""
+
+    @property
+    def entry(self) -> str:
+        """Its name or address in the inventory. SSH connects to it unless `ssh.address` is set."""
+        return self.place.entry if self.place else self.address
+
+    @property
+    def ip(self) -> str:
+        """The IP address behind `address`. It is a name only for a host that nobody has reached or resolved."""
+        return self.place.ip if self.place else self.address
+
+    @property
+    def aliases(self) -> tuple[str, ...]:
+        """Everything by which people and programs may refer to it."""
+        return tuple(dict.fromkeys((self.name, self.address, self.entry)))
 
     def has(self, role: Role) -> bool:
         if role is Role.NAMES:

@@ -15,7 +15,7 @@ from mesosctl.model.state import ClusterState, route, state_home
 
 
 def routes(hosts: Iterable[Host]) -> set[str]:
-    return {route(host.address, host.ssh.address, host.ssh.jump) for host in hosts}
+    return {route(host.entry, host.ssh.address, host.ssh.jump) for host in hosts}
 
 
 def server_routes(cluster: Cluster) -> set[str]:

@@ -1,4 +1,4 @@
-"""Completes a cluster with what only its hosts can tell: ZooKeeper's ids, and the roles that a host cannot have.
+"""Completes a cluster with what only its hosts can tell: their addresses, ZooKeeper's ids, and unsupported roles.
 
 `mesosctl.tasks.settle` reads that from the hosts' facts. The control machine keeps a copy for commands that collect no
 facts, such as `status` and `render`.
@@ -6,11 +6,13 @@ facts, such as `status` and `render`.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from dataclasses import replace
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import asdict, replace
+from typing import Any
 
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.origins import Learned, LeftOut, Unsupported, ZooKeeperIds
+from mesosctl.model.places import Place, PlaceKind
 from mesosctl.model.state import ClusterState
 
 
@@ -18,19 +20,38 @@ def applied(cluster: Cluster, learned: Learned) -> Cluster:
     """The cluster with these findings in place of earlier ones. A new ZooKeeper server gets an id that none has had."""
     if learned == cluster.origins.learned == Learned():
         return cluster
+
+    cluster = replace(cluster, hosts=at_places(cluster.hosts, learned.places))
     ids = _ids_by_address(cluster, learned.zookeeper) if cluster.origins.has_lists else {}
     reasons = {(item.address, item.role): item.reason for item in learned.unsupported}
     hosts = []
     left_out: dict[tuple[Role, str], list[str]] = {}
     for host in cluster.hosts:
-        roles = [role for role in optional_roles(cluster, host) if (host.address, role) in reasons]
+        roles = [role for role in optional_roles(cluster, host) if (host.entry, role) in reasons]
         for role in roles:
-            left_out.setdefault((role, reasons[host.address, role]), []).append(host.name)
+            left_out.setdefault((role, reasons[host.entry, role]), []).append(host.name)
         hosts.append(_completed(host, frozenset(roles), ids.get(host.address, host.zookeeper_id)))
     everywhere = (default for default in cluster.origins.left_out if not default.hosts)
     on_hosts = (LeftOut(key=key_of(role), reason=why, hosts=tuple(names)) for (role, why), names in left_out.items())
     origins = replace(cluster.origins, learned=learned, left_out=(*everywhere, *on_hosts))
     return replace(cluster, hosts=tuple(hosts), origins=origins)
+
+
+def at_places(hosts: Sequence[Host], places: Sequence[Place]) -> tuple[Host, ...]:
+    """The hosts with these places instead of earlier ones. An address that the inventory gives stays."""
+    by_entry = {place.entry: place for place in places}
+
+    def at_place(host: Host) -> Host:
+        place = by_entry.get(host.entry)
+        if host.place and host.place.kind is PlaceKind.GIVEN:
+            place = replace(host.place, agent_listens_on_all=bool(place and place.agent_listens_on_all))
+        elif place and place.kind is PlaceKind.GIVEN:  # the inventory no longer says so
+            place = None
+        return (
+            host if place == host.place else replace(host, place=place, address=place.address if place else host.entry)
+        )
+
+    return tuple(map(at_place, hosts))
 
 
 def optional_roles(cluster: Cluster, host: Host) -> Iterator[Role]:
@@ -88,9 +109,20 @@ def read(state: ClusterState) -> Learned:
         return Learned(
             zookeeper=ZooKeeperIds(servers=servers, retired=tuple(map(int, stored["retired_ids"]))),
             unsupported=tuple(Unsupported(*map(str, item)) for item in stored["unsupported"]),
+            places=tuple(map(_place, stored.get("places", ()))),
         )
     except (ValueError, KeyError, TypeError, AttributeError):
         return Learned()
+
+
+def _place(stored: Mapping[str, Any]) -> Place:
+    return Place(
+        entry=str(stored["entry"]),
+        ip=str(stored["ip"]),
+        kind=PlaceKind(stored["kind"]),
+        further_ips=tuple(map(str, stored["further_ips"])),
+        agent_listens_on_all=bool(stored["agent_listens_on_all"]),
+    )
 
 
 def as_text(learned: Learned) -> str:
@@ -99,4 +131,6 @@ def as_text(learned: Learned) -> str:
 
     ids = learned.zookeeper
     stored = {"zookeeper_ids": dict(ids.servers), "retired_ids": ids.retired, "unsupported": learned.unsupported}
+    if learned.places:
+        stored["places"] = [asdict(place) for place in learned.places]
     return json.dumps(stored, indent=2) + "\n"

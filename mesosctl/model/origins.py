@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from mesosctl.model.places import Place
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import host_list
 
@@ -30,7 +31,7 @@ class ZooKeeperIds:
 
 
 class Unsupported(NamedTuple):
-    """A role that a host cannot have."""
+    """A role that a host cannot have. `address` is its entry."""
 
     address: str
     role: str
@@ -43,6 +44,7 @@ class Learned:
 
     zookeeper: ZooKeeperIds = ZooKeeperIds()
     unsupported: tuple[Unsupported, ...] = ()
+    places: tuple[Place, ...] = ()
 
 
 @frozen(kw_only=True)

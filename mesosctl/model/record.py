@@ -2,7 +2,7 @@
 
 Copies differ, because a server may be down during a run, and a control machine caches the last one that it saw.
 
-- Revocations, revoked keys and retired ids only accumulate. Any two copies can be merged, and no entry is ever lost.
+- Revocations, revoked keys, retired ids and other addresses only accumulate, so any two copies can be merged.
 - Members come and go, so each copy lists all `changes` of them. A copy is behind another if that one has all its
   changes. If each has a change that the other lacks, they have diverged, and only the operator can say what is right.
 """
@@ -25,7 +25,7 @@ SERVER_ROLES = frozenset({"zookeeper", "master", "marathon"})
 
 @frozen(kw_only=True)
 class Member:
-    """A host of the cluster. It is known by its address."""
+    """A host of the cluster. It is known by `address`, which is its entry in the inventory."""
 
     name: str
     address: str
@@ -91,6 +91,9 @@ class Record:
     revoked: tuple[Revocation, ...] = ()
     revoked_keys: tuple[str, ...] = ()
     """Public SSH keys that no host may accept any more."""
+    other_addresses: tuple[str, ...] = ()
+    """What else the servers have been configured with: the addresses behind entries, and hosts that were listed but
+    never reached. They are not members that an earlier release has added."""
 
     @property
     def routes(self) -> set[str]:
@@ -99,7 +102,7 @@ class Record:
 
     @property
     def roles(self) -> dict[str, tuple[str, ...]]:
-        """The roles of each member, by address."""
+        """The roles of each member, by entry."""
         return {member.address: member.roles for member in self.members}
 
 
@@ -121,6 +124,7 @@ def merge_records(copies: Collection[Record]) -> Record:
         issued=unrevoked(issued.values(), revoked),
         revoked=revoked,
         revoked_keys=tuple(sorted({key for copy in ranked for key in copy.revoked_keys})),
+        other_addresses=tuple(sorted({address for copy in ranked for address in copy.other_addresses})),
     )
 
 

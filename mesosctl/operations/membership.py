@@ -14,13 +14,18 @@ from mesosctl.model.state import ClusterState
 from mesosctl.operations.context import Context
 from mesosctl.problems import Problem
 from mesosctl.support.text import host_list, some
+from mesosctl.tasks.common import agent_hostname, is_address
+from mesosctl.tasks.identity import own_addresses
 from mesosctl.tasks.record import members
-from mesosctl.tasks.safety_checks import membership
+from mesosctl.tasks.safety_checks import machines, membership
 
 
 def refusals(context: Context, leaving: Collection[str]) -> list[Problem]:
     """`leaving` are the hosts that the operation itself gives up."""
     cluster = context.cluster
+    if mistaken := _mistaken_machines(context):
+        return mistaken  # the advice for a missing member would be wrong
+
     unlisted = members.unlisted(cluster, context.facts)
     leaving = {*leaving, *(member.name for member in unlisted if _is_half_removed(cluster, member))}
     unlisted = [member for member in unlisted if member.name not in leaving]
@@ -31,11 +36,31 @@ def refusals(context: Context, leaving: Collection[str]) -> list[Problem]:
     return [*problems, *_with_tasks(context, silent)]
 
 
-def announce(context: Context) -> None:
-    """Say which members a bootstrap drops."""
-    if dropped := [member.name for member in members.unlisted(context.cluster, context.facts)]:
+def announce(context: Context, leaving: Collection[str]) -> None:
+    """Say which members a run drops, and which addresses it has found."""
+    _announce_addresses(context)
+    unlisted = members.unlisted(context.cluster, context.facts)
+    if dropped := [member.name for member in unlisted if member.name not in leaving]:
         effect = "the cluster will refuse it" if context.cluster.vault else "it will no longer be managed"
         context.events.say(f"The inventory no longer has {host_list(dropped, 60)}; {effect}.")
+
+
+def _announce_addresses(context: Context) -> None:
+    cluster, facts = context.cluster, context.facts
+    surveyed = [host for host in cluster.hosts if host.name in facts]
+    found = [host for host in surveyed if host.place and host.address not in own_addresses(facts[host.name])]
+    if found:
+        width = max(len(host.name) for host in found)
+        lines = "".join(f"\n  {host.name:{width}}  {host.address}" for host in found)
+        context.events.say(f"The hosts will reach each other at these addresses:{lines}")
+
+    for host in surveyed:
+        hostname = agent_hostname(cluster, host)
+        if host.has(Role.AGENT) and hostname == host.name != host.ip and is_address(hostname):
+            context.events.warn(
+                f"warning: the agent at {host.ip} registers as {hostname}, where health checks and the ingress "
+                f"will not reach its tasks. After this run, delete `{hostname}=` from its entry and bootstrap again"
+            )
 
 
 def relisted(cluster: Cluster, record: Record, name: str) -> tuple[bytes, list[Member]] | None:
@@ -51,6 +76,38 @@ def relisted(cluster: Cluster, record: Record, name: str) -> tuple[bytes, list[M
     for member in unlisted:
         text = edit.with_member(cluster.path, text, member)
     return text, unlisted
+
+
+def _mistaken_machines(context: Context) -> list[Problem]:
+    """Hosts outside the survey are asked only if they may be the same machine as another."""
+    cluster, facts = context.cluster, dict(context.facts)
+    facts |= _facts_of(context, _possible_doubles(context))
+    if twice := list(machines.listed_twice(cluster, facts)):
+        return twice
+
+    former = [
+        members.as_host(cluster, member) for member, host in members.successors(cluster, facts) if host.name in facts
+    ]
+    answers = _facts_of(context, former)
+    at_former = {host.entry: answers[host.name] for host in former if host.name in answers}
+    return [
+        problem
+        for problem in machines.under_other_entries(cluster, facts, at_former)
+        if not context.accepted.covers(problem)
+    ]
+
+
+def _possible_doubles(context: Context) -> list[Host]:
+    """Members whose mark a new host has, and new hosts while a member is missing."""
+    cluster, facts = context.cluster, context.facts
+    recorded = cluster.record.roles if cluster.record else {}
+    new = [host for host in cluster.hosts if host.entry not in recorded]
+    marks = {address for host in new if host.name in facts for address in own_addresses(facts[host.name])}
+
+    doubles = [host for host in cluster.hosts if host.entry in marks]
+    if members.unlisted(cluster, facts):
+        doubles += new
+    return [host for host in doubles if host.name not in facts and host.name not in context.ledger.unreachable]
 
 
 def _is_half_removed(cluster: Cluster, member: Member) -> bool:

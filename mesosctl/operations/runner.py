@@ -118,6 +118,8 @@ def _present(
 ) -> P:
     """Show the plan with its dry run, and everything that it gives up."""
     if plan.pending:
+        if any(change.installs for change in plan.changes):
+            membership.announce(context, operation.lost())
         plan = operation.preview(plan, context)
     show(plan)
     if plan.pending:

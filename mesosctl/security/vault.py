@@ -18,6 +18,7 @@ from urllib.parse import urlsplit
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
+from mesosctl.model.places import is_loopback
 from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import (
@@ -137,7 +138,9 @@ def needed(cluster: Cluster, domains: tuple[str, ...]) -> Iterator[Needed]:
     pages = [urlsplit(f"//{name}").hostname or name for name in cluster.browser_hosts]
 
     def for_names(host: Host, holder: str, *more: str) -> Needed:
-        return Needed(host, holder, tuple(dict.fromkeys((host.name, host.address, *more))))
+        # `localhost` is for the servers, whose pages may be opened through a tunnel.
+        further = (alias for alias in host.aliases if alias == host.address or not is_loopback(alias))
+        return Needed(host, holder, tuple(dict.fromkeys((host.name, *further, *more))))
 
     for host in cluster.hosts:
         if _is_agent_only(cluster, host):  # it gets no name that a server has
@@ -165,6 +168,29 @@ def completed(vault: Vault | None, cluster: Cluster, domains: tuple[str, ...] = 
     promoted = {agent_principal(holder): holder for holder, need in needs.items() if need.is_for_server}
     issued = (entry._replace(holder=promoted.get(entry.holder, entry.holder)) for entry in vault.issued)
     return replace(vault, hosts=certified, revoked=revoked, issued=unrevoked(issued, revoked))
+
+
+def renamed(vault: Vault, names: Mapping[str, str]) -> Vault:
+    """The vault in which hosts hold their certificates under new names, given by the former ones.
+
+    Otherwise the former name would count as a host that has left, and the certificate in use would be revoked.
+    """
+    kinds = (str, agent_principal, ingress_principal)
+    holders = {holder_of(old): holder_of(new) for old, new in names.items() for holder_of in kinds}
+    if not holders:
+        return vault
+
+    authority = vault.authorities[0].fingerprint
+    issued = {entry.fingerprint: entry for entry in vault.issued}
+    for holder in holders.keys() & vault.hosts.keys():
+        own = fingerprint(vault.hosts[holder].identity.certificate)
+        issued.setdefault(own, Issued(holder, own, authority))
+
+    return replace(
+        vault,
+        hosts={holder: certified for holder, certified in vault.hosts.items() if holder not in holders},
+        issued=tuple(entry._replace(holder=holders.get(entry.holder, entry.holder)) for entry in issued.values()),
+    )
 
 
 def revocation(vault: Vault, host: str) -> Revocation:

@@ -37,6 +37,11 @@ class HostEntry(NamedTuple):
         return ":" in self.address or bool(re.fullmatch(r"[0-9.]+", self.address))
 
     @property
+    def destination(self) -> str:
+        """`ADDRESS[:PORT]`."""
+        return text(HostEntry(self.address, port=self.port))
+
+    @property
     def is_for_zookeeper(self) -> bool:
         return bool(self.scheme or self.zk_path or self.peer_ports)
 
@@ -55,7 +60,7 @@ def parse(text: str) -> HostEntry:
         raise Wrong
     return HostEntry(
         address=_part(form.ADDRESS, match["address"]),
-        name=_part(form.HOST_NAME, match["name"]) if match["name"] else None,
+        name=_name(match["name"]) if match["name"] else None,
         user=_user(match["user"]) if match["user"] else None,
         port=ports[0] if match["port"] else None,
         scheme=match["scheme"] or "",
@@ -74,12 +79,14 @@ def text(entry: HostEntry) -> str:
 
 
 def with_addresses(entries: Sequence[HostEntry]) -> list[HostEntry]:
-    """An entry may be just the name that another one gives a host. This puts the host's address in its place."""
-    addresses = {entry.name.lower(): entry.address for entry in entries if entry.name}
-    return [
-        entry if entry.name else entry._replace(address=addresses.get(entry.address.lower(), entry.address))
-        for entry in entries
-    ]
+    """An entry may be just the name that another one gives a host. This puts the way to the host in its place."""
+    named = {entry.name.lower(): entry for entry in entries if entry.name}
+
+    def with_address(entry: HostEntry) -> HostEntry:
+        meant = None if entry.name else named.get(entry.address.lower())
+        return entry._replace(address=meant.address, port=entry.port or meant.port) if meant else entry
+
+    return list(map(with_address, entries))
 
 
 def merged(first: HostEntry, second: HostEntry) -> HostEntry:
@@ -101,6 +108,11 @@ def _is_ipv6(text: str) -> bool:
         return text.count(":") > 1 and bool(form.ip_address(text))
     except Wrong:
         return False
+
+
+def _name(text: str) -> str:
+    """A host that was listed by its IPv4 address has that as its name, and may keep it."""
+    return _part(form.IP_ADDRESS if re.fullmatch(r"[0-9]+(\.[0-9]+){3}", text) else form.HOST_NAME, text)
 
 
 def _user(text: str) -> str:

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Credentials, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
+from mesosctl.model.places import PlaceKind, is_loopback
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import bracketed
 
@@ -60,7 +61,24 @@ def configuration_directory(cluster: Cluster) -> str:
 
 def agent_hostname(cluster: Cluster, host: Host) -> str:
     """The name under which a host's agent registers."""
-    return cluster.agent(host).flags.get("hostname") or (host.name if cluster.hosts_file else host.address)
+    if given := cluster.agent(host).flags.get("hostname"):
+        return given
+    if not cluster.hosts_file:
+        return host.entry if is_in_dns(host) else host.address
+    return host.address if is_named_after_foreign_address(host) else host.name
+
+
+def is_in_dns(host: Host) -> bool:
+    """Whether the other hosts resolve the entry without our help."""
+    return host.place is not None and host.place.kind is PlaceKind.RESOLVED
+
+
+def is_named_after_foreign_address(host: Host) -> bool:
+    """Whether its name is the public or loopback address at which only the control machine reaches it."""
+    if not host.place or is_in_dns(host) or host.name == host.address:
+        return False
+    way_in = (host.entry, (host.ssh.address or "").rpartition(":")[0])
+    return is_loopback(host.name) or (is_address(host.name) and host.name in way_in)
 
 
 @once_per_cluster

@@ -53,7 +53,7 @@ def removed() -> Resource:
 
 def record_of(cluster: Cluster, host: Host, facts: Facts) -> ClusterRecord:
     """A host keeps its former addresses, because hosts that missed the change still know it by them."""
-    addresses = tuple(sorted({host.address, *own_addresses(facts)}))
+    addresses = tuple(sorted({host.address, host.entry, *own_addresses(facts)}))
     ids = cluster.origins.learned.zookeeper if host.roles & SERVERS else ZooKeeperIds()
     # An id is only final once a server has stored it.
     own_id = facts.identity.record.id if facts.identity.record else ""

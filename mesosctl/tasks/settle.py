@@ -1,4 +1,4 @@
-"""Settles what an inventory leaves to the hosts: ZooKeeper's ids, and the defaults that a host cannot have.
+"""Settles what an inventory leaves to the hosts: their addresses, ZooKeeper's ids, and unsupported defaults.
 
 Every operation does this after its survey, so components only ever see the settled cluster.
 """
@@ -6,10 +6,12 @@ Every operation does this after its survey, so components only ever see the sett
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Names, Role, learned
-from mesosctl.model.origins import Learned, Unsupported
+from mesosctl.model.origins import Unsupported
+from mesosctl.tasks.addresses import placed
 from mesosctl.tasks.ingress.service import can_run_haproxy
 from mesosctl.tasks.names import service as names
 from mesosctl.tasks.zookeeper import ids
@@ -19,17 +21,19 @@ _OLD_SYSTEM = "that needs systemd and HAProxy 2.4 (Debian 12, Ubuntu 22.04, RHEL
 
 def settled(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     """The cluster as these facts complete it. For hosts without facts, what was learned before still holds."""
+    cluster = placed(cluster, facts)
     unsupported = tuple(item for host in cluster.hosts for item in _unsupported(cluster, host, facts.get(host.name)))
-    return learned.applied(cluster, Learned(zookeeper=ids.given_out(cluster, facts), unsupported=unsupported))
+    known = replace(cluster.origins.learned, zookeeper=ids.given_out(cluster, facts), unsupported=unsupported)
+    return learned.applied(cluster, known)
 
 
 def _unsupported(cluster: Cluster, host: Host, facts: Facts | None) -> Iterator[Unsupported]:
     if facts is None:
-        yield from (item for item in cluster.origins.learned.unsupported if item.address == host.address)
+        yield from (item for item in cluster.origins.learned.unsupported if item.address == host.entry)
         return
     for role in learned.optional_roles(cluster, host):
         if reason := _why_unsupported(cluster, role, facts):
-            yield Unsupported(host.address, str(role), reason)
+            yield Unsupported(host.entry, str(role), reason)
 
 
 def _why_unsupported(cluster: Cluster, role: Role, facts: Facts) -> str:

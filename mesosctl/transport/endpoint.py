@@ -182,7 +182,7 @@ class Endpoints:
 
 def destination(host: Host) -> tuple[str, Ssh]:
     """The name by which the control machine calls a host, as it would be given to `ssh`, and the settings for it."""
-    address, port = _split_port(host.ssh.address or host.address)
+    address, port = _split_port(host.ssh.address or host.entry)
     return address, replace(host.ssh, port=port) if port else host.ssh
 
 
@@ -203,7 +203,7 @@ def _places(cluster: Cluster) -> dict[str | tuple[str, int], Host]:
     places: dict[str | tuple[str, int], Host] = {}
     for host in cluster.hosts:
         places.setdefault(host.name, host)
-        places.setdefault((host.address, host.ssh.port), host)
+        places.setdefault((host.entry, host.ssh.port), host)
         address, ssh = destination(host)
         places.setdefault((address, ssh.port), host)
     return places

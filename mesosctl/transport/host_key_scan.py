@@ -131,7 +131,7 @@ def _finding(
 ) -> HostKeyScan:
     names = [(endpoint.address, endpoint.port)]
     if not endpoint.bastion:  # the inventory's own address, which an alias of ssh_config may have translated
-        names.append((host.address, host.ssh.port))
+        names.append((host.entry, host.ssh.port))
     return HostKeyScan(
         host=endpoint.name,
         address=endpoint.address,

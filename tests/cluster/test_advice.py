@@ -144,7 +144,7 @@ def test_a_cloud_image_gets_the_user_that_it_asks_for(new):
 def test_a_host_behind_nat_gets_its_own_address(new):
     own = new.lab.host("h2").address
     set_on_h2(new, address=str(ipaddress.ip_address(own) + 100), ssh={"address": own})
-    assert "set `address` to the host's own" in refusal(new, "host-address", *BOOTSTRAP)
+    assert f"h2: {{address: {own}}}" in refusal(new, "host-address", *BOOTSTRAP)
     set_on_h2(new, address=own)
     new.mesosctl("plan", expect=ExitCode.CHANGES_PENDING)
 

@@ -183,5 +183,5 @@ def _is_certified(cluster: Cluster, name: str) -> bool:
     settings = cluster.settings(Ingress)
     if settings.acme and may_order(name, settings.acme.domains):
         return False
-    hosts = (own for host in cluster.with_role(Role.INGRESS) for own in (host.name, host.address))
+    hosts = (own for host in cluster.with_role(Role.INGRESS) for own in host.aliases)
     return not {name, f"*.{name.partition('.')[2]}"}.isdisjoint((*settings.domains, *hosts))

@@ -2,38 +2,27 @@
 
 from __future__ import annotations
 
-import ipaddress
-from collections.abc import Iterator
-
 from mesosctl.inspection.check import HostView
 from mesosctl.model import Role
 from mesosctl.problems import Problem
 from mesosctl.support.text import some
 from mesosctl.tasks.docker import bridge
-from mesosctl.tasks.safety_checks.network import OTHER_NETWORK, OWN_ADDRESS, binds_address, foreign_address
+from mesosctl.tasks.safety_checks.network import OTHER_NETWORK, binds_address, lines_to_write, wrong_address
 
 
-def findings(view: HostView) -> Iterator[Problem]:
-    """The results for one host."""
-    yield _address(view)
-    yield _docker_network(view)
+def address(view: HostView) -> Problem:
+    cluster, host, mark = view.cluster, view.host, view.facts.identity.record
+    if reason := wrong_address(cluster, host, view.facts):
+        report = view.error if binds_address(cluster, host) else view.warning
+        return report("address", reason, lines_to_write(cluster, [host], view.everyone))
+    if host.place and mark and host.address not in mark.addresses:  # it has followed its name, for example
+        return view.error("address", f"the cluster is not configured with its address {host.ip}", "mesosctl bootstrap")
+    if not view.facts.network.addresses:
+        return view.ok("address", "not compared: the host has no `ip`")
+    return view.ok("address", f"the other hosts reach it at {host.ip}" if host.place else f"it has {host.address}")
 
 
-def _address(view: HostView) -> Problem:
-    address, network = view.host.address, view.facts.network
-    if reason := foreign_address(view.host, view.facts):
-        report = view.error if binds_address(view.cluster, view.host) else view.warning
-        return report("address", reason, OWN_ADDRESS)
-    if network.resolved and len(view.cluster.hosts) > 1 and ipaddress.ip_address(network.resolved[0]).is_loopback:
-        return view.warning(
-            "address",
-            f"the host resolves {address} to {network.resolved[0]}, where other hosts cannot reach its services",
-            "set `address` to its IP address, or correct the line in its /etc/hosts",
-        )
-    return view.ok("address", f"it has {address}" if network.addresses else "not compared: the host has no `ip`")
-
-
-def _docker_network(view: HostView) -> Problem:
+def docker_network(view: HostView) -> Problem:
     if not view.host.has(Role.AGENT) or view.cluster.docker.source == "none":
         return view.ok("docker-network", "not managed")
     hidden = bridge.hidden(view.cluster, view.facts)

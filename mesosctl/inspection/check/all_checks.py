@@ -136,7 +136,7 @@ def _host_findings(view: HostView) -> Iterator[Problem]:
         yield view.ok("sudo", f"{ssh.user} becomes root with sudo" if ssh.sudo else f"{ssh.user} is root")
     yield from host_checks.findings(view)
     yield from mounts.findings(view)
-    yield from addresses.findings(view)
+    yield addresses.docker_network(view)
     yield from firewall.findings(view)
     yield from network.prerequisites(view)
     yield from _certificates(view)
@@ -145,6 +145,7 @@ def _host_findings(view: HostView) -> Iterator[Problem]:
 
 def _host_faults(view: HostView) -> Iterator[Problem]:
     yield host_checks.cgroups(view)
+    yield addresses.address(view)
     yield from network.findings(view)
     yield from proxy.findings(view)
 

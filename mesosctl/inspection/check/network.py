@@ -11,6 +11,7 @@ from mesosctl.model import Host, Role
 from mesosctl.problems import Problem
 from mesosctl.tasks.common import is_address
 from mesosctl.tasks.firewall import rules
+from mesosctl.tasks.hosts_file import has_line
 from mesosctl.tasks.names import service as names_service
 from mesosctl.tasks.ports import Port, calls, listening, port_advice
 
@@ -79,17 +80,19 @@ def _wrong_names(view: HostView) -> Iterator[Problem]:
     told = [f"{host.name} is {resolved[host.name][0]} here, {host.address} in the inventory" for host in wrong]
     fix = "remove the earlier line in /etc/hosts, or correct the DNS entry"
     has_right_lines = all(host.address in resolved[host.name] for host in wrong)
-    if view.cluster.hosts_file and not has_right_lines:
+    if view.cluster.hosts_file and not has_right_lines and any(map(has_line, wrong)):
         fix = f"`mesosctl check --fix` adds the cluster's names to /etc/hosts; {fix}"
     yield view.warning("names", _several(told), fix)
 
 
 def _unknown_names(view: HostView) -> Iterator[Problem]:
     """Names that do not resolve, or will not after the next boot."""
-    unknown = [name for name, addresses in view.facts.names.items() if not addresses]
+    unknown = [name for name, addresses in view.facts.names.items() if not addresses and _is_placed(view, name)]
     is_rewritten = view.cluster.hosts_file and view.facts.cloud_init_hosts
     if unknown and not view.cluster.hosts_file:
         yield view.error("names", f"{_several(unknown)} cannot be resolved", "set hosts_file: true, or add them to DNS")
+    elif of_dns := [name for name in unknown if not has_line(view.cluster.host(name))]:
+        yield view.error("names", f"{_several(of_dns)} cannot be resolved", "check its name server (/etc/resolv.conf)")
     elif lost := [name for name in unknown if _is_installed(view, name)]:
         fix = "`mesosctl check --fix` writes them into /etc/hosts again" + (f"; {CLOUD_INIT}" if is_rewritten else "")
         verb = "resolves" if len(lost) == 1 else "resolve"
@@ -100,6 +103,12 @@ def _unknown_names(view: HostView) -> Iterator[Problem]:
         )
     elif unknown:
         yield view.ok("names", f"{len(unknown)} names do not resolve yet; bootstrap will add them to /etc/hosts")
+
+
+def _is_placed(view: HostView, name: str) -> bool:
+    """Without its address, the check `address` or `ssh` already fails for that host."""
+    host = view.cluster.host(name)
+    return is_address(host.ip) or (name in view.everyone and bool(view.everyone[name].enabled))
 
 
 def _is_installed(view: HostView, name: str) -> bool:

@@ -11,7 +11,7 @@ from mesosctl.model import Cluster
 from mesosctl.problems import Problem, Severity
 from mesosctl.problems.catalogue import canonical
 from mesosctl.tasks import safety_checks
-from mesosctl.tasks.safety_checks import identity
+from mesosctl.tasks.safety_checks import identity, machines
 
 
 def findings(
@@ -24,9 +24,8 @@ def findings(
     errors = {(canonical(finding.id), finding.hosts) for finding in others if finding.severity is Severity.ERROR}
     everyone = {**unchecked, **facts}
     # What the other checks would say about another cluster's hosts misleads.
-    refusals = identity.refusals(cluster, everyone) or safety_checks.refusals(
-        cluster, facts, unchecked or None, in_steps=not unchecked
-    )
+    misleading = identity.refusals(cluster, everyone) or list(machines.listed_twice(cluster, everyone))
+    refusals = misleading or safety_checks.refusals(cluster, facts, unchecked or None, in_steps=not unchecked)
     for refusal in refusals:
         override = f"; to do it anyway: mesosctl bootstrap --accept {refusal.id}" if refusal.may_be_accepted else ""
         places: list[tuple[str, ...]] = [(name,) for name in refusal.hosts]

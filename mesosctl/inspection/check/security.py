@@ -109,7 +109,7 @@ def _node_key(cluster: Cluster) -> Iterator[Problem]:
     elif not all(is_address(host.address) for host in cluster.with_role(Role.MASTER)):
         yield _hardening_gap(
             "the nodes' SSH key can start and stop Mesos from any address, because sshd cannot compare masters' names",
-            "set the `address` of every master to its IP address",
+            "give every master its IP address: `host_settings: {NAME: {address: ADDRESS}}`",
         )
 
 

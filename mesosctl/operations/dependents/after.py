@@ -62,7 +62,7 @@ def _doomed_agents(context: Context, lost: Collection[str]) -> set[str]:
     def hostnames(hosts: Collection[Host]) -> set[str]:
         configured = (facts[host.name].mesos.agent for host in hosts if host.name in facts)
         names = {agent.flags.get("hostname", "") for agent in configured if agent}
-        return names.union(*((host.name, host.address) for host in hosts))
+        return names.union(*(host.aliases for host in hosts))
 
     silent = [host for host in context.cluster.hosts if host.name in lost or host.name in context.ledger.unreachable]
     stopped = [host for host in agents if host.name in facts and not listing.may_run(facts[host.name], AGENT)]

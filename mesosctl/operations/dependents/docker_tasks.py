@@ -26,7 +26,7 @@ def restart_and_wait(
     if not listed:
         return _failure("Docker was not restarted: Marathon does not answer, and would not replace its tasks")
     agent = run.facts[host.name].mesos.agent
-    hostnames = {host.name, host.address, agent.flags.get("hostname") if agent else None}
+    hostnames = {*host.aliases, agent.flags.get("hostname") if agent else None}
     before = _docker_apps(listed)
     ended = {
         instance.task

@@ -6,7 +6,6 @@ out of the inventory, and tell the other hosts. Each can be repeated, so the ope
 
 from __future__ import annotations
 
-import socket
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -34,6 +33,7 @@ from mesosctl.operations.storage.volume_data import Meter, unmetered
 from mesosctl.operations.upgrade import implicit
 from mesosctl.operations.upgrade.implicit import ImplicitUpgrade
 from mesosctl.resources.program import APPLY, PLAN, Mode
+from mesosctl.tasks.common import is_address
 
 AGAIN = "then run this again"
 
@@ -342,8 +342,8 @@ def host_named(cluster: Cluster, name: str) -> Host:
 
 
 def address_of(host: Host) -> str:
-    """The IP address of a host. Raises UsageError if its name cannot be resolved."""
-    try:
-        return str(socket.getaddrinfo(host.address, None)[0][4][0])
-    except OSError:
-        raise UsageError(f"{host.address} cannot be resolved", fix="write the IP address of the host first") from None
+    """The IP address by which the other hosts know a host. Raises UsageError if nobody knows it."""
+    if not is_address(host.ip):
+        fix = f"give it its `address` in {'host_settings' if host.name == host.entry else 'the inventory'} first"
+        raise UsageError(f"no host can resolve {host.entry}", fix=fix)
+    return host.ip

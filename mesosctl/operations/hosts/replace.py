@@ -125,9 +125,9 @@ def _new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool) -> tu
     if (target.user, target.port) != ("root", 22):
         raise UsageError("the new host uses the SSH login of the old one", fix="specify only NAME=ADDRESS")
     taken = [
-        (host.name, host.address)
+        (host.name, host.entry)
         for host in cluster.hosts
-        if target.name == host.name or target.address == host.address
+        if target.name == host.name or target.address in (host.entry, host.address)
     ]
     was_added = (
         taken == [(target.name, target.address)]

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.operations import hooks, membership, workflow
+from mesosctl.operations import hooks, workflow
 from mesosctl.operations.access import agent_logins
 from mesosctl.operations.agents import agent_changes
 from mesosctl.operations.base import Operation, Plan, planned, with_dry_run
@@ -21,7 +21,8 @@ from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.resources.program import APPLY, Mode
 from mesosctl.support.text import host_list
 from mesosctl.tasks import open_cluster
-from mesosctl.tasks.common import agent_hostname, is_address
+from mesosctl.tasks.common import agent_hostname
+from mesosctl.tasks.hosts_file import has_line
 from mesosctl.tasks.safety_checks import authority, state_folder
 
 
@@ -67,7 +68,6 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
                 f"The masters outside --limit ({names}) will get the new agents' logins, without a restart."
             )
         _warn_of_unknown_names(context)
-        membership.announce(context)
         if key_files.is_borrowed(context.cluster):
             context.events.warn("note: this machine's SSH key came with an import. To get its own: mesosctl keys push")
         for problem in (*authority.postponed(context.cluster, context.facts), *state_folder.twins(context.cluster)):
@@ -133,7 +133,7 @@ def _warn_of_unknown_names(context: Context) -> None:
 
 def _registers_under_a_new_name(cluster: Cluster, host: Host, facts: Facts) -> bool:
     """Whether its agent is new, or a copy of another that is still configured with that one's name."""
-    needs_resolving = agent_hostname(cluster, host) == host.name and not is_address(host.name)
+    needs_resolving = agent_hostname(cluster, host) == host.name and has_line(host)
     return needs_resolving and facts.mesos.agent_hostname != host.name
 
 

@@ -9,6 +9,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.extras import Extra
 from mesosctl.inspection.check import CHECKS, SAFETY, check_of, proxy
 from mesosctl.inspection.check.all_checks import findings
+from mesosctl.inspection.deep_survey import gather_deeply
 from mesosctl.inspection.proxy import proxy_trial
 from mesosctl.operations.context import Context
 from mesosctl.operations.parts import package_removals
@@ -34,14 +35,14 @@ def check_hosts(context: Context) -> Preflight:
     """Check the selected hosts, and change nothing. Raises KeyboardInterrupt."""
     source = context.source
     with context.run() as run:
-        run.gather(deep=True)
+        gather_deeply(run)
         proxy.gather(run)
         unchecked = run.facts_of([host for host in servers(context.cluster) if host.name not in run.report.hosts])
         if source:
             source.survey(run, steps_for(context.limit))
         else:
             run.gather_extra(Extra.PACKAGES, package_removals.with_packages)
-    results = findings(context.cluster, run.facts, run.report.failures, unchecked)
+    results = findings(run.cluster, run.facts, run.report.failures, unchecked)
     return Preflight([source.finding(result) for result in results] if source else results, run.facts)
 
 

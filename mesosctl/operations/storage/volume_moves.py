@@ -56,7 +56,7 @@ def hostnames(cluster: Cluster, host: Host) -> frozenset[str]:
     """The names under which Marathon may know the agent of a host."""
     if not host.has(Role.AGENT):
         return frozenset()
-    return frozenset({host.name, host.address, agent_flags(cluster, host)["hostname"]})
+    return frozenset({*host.aliases, agent_flags(cluster, host)["hostname"]})
 
 
 def plan_moves(context: Context, host: Host, holdings: Sequence[Holdings], successor: str = "") -> VolumePlan:

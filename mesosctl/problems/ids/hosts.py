@@ -18,9 +18,27 @@ IDS = (
     declare(
         IdKind.REFUSAL,
         "host-address",
-        meaning="A service would have to listen on an `address` that its host does not have.",
-        advice="Put the public address or the alias into [`ssh.address`](../networks.md#hosts-behind-nat-and-aliases).",
+        meaning="The other hosts could reach a host at several addresses, or not at the one that it is given.",
+        advice="Write its `address` into [`host_settings`](../networks.md#names-aliases-and-nat).",
         aliases=("address",),
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "host-cloned",
+        meaning="A host is listed in place of a member, but is a clone of it, and the member is still running.",
+        advice="List both, or shut the original down.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "host-renamed",
+        meaning="A member of a secured cluster is listed with another spelling, which would also change its name.",
+        advice="Write `NAME=ENTRY` with [the name that it has](../hosts.md#another-name-or-address).",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "host-twice",
+        meaning="Two hosts of the inventory are the same machine.",
+        advice="Use one spelling for it in all lists.",
     ),
     declare(
         IdKind.REFUSAL,

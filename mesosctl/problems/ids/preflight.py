@@ -75,7 +75,7 @@ IDS = (
         "`manage_etc_hosts` is a warning.",
         advice="Run `mesosctl check --fix`.",
     ),
-    declare(IdKind.PREFLIGHT, "address", meaning="The inventory's `address` is one of the host's own."),
+    declare(IdKind.PREFLIGHT, "address", meaning="The host has an address at which the others reach it."),
     declare(
         IdKind.PREFLIGHT,
         "docker-network",

@@ -104,7 +104,7 @@ def _needed(cluster: Cluster, facts: Facts) -> dict[IPv4Address, str]:
 @once_per_cluster
 def _declared(cluster: Cluster) -> Mapping[IPv4Address, str]:
     named = [*(("the proxy", server) for server in cluster.proxy.servers)]
-    named += [(host.name, host.address) for host in cluster.hosts]
+    named += [(host.name, host.ip) for host in cluster.hosts]
     return {address: f"{name} ({address})" for name, text in named if (address := ipv4(text))}
 
 

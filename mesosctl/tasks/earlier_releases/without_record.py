@@ -48,7 +48,7 @@ def with_members(record: Record, servers: Collection[Facts], listed: Collection[
         Role.MASTER: _common(master.mesos.masters for master in masters),
         Role.ZOOKEEPER: _common(ids),
     }
-    known = {*listed, *record.roles, *(change.address for change in record.changes)}
+    known = {*listed, *record.roles, *record.other_addresses, *(change.address for change in record.changes)}
     found = [
         Member(
             name=address,

@@ -41,8 +41,8 @@ def problems(cluster: Cluster, host: Host, facts: Facts) -> list[tuple[str, str]
     if firewall.firewalld_error:
         fix = "see `systemctl status firewalld`, or set `firewall: unmanaged`"
         obstacles.append((f"firewall-cmd failed with {firewall.firewalld_error}", fix))
-    if names := rules.unresolved(cluster, host, facts):
-        fix = "add them to DNS, or write IP addresses into the inventory"
+    if names := rules.unresolved(cluster, host):
+        fix = "bootstrap those hosts too, or give each its `address` in the inventory"
         obstacles.append((f"the firewall cannot admit names that do not resolve: {', '.join(names)}", fix))
     if firewall.denied and (denied := [rule for rule in rules.needed(cluster, host, facts) if rule in firewall.denied]):
         obstacles.append((f"ufw has a rule that denies {rules.summary(denied)}", "delete it, then run bootstrap"))

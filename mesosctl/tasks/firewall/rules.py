@@ -35,29 +35,22 @@ def _callers(cluster: Cluster, host: Host, port: Port) -> list[Host]:
     return [other for other in _hosts_with(cluster, port.callers) if other.name != host.name]
 
 
-def names(cluster: Cluster, host: Host) -> list[str]:
-    """The addresses of a host's callers that are names. Firewalls only take IP addresses."""
-    roles = frozenset(role for port in ports.incoming(cluster, host) for role in port.callers)
-    callers = (other.address for other in _hosts_with(cluster, roles) if other.name != host.name)
-    return [address for address in callers if not is_address(address)]
-
-
-def variables(cluster: Cluster, host: Host) -> dict[str, str]:
+def variables(cluster: Cluster) -> dict[str, str]:
     """The shell variables that `facts/firewall.sh` reads."""
-    managed = is_managed(cluster)
-    return {"firewall": "1" if managed else "", "firewall_names": " ".join(names(cluster, host)) if managed else ""}
+    return {"firewall": "1" if is_managed(cluster) else ""}
 
 
-def unresolved(cluster: Cluster, host: Host, facts: Facts) -> list[str]:
-    """The callers whose IP addresses the host does not know."""
-    return [name for name in names(cluster, host) if name not in facts.firewall.addresses]
+def unresolved(cluster: Cluster, host: Host) -> list[str]:
+    """The callers whose IP addresses nobody knows. Firewalls take no names."""
+    roles = frozenset(role for port in ports.incoming(cluster, host) for role in port.callers)
+    return [other.ip for other in _hosts_with(cluster, roles) if other.name != host.name and not is_address(other.ip)]
 
 
-def addresses(cluster: Cluster, caller: Host, firewall: FirewallFacts) -> list[str]:
+def addresses(cluster: Cluster, caller: Host) -> list[str]:
     """The IP addresses of another host, spelled as the firewalls list them."""
-    texts = (caller.address,) if is_address(caller.address) else firewall.addresses.get(caller.address, ())
+    texts = (caller.ip, *(caller.place.further_ips if caller.place else ()))
     lost = {ipaddress.ip_address(text) for text in cluster.lost_hosts}
-    parsed = (ipaddress.ip_address(text.partition("%")[0]) for text in texts)
+    parsed = (ipaddress.ip_address(text.partition("%")[0]) for text in texts if is_address(text))
     return [str(address) for address in parsed if not address.is_loopback and address not in lost]
 
 
@@ -68,7 +61,7 @@ def needed(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
         return []
     own_zones = zones_of_host(host, facts)
     for port in ports.incoming(cluster, host):
-        callers = [text for other in _callers(cluster, host, port) for text in addresses(cluster, other, firewall)]
+        callers = [text for other in _callers(cluster, host, port) for text in addresses(cluster, other)]
         public = is_public(cluster, host, port)
         if firewall.ufw:
             rules += _for_ufw(port, callers, firewall, public=public)
@@ -104,7 +97,7 @@ def missing(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
 
 def missing_for(caller: Host, cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
     """The missing rules that keep another host out now."""
-    sources = {ANY_IPV4, ANY_IPV6, *addresses(cluster, caller, facts.firewall)}
+    sources = {ANY_IPV4, ANY_IPV6, *addresses(cluster, caller)}
     spans = {port.span for port in ports.incoming(cluster, host) if port.callers & caller.roles}
     rules = (rule for rule in missing(cluster, host, facts) if rule.store != PERMANENT)
     return [rule for rule in rules if rule.source in sources and rule.ports in spans]
@@ -113,7 +106,7 @@ def missing_for(caller: Host, cluster: Cluster, host: Host, facts: Facts) -> lis
 def obsolete(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
     """Our rules that an active firewall no longer needs. A name that does not resolve now may be any of them."""
     firewall = facts.firewall
-    if not is_managed(cluster) or not firewall.added or unresolved(cluster, host, facts):
+    if not is_managed(cluster) or not firewall.added or unresolved(cluster, host):
         return []
     current = set(needed(cluster, host, facts))
     active = (rule for rule in firewall.added if (firewall.ufw if rule.store == UFW else firewall.zones))
@@ -123,10 +116,8 @@ def obsolete(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
 def zones_of_host(host: Host, facts: Facts) -> list[Zone]:
     """The zones of the interfaces that have the host's `address`."""
     firewall = facts.firewall
-    own = [str(ipaddress.ip_address(host.address))] if is_address(host.address) else facts.network.resolved or ()
-    devices = {firewall.devices.get(address, "lo") for address in own} - {"lo"}
-    # Debian resolves a host's own name to a loopback address, which says nothing about the interface.
-    devices = devices or set(firewall.devices.values()) - {"lo", "docker0"}
+    # A loopback address says nothing about the interface.
+    devices = {firewall.devices.get(host.ip, "lo")} - {"lo"} or set(firewall.devices.values()) - {"lo", "docker0"}
     bound = {device: zone.name for zone in firewall.zones for device in zone.interfaces}
     zone_names = {bound.get(device, firewall.default_zone) for device in devices} or {firewall.default_zone}
     return [zone for zone in firewall.zones if zone.name in zone_names]

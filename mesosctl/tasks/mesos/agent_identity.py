@@ -18,10 +18,11 @@ from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
+from mesosctl.model.places import is_ip, is_loopback
 from mesosctl.resources.types import Command, Resource
 from mesosctl.support.text import some
 from mesosctl.tasks.common import agent_hostname
-from mesosctl.tasks.mesos import offered
+from mesosctl.tasks.mesos import logins, offered
 from mesosctl.templates.filters import sh
 
 POLICY = "reconfiguration_policy"
@@ -74,6 +75,8 @@ class Reconfiguration(NamedTuple):
     reason: str = ""
     may_be_additive: bool = False
     """The policy `additive` may let it stay."""
+    former_name: str = ""
+    """Under this name it would keep its id."""
 
 
 def reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[str, str]) -> Reconfiguration:
@@ -86,6 +89,10 @@ def reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[s
             Fate.SEPARATED, f"it has the state of the agent on {original}, as a copy of that host would"
         )
 
+    if former_name := _refused_name(cluster, facts, flags):
+        reason = f"it has a new name and a new address, so the masters would not take it for {former_name}"
+        return Reconfiguration(Fate.RENEWED, reason, former_name=former_name)
+
     takes_any_change = cluster.can(Capability.RECONFIGURE_AGENTS) and POLICY not in flags
     if before.rejected:  # the flags in place are not its identity, so a change may be what lets it start again
         if takes_any_change or facts.mesos.tasks or holds_volumes(facts):
@@ -97,12 +104,34 @@ def reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[s
     return _by_policy(before, flags)
 
 
+def _refused_name(cluster: Cluster, facts: Facts, flags: Mapping[str, str]) -> str:
+    """The name with which the masters know the agent, if they will refuse its id under the new one; otherwise "".
+
+    They let an agent with its own login change its name only at the address that it had, which must not be loopback.
+    """
+    before = facts.mesos.agent.flags if facts.mesos.agent else {}
+    known_name = facts.mesos.registered_as
+    if not logins.agents_have_own(cluster) or known_name.lower() in ("", flags["hostname"].lower()):
+        return ""
+
+    # The flags are ahead of the masters if an earlier run has written them.
+    is_stuck = known_name != before.get("hostname") and is_ip(known_name)
+    known_address = known_name if is_stuck else address_in(before)
+    has_moved = bool(known_address) and (known_address != address_in(flags) or is_loopback(known_address))
+    return known_name if has_moved else ""
+
+
+def address_in(flags: Mapping[str, str]) -> str:
+    """The address that an agent advertises; "" if it finds one itself."""
+    return flags.get("advertise_ip") or flags.get("ip", "")
+
+
 def _lost_by_executors(host: Host, before: Mapping[str, str], now: Mapping[str, str]) -> str:
     """The change after which running executors cannot connect to their agent; "" if there is none."""
     if before.get("port") != now["port"]:
         return f"port: {before.get('port')} -> {now['port']}"
     verifies_name = "LIBPROCESS_SSL_CA_FILE" in now and "LIBPROCESS_SSL_VERIFY_IPADD" not in now
-    if verifies_name and before.get("hostname") not in (now["hostname"], host.name, host.address):
+    if verifies_name and before.get("hostname") not in (now["hostname"], *host.aliases):
         return f"the name in its certificate: {before.get('hostname')} -> {now['hostname']}"
     return ""
 

@@ -216,8 +216,7 @@ def master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
         **limit_flags(mesos.master.limits),
         **browser_flags(cluster),
     }
-    if is_address(host.address):
-        flags["ip"] = host.address
+    flags |= _address_flag(host, "ip", mesos.master.flags)
     if isinstance(cluster.distribution, MesosTarball):
         flags["webui_dir"] = f"{mesos.prefix}/share/mesos/webui"  # it may be built for another prefix
     if _election(cluster):
@@ -249,12 +248,18 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
     }
     if not cluster.can(Capability.RECONFIGURE_AGENTS) and (agent.disks or host.zone or host.region):
         flags["reconfiguration_policy"] = "additive"  # so that a running agent can gain them, and keep its tasks
-    if is_address(host.address):
-        flags["ip"] = host.address
+    listens_on_all = host.place and host.place.agent_listens_on_all
+    flags |= _address_flag(host, "advertise_ip" if listens_on_all else "ip", agent.flags)
     flags |= _agent_flags_of_distribution(cluster) | clusterd.agent_flags(cluster)
     security = _agent_security_flags(cluster, host)
     given = {flag: value for flag, value in agent.flags.items() if flag != executor_tls.FLAG or flag not in security}
     return {**{flag: value for flag, value in flags.items() if value}, **security, **given}
+
+
+def _address_flag(host: Host, flag: str, given: Mapping[str, str]) -> dict[str, str]:
+    """Without it a program advertises whatever its machine's host name resolves to, which on Debian is 127.0.1.1."""
+    is_discovered = host.place and "ip_discovery_command" in given
+    return {flag: host.address} if is_address(host.address) and not is_discovered else {}
 
 
 def _agent_flags_of_distribution(cluster: Cluster) -> dict[str, str]:
@@ -355,7 +360,7 @@ def _browser_hosts(cluster: Cluster) -> ConfigurationFile:
         for host in cluster.hosts
         for role, port in ports.items()
         if host.has(role)
-        for name in (host.name, host.address)
+        for name in host.aliases
     ]
     return _text("browser-hosts", BrowserHosts(tuple(dict.fromkeys([*own, *cluster.browser_hosts]))))
 

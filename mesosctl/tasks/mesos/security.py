@@ -196,7 +196,9 @@ def variables(cluster: Cluster, directory: str) -> dict[str, str]:
         environment["LIBPROCESS_SSL_REVOKED_FILE"] = f"{directory}/{REVOKED}"
     if tls.ca:
         environment |= {"LIBPROCESS_SSL_CA_FILE": f"{directory}/ca.pem", "LIBPROCESS_SSL_VERIFY_SERVER_CERT": "true"}
-        if any(is_address(host.address) for host in cluster.with_role(Role.MASTER)):
+        # A host that is configured by name has no address in its certificate. Agents are only if a master is.
+        masters = cluster.with_role(Role.MASTER)
+        if masters and all(is_address(host.address) for host in masters):
             environment["LIBPROCESS_SSL_VERIFY_IPADD"] = "true"
     return environment
 

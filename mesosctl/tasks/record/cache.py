@@ -99,7 +99,7 @@ def machine(cluster: Cluster, *, create: bool = False) -> str:
 def _unknown_keys(cluster: Cluster, record: Record, known: KnownHosts) -> list[str]:
     """Lines for known_hosts. A key that this machine already has for a host is never replaced."""
     # A copy of a pinned key would outlive a correction of the inventory, and messages would name the wrong place.
-    pinned = {host.address for host in cluster.hosts if host.has_pinned_keys}
+    pinned = {host.entry for host in cluster.hosts if host.has_pinned_keys}
     lines = []
     for member in record.members:
         names = dict.fromkeys((member.address, member.name))

@@ -31,7 +31,7 @@ def other_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:
     if named := set(lines_of(state.members)):
         return set() if named & own else named
     certified = without_record.certified_servers(state) if cluster.vault else set()
-    return set() if certified & {host.address for host in cluster.hosts} else certified
+    return set() if certified & {alias for host in cluster.hosts for alias in host.aliases} else certified
 
 
 def is_in_doubt(cluster: Cluster) -> bool:

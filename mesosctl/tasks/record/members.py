@@ -2,37 +2,48 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role, Ssh
+from mesosctl.model.places import Place, PlaceKind
 from mesosctl.model.record import Author, Member, Record, RecordedChange, by_address
+from mesosctl.tasks.earlier_releases.named_hosts import configured_peers
 from mesosctl.tasks.identity import own_addresses
 
 
-def declared(cluster: Cluster, record: Record, facts: Mapping[str, Facts]) -> tuple[Member, ...]:
-    """The members once the inventory is applied. Recorded host keys only give way to those that a login has proved."""
+def declared(
+    cluster: Cluster, record: Record, facts: Mapping[str, Facts], reached: Collection[str]
+) -> tuple[Member, ...]:
+    """The members once the inventory is applied. Recorded host keys only give way to those that a login has proved.
+
+    A new host becomes one only once it was `reached`: until then its entry may be a typing error.
+    """
     keys = {member.address: member.host_keys for member in record.members}
+    known = {*record.roles, *moved(cluster, facts).values()}
+    if not record.revision:  # the hosts may be older than the record
+        known.update(address for of_host in facts.values() for address in configured_peers(of_host))
 
     def member(host: Host) -> Member:
         proved = host.host_keys if host.name in facts else ()
         return Member(
             name=host.name,
-            address=host.address,
+            address=host.entry,
             roles=_roles(host),
-            host_keys=proved or keys.get(host.address) or host.host_keys,
+            host_keys=proved or keys.get(host.entry) or host.host_keys,
             settings=_settings(host),
         )
 
-    return by_address(member(host) for host in cluster.hosts if host.roles)
+    hosts = (host for host in cluster.hosts if host.name in reached or host.entry in known)
+    return by_address(member(host) for host in hosts if host.roles)
 
 
 def unlisted(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Member]:
     """The recorded members that the inventory has neither as hosts nor as lost hosts."""
     members = cluster.record.members if cluster.record else ()
-    listed = {*cluster.lost_hosts, *(host.address for host in cluster.hosts), *moved(cluster, facts)}
+    listed = {*_lost(cluster), *(host.entry for host in cluster.hosts), *moved(cluster, facts)}
     return [member for member in members if member.address not in listed]
 
 
@@ -42,9 +53,11 @@ def as_host(cluster: Cluster, member: Member) -> Host:
     user = way.get("user", Ssh().user)
     ssh = next((host.ssh for host in cluster.hosts if host.ssh.user == user), cluster.hosts[0].ssh)
     port = int(way.get("port", Ssh().port))
+    place = _places(cluster).get(member.address)
     return Host(
         name=member.name,
-        address=member.address,
+        address=place.address if place else member.address,
+        place=place,
         roles=frozenset(role for role in Role if role in member.roles),
         ssh=replace(ssh, user=way.get("user", ssh.user), port=port, address=way.get("address"), jump=way.get("jump")),
         host_keys=member.host_keys,
@@ -52,23 +65,52 @@ def as_host(cluster: Cluster, member: Member) -> Host:
     )
 
 
+def successors(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[Member, Host]]:
+    """The members whose entry has left the inventory, each with the host that has its mark, or else its name.
+
+    That host is the same machine, or a clone of it.
+    """
+    members = cluster.record.members if cluster.record else ()
+    present = {host.entry for host in cluster.hosts}
+    missing = {member.address: member for member in members if member.address not in present}
+    # A clone that has joined as a host of its own still has the original's addresses in its mark.
+    unchanged = {(member.name, member.address) for member in members}
+
+    for host in cluster.hosts if missing else ():
+        if (host.name, host.entry) in unchanged:
+            continue
+        if host.name in facts:
+            yield from ((missing[entry], host) for entry in sorted(own_addresses(facts[host.name]) & missing.keys()))
+        else:
+            yield from ((member, host) for member in missing.values() if member.name == host.name)
+
+
 def moved(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
-    """The present addresses of hosts, by their former ones. A host that was not asked is recognized by its name."""
-    recorded = {member.name: {member.address} for member in cluster.record.members} if cluster.record else {}
-    present = {host.address for host in cluster.hosts}
-    return {
-        former: host.address
-        for host in cluster.hosts
-        for former in (own_addresses(facts[host.name]) if host.name in facts else recorded.get(host.name, ()))
-        if former not in present
-    }
+    """The present entries of members, by their former ones."""
+    return {member.address: host.entry for member, host in successors(cluster, facts)}
+
+
+def renamed(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
+    """The present names of members, by their former ones."""
+    members = cluster.record.members if cluster.record else ()
+    # A host that was reinstalled has nothing of its predecessor's.
+    by_entry = {host.entry: host for host in cluster.hosts if host.name not in facts or facts[host.name].enabled}
+    pairs = [(member, by_entry[member.address]) for member in members if member.address in by_entry]
+    pairs += successors(cluster, facts)
+    return {member.name: host.name for member, host in pairs if not cluster.has_host(member.name)}
+
+
+def former_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:
+    """Everything by which the servers may still know the inventory's hosts."""
+    marked = (own_addresses(facts[host.name]) for host in cluster.hosts if host.name in facts)
+    return set(moved(cluster, facts)).union(*marked)
 
 
 def changes(cluster: Cluster, record: Record, author: Author) -> Iterator[RecordedChange]:
     """How the inventory would change the recorded members and their roles. The first revision changes none."""
-    before, after = record.roles, {host.address: _roles(host) for host in cluster.hosts}
+    before, after = record.roles, {host.entry: _roles(host) for host in cluster.hosts}
     names = {member.address: member.name for member in record.members}
-    names |= {host.address: host.name for host in cluster.hosts}
+    names |= {host.entry: host.name for host in cluster.hosts}
     for address, name in sorted(names.items()):
         old, new = before.get(address, ()), after.get(address, ())
         if old != new and (record.revision or not new):
@@ -78,7 +120,7 @@ def changes(cluster: Cluster, record: Record, author: Author) -> Iterator[Record
 
 def undone(cluster: Cluster, record: Record, facts: Mapping[str, Facts], machine: str) -> Iterator[RecordedChange]:
     """The changes of other control machines that the inventory would revert, as an old checkout does."""
-    explained = {*cluster.lost_hosts, *moved(cluster, facts)}
+    explained = {*_lost(cluster), *moved(cluster, facts)}
     for planned in changes(cluster, record, Author(user="")):
         if planned.address in explained:
             continue
@@ -87,6 +129,17 @@ def undone(cluster: Cluster, record: Record, facts: Mapping[str, Facts], machine
         starts = [index for index, change in enumerate(past) if change.before == planned.after or not planned.before]
         since = past[starts[-1] :] if starts else []
         yield from [change for change in since if not machine or change.author.machine != machine][:1]
+
+
+def _places(cluster: Cluster) -> dict[str, Place]:
+    recorded = cluster.record.learned.places if cluster.record else ()
+    return {place.entry: place for place in (*recorded, *cluster.origins.learned.places)}
+
+
+def _lost(cluster: Cluster) -> set[str]:
+    """The entries of the hosts in `lost_hosts`, which has their IP addresses."""
+    behind = (entry for entry, place in _places(cluster).items() if place.ip in cluster.lost_hosts)
+    return {*cluster.lost_hosts, *behind}
 
 
 def _roles(host: Host) -> tuple[str, ...]:
@@ -98,6 +151,7 @@ def _settings(host: Host) -> dict[str, Any]:
     usual = Ssh()
     ssh = {key: getattr(host.ssh, key) for key in ("address", "user", "port", "jump")}
     settings = {
+        "address": host.address if host.place and host.place.kind is PlaceKind.GIVEN else "",
         "ssh": {key: str(value) for key, value in ssh.items() if value != getattr(usual, key)},
         "zookeeper_id": str(host.zookeeper_id or ""),
         "attributes": dict(host.attributes),

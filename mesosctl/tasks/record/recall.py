@@ -16,6 +16,7 @@ from mesosctl.model.vault import Vault, fingerprint, merge_revocations
 from mesosctl.security import held, vault, vault_merge
 from mesosctl.security.secured import secured
 from mesosctl.tasks import identity
+from mesosctl.tasks.addresses import placed
 from mesosctl.tasks.earlier_releases import without_record
 from mesosctl.tasks.record import members
 from mesosctl.tasks.sections.ingress import Ingress
@@ -29,20 +30,23 @@ def recalled(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     record = _newest(cluster, facts)
     vouched = {member.address: member.host_keys for member in record.members if member.host_keys}
     hosts = tuple(
-        replace(host, host_keys=vouched[host.address]) if host.address in vouched and not host.host_keys else host
+        replace(host, host_keys=vouched[host.entry]) if host.entry in vouched and not host.host_keys else host
         for host in cluster.hosts
     )
     cluster = with_users(replace(cluster, record=record, hosts=hosts), facts)
     cached = read_cached(ClusterState(cluster.state_dir))
     if record.revision > (cached.revision if cached else 0):  # otherwise this machine has learned as much, or more
         cluster = learned.applied(cluster, record.learned)
+    cluster = placed(cluster, facts)  # certificates are for these addresses
     if not cluster.vault:
         return cluster
+
     # Without stored secrets, the cluster's were made when the inventory was read, in case it is a new one.
     own = cluster.vault if ClusterState(cluster.state_dir).secrets.exists() else None
     current = current_vault(cluster, own, facts) or cluster.vault
     if not current.signer and _trusts_nobody(cluster, facts):
         current = vault.with_new_authority(current, cluster)
+    current = vault.renamed(current, members.renamed(cluster, facts))
     current = vault.completed(current, cluster, cluster.settings(Ingress).domains)
     return cluster if current == cluster.vault else secured(cluster, current)
 
@@ -104,8 +108,8 @@ def current_vault(cluster: Cluster, own: Vault | None, facts: Mapping[str, Facts
 def _newest(cluster: Cluster, facts: Mapping[str, Facts]) -> Record:
     known, asked = copies(cluster, facts), servers(cluster, facts)
     record = merge_records(known) if known else Record(id=_first_id(cluster, facts), name=cluster.name)
-    listed = {*cluster.lost_hosts, *members.moved(cluster, facts)}
-    listed.update(alias for host in cluster.hosts for alias in (host.name, host.address))
+    listed = {*cluster.lost_hosts, *(alias for host in cluster.hosts for alias in host.aliases)}
+    listed.update(members.former_addresses(cluster, facts))
     return without_record.with_members(without_record.with_revocations(record, asked), asked, listed)
 
 

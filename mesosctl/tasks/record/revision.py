@@ -6,7 +6,7 @@ The files are not in a host's manifest, so neither a rollback nor an earlier rel
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
 from mesosctl.facts import Facts
@@ -27,25 +27,29 @@ NAMES = {RECORD: "record of members and certificates", PASSWORDS: "passwords for
 _OVERTAKEN = "another run has changed the cluster since this one began; run it again"
 
 
-def revised(cluster: Cluster, facts: Mapping[str, Facts], author: Author, *, configures: bool) -> Record:
+def revised(
+    cluster: Cluster,
+    facts: Mapping[str, Facts],
+    author: Author,
+    *,
+    configures: bool,
+    reached: Collection[str] | None = None,
+) -> Record:
     """The next revision of a recalled cluster's record, or the present one if nothing changes.
 
-    Members and certificates only change in a run that `configures` hosts from the inventory.
+    Members and certificates only change in a run that `configures` hosts from the inventory. `reached` are the
+    hosts that are known to exist, by default those with `facts`.
     """
     record = cluster.record
     assert record
     revoked_keys = {*record.revoked_keys, *map(key_of, lines_of(ClusterState(cluster.state_dir).replaced_keys))}
     record = replace(record, revoked_keys=tuple(sorted(revoked_keys)))
     if configures:
-        record = replace(
-            record,
-            name=cluster.name,
-            members=members.declared(cluster, record, facts),
-            changes=(*record.changes, *members.changes(cluster, record, author)),
-            learned=cluster.origins.learned,
-        )
+        record = _with_members(cluster, record, facts, author, facts.keys() if reached is None else reached)
     if configures and cluster.vault:
-        record = replace(record, issued=tuple(sorted(_issued(cluster.vault, facts))), revoked=cluster.vault.revoked)
+        issued = _issued(cluster.vault, facts, {member.name for member in record.members})
+        record = replace(record, issued=tuple(sorted(issued)), revoked=cluster.vault.revoked)
+
     latest = [copy for copy in recall.copies(cluster, facts) if copy.revision == record.revision]
     is_stored = latest and all(copy == record for copy in latest)
     return record if is_stored else replace(record, revision=record.revision + 1)
@@ -75,15 +79,35 @@ def removed() -> list[Resource]:
     ]
 
 
-def _issued(secrets: Vault, facts: Mapping[str, Facts]) -> Iterator[Issued]:
-    """Every run prepares a certificate for a host that it has not asked, and installs none. Only one is noted."""
+def _with_members(
+    cluster: Cluster, record: Record, facts: Mapping[str, Facts], author: Author, reached: Collection[str]
+) -> Record:
+    declared = members.declared(cluster, record, facts, reached)
+    entries = {member.address for member in declared}
+    changes = (
+        change for change in members.changes(cluster, record, author) if change.address in entries or not change.after
+    )
+    configured = {address for host in cluster.hosts if host.roles for address in (host.entry, host.address)}
+
+    return replace(
+        record,
+        name=cluster.name,
+        members=declared,
+        changes=(*record.changes, *changes),
+        learned=cluster.origins.learned,
+        other_addresses=tuple(sorted({*record.other_addresses, *configured} - entries)),
+    )
+
+
+def _issued(secrets: Vault, facts: Mapping[str, Facts], member_names: Collection[str]) -> Iterator[Issued]:
+    """Every run prepares a certificate for a member that it has not asked, and installs none. Only one is noted."""
     valid = [authority.fingerprint for authority in secrets.authorities]
     kept = {entry.fingerprint: entry for entry in secrets.issued if entry.authority in valid}
     served = {entry.holder for entry in kept.values() if entry.authority == valid[0]}
     yield from kept.values()
     for holder, certified in secrets.hosts.items():
-        own = fingerprint(certified.identity.certificate)
-        if own not in kept and (holder.rpartition("@")[2] in facts or holder not in served):
+        own, host = fingerprint(certified.identity.certificate), holder.rpartition("@")[2]
+        if own not in kept and (host in facts or (host in member_names and holder not in served)):
             yield Issued(holder, own, valid[0])
 
 

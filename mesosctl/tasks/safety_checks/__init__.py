@@ -85,7 +85,8 @@ _SERVICES = stages(*(component.stage for component in COMPONENTS))
 CHECKS = (
     SafetyCheck("software", of_hosts(software.refusals), _SETUP),
     SafetyCheck("Maven's settings", of_hosts(software.maven_refusals), frozenset({"proxy"})),
-    SafetyCheck("network", of_hosts(network.refusals), _SETUP),
+    SafetyCheck("addresses", lambda survey: network.of_addresses(survey.cluster, survey.facts, survey.servers), _SETUP),
+    SafetyCheck("network", of_hosts(network.of_bridges), _SETUP),
     SafetyCheck("packages", of_hosts(packages.refusals), _WITH_PACKAGES, needs=[Extra.PACKAGES]),
     SafetyCheck("Docker", of_hosts(docker.refusals), stages("packages")),
     SafetyCheck("ZooKeeper's servers", of_ensembles(zookeeper.refusals), _SETUP | stages("zookeeper")),

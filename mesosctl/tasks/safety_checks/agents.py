@@ -20,6 +20,7 @@ from mesosctl.tasks.mesos.agent_identity import Fate, Reconfiguration
 from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
 from mesosctl.tasks.mesos.security import DOWNGRADE
 from mesosctl.tasks.mesos.service import is_on
+from mesosctl.tasks.safety_checks.machines import line_for
 
 IDENTITY = "agent-identity"
 DRAIN = (
@@ -79,12 +80,24 @@ def _identity(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
         text = f"the agent would lose {', '.join(dropped)}, where it has persistent volumes"
         fix = "keep that disk and its type, or first destroy the apps that `mesosctl volume list` shows on it"
         yield Problem(IDENTITY, hosts, text, fix)
+    elif change.former_name and (facts.mesos.tasks or agent_identity.holds_volumes(facts)):
+        yield _under_former_name(cluster, host, facts, change)
     elif change.fate is Fate.RENEWED and agent_identity.holds_volumes(facts):
         text = f"this change needs a new agent, which would not have its persistent volumes: {change.reason}"
         fix = "undo the change, or save the volumes that `mesosctl volume list` shows there and destroy their apps"
         yield Problem(IDENTITY, hosts, text, _with_policy(cluster, change, fix))
     elif change.fate is not Fate.STAYS and facts.mesos.tasks:
         yield not_drained(cluster, host, change)
+
+
+def _under_former_name(cluster: Cluster, host: Host, facts: Facts, change: Reconfiguration) -> Problem:
+    lost = "persistent volumes" if agent_identity.holds_volumes(facts) else "tasks"
+    return Problem(
+        IDENTITY,
+        (host.name,),
+        f"{change.reason}, and a new agent would not have its {lost}",
+        f"keep its name for one run, and change it in the next. Write: {line_for(cluster, host, change.former_name)}",
+    )
 
 
 def _dropped_disks(facts: Facts, flags: Mapping[str, str]) -> list[str]:
@@ -102,7 +115,7 @@ def not_drained(cluster: Cluster, host: Host, change: Reconfiguration) -> Proble
 
 def _with_policy(cluster: Cluster, change: Reconfiguration, fix: str) -> str:
     """The advice, after the `reconfiguration_policy` that would make it unnecessary, if there is one."""
-    if change.fate is Fate.RENEWED and cluster.can(Capability.RECONFIGURE_AGENTS):
+    if change.fate is Fate.RENEWED and cluster.can(Capability.RECONFIGURE_AGENTS) and not change.former_name:
         return f"remove reconfiguration_policy from the agent's flags, so that it keeps its id; or {fix}"
     if change.may_be_additive:
         return f"set reconfiguration_policy: additive in mesos.agent.flags if it only gains something; otherwise {fix}"
@@ -147,7 +160,8 @@ def _changes(cluster: Cluster, host: Host, facts: Facts) -> Iterator[AgentChange
             "without its tasks and volumes",
         )
         return
-    yield from _containers(facts.mesos.agent.runtime, before, now)
+    if not agent_identity.reconfiguration(cluster, host, facts, agent_flags(cluster, host, facts)).former_name:
+        yield from _containers(facts.mesos.agent.runtime, before, now)  # otherwise `_identity` has said it
     if is_on(before, "LIBPROCESS_SSL_ENABLED") != is_on(now, "LIBPROCESS_SSL_ENABLED") and not is_on(now, DOWNGRADE):
         switched = "on" if is_on(now, "LIBPROCESS_SSL_ENABLED") else "off"
         yield AgentChange(

@@ -67,7 +67,7 @@ def refusals(
 def _names(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
     """The inventory's hosts by everything that other hosts may call them."""
     names = {address: name for name, host_facts in facts.items() for address in identity.own_addresses(host_facts)}
-    return names | {alias: host.name for host in cluster.hosts for alias in (host.name, host.address)}
+    return names | {alias: host.name for host in cluster.hosts for alias in host.aliases}
 
 
 def _named_servers(facts: Facts) -> set[str]:

@@ -48,10 +48,10 @@ def refusals(
 def removed(cluster: Cluster, member: Member, reason: str, *, is_lost: bool = False) -> Problem:
     """The refusal for a member that was deleted from the inventory."""
     recorded = cluster.record.roles if cluster.record else {}
-    new = [host for host in cluster.hosts if host.address not in recorded and host.roles >= set(member.roles)]
+    new = [host for host in cluster.hosts if host.entry not in recorded and host.roles >= set(member.roles)]
     command = f"mesosctl remove {member.name}"
     if new and cluster.record and cluster.record.revision:  # before that, every host seems new
-        successor = "=".join(dict.fromkeys((new[0].name, new[0].address)))
+        successor = "=".join(dict.fromkeys((new[0].name, new[0].entry)))
         command = f"mesosctl replace {member.name} {successor}"
     fix = f"if this inventory is out of date, get the current one. To take the host out: {command}"
     if is_lost:

@@ -109,7 +109,7 @@ def _folder(path: str) -> str:
 
 def _left_behind(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """A master that is not stopped still has a vote in the replicated log."""
-    known = {name for host in cluster.hosts for name in (host.name, host.address)}
+    known = {name for host in cluster.hosts for name in host.aliases}
     logs = [host_facts for host_facts in facts.values() if _quorum_of_log(host_facts) is not None]
     gone = sorted({address for host_facts in logs for address in host_facts.mesos.masters} - known)
     if gone:

@@ -1,32 +1,77 @@
-"""Refuses an address that a host does not have, and a bridge of Docker that would cut a host off."""
+"""Refuses an address at which the others cannot reach a host, and a bridge of Docker that would cut a host off."""
 
 from __future__ import annotations
 
-import ipaddress
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.places import is_ip, is_loopback
 from mesosctl.problems import Problem
 from mesosctl.support.text import some
+from mesosctl.tasks.addresses import Site, listens_elsewhere
 from mesosctl.tasks.docker import bridge
-from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
+from mesosctl.tasks.earlier_releases import named_hosts
 
-OWN_ADDRESS = (
-    "set `address` to the host's own address, at which the other hosts reach it; a public address or an alias of "
-    "~/.ssh/config belongs in the host's ssh.address"
-)
+HOST_ADDRESS = "host-address"
 OTHER_NETWORK = f'set "bip" in {bridge.DAEMON_JSON} to a network that is not in use, such as "10.213.0.1/16"'
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def wrong_address(cluster: Cluster, host: Host, facts: Facts) -> str:
+    """Why the other hosts could not reach a host at its `address`; "" if they can, or if the host cannot tell."""
+    own = facts.network.addresses
+    has = some([interface.ip for interface in facts.network.interfaces if interface.faces_outward], "addresses")
+
+    if is_loopback(host.address) and len(cluster.hosts) > 1:
+        return f"the other hosts cannot reach it at {host.address} (it has {has or 'no other address'})"
+    if not own or is_loopback(host.address) or host.address in own or named_hosts.works_by_name(cluster, host, facts):
+        return ""
+    if host.address == host.entry and not (host.ssh.address and is_ip(host.entry)):
+        return f"it is not clear at which of its addresses the other hosts reach it (it has {has or 'none'})"
+    return f"the host does not have the address {host.address} (it has {has or 'no other'})"
+
+
+def lines_to_write(cluster: Cluster, hosts: Sequence[Host], facts: Mapping[str, Facts]) -> str:
+    """The advice that settles the addresses of these hosts."""
+    site = Site(cluster, facts)
+    lines = []
+    for host in hosts:
+        first, *others = (host.name in facts and site.choices(host)) or ["ADDRESS"]
+        first = f'"{first}"' if ":" in first else first
+        comment = f"  # or {', '.join(others)}" if others else ""
+        lines.append(f"      {host.name}: {{address: {first}}}{comment}")
+    return "\n".join(("write into the inventory where the other hosts reach it:", "    host_settings:", *lines))
+
+
+def of_addresses(
+    cluster: Cluster, facts: Mapping[str, Facts], servers: Mapping[str, Facts] | None = None
+) -> Iterator[Problem]:
+    """One refusal for all hosts, so that its lines can be pasted together.
+
+    The `servers` outside the run count too, because its hosts would be configured with their addresses.
+    """
+    facts = {**(servers or {}), **facts}
+    reasons = {}
+    for host in cluster.hosts:
+        if host.name in facts and binds_address(cluster, host):
+            reasons[host.name] = wrong_address(cluster, host, facts[host.name])
+        elif host.is_server and is_loopback(host.address) and len(cluster.hosts) > 1:
+            reasons[host.name] = f"the other hosts cannot reach it at {host.address}"
+
+    hosts = [cluster.host(name) for name, reason in reasons.items() if reason]
+    if hosts:
+        what = (
+            reasons[hosts[0].name] if len(hosts) == 1 else f"for example on {hosts[0].name}, {reasons[hosts[0].name]}"
+        )
+        fix = lines_to_write(cluster, hosts, facts)
+        yield Problem(HOST_ADDRESS, tuple(host.name for host in hosts), what, fix, may_be_accepted=True)
+
+
+def of_bridges(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     for host in cluster.hosts:
         host_facts = facts.get(host.name)
         if not host_facts:
             continue
-        if (reason := foreign_address(host, host_facts)) and binds_address(cluster, host):
-            what = f"{reason}, so its services could not listen there"
-            yield Problem("host-address", (host.name,), what, OWN_ADDRESS, may_be_accepted=True)
         starts = host.has(Role.AGENT) and cluster.docker.source != "none" and not host_facts.docker_engine.running
         if starts and not bridge.replacement(cluster, host_facts):
             for network, names in bridge.hidden(cluster, host_facts).items():
@@ -34,26 +79,6 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
                 yield Problem("docker-bridge", (host.name,), what, OTHER_NETWORK, may_be_accepted=True)
 
 
-def foreign_address(host: Host, facts: Facts) -> str:
-    """Why `address` is not one of the host's own; "" if it is, or if the host cannot tell."""
-    own, resolved = facts.network.addresses, facts.network.resolved
-    if resolved == ():
-        return f"the host cannot resolve its address {host.address}"
-    declared = resolved or (host.address,)
-    if not own or any(address in own or _parsed(address).is_loopback for address in declared):
-        return ""
-    usable = [address for address in own if not (_parsed(address).is_loopback or _parsed(address).is_link_local)]
-    name = f"{host.address} ({declared[0]})" if resolved else host.address
-    return f"the host does not have the address {name} (it has {some(usable, 'addresses') or 'no other'})"
-
-
 def binds_address(cluster: Cluster, host: Host) -> bool:
     """Whether a service of the host listens on `address`, not on all addresses."""
-    programs = ((Role.MASTER, master_flags), (Role.AGENT, agent_flags))
-    return (host.has(Role.ZOOKEEPER) and cluster.zookeeper.settings.get("quorumListenOnAllIPs") != "true") or any(
-        host.has(role) and flags(cluster, host).get("ip") == host.address for role, flags in programs
-    )
-
-
-def _parsed(address: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
-    return ipaddress.ip_address(address.partition("%")[0])
+    return bool(host.roles & {Role.ZOOKEEPER, Role.MASTER, Role.AGENT}) and not listens_elsewhere(cluster, host)

@@ -30,7 +30,7 @@ def _owners(facts: Mapping[str, Facts]) -> list[Configured]:
 def _other_ensemble(cluster: Cluster, facts: Mapping[str, Facts], owners: list[Configured]) -> Iterator[Problem]:
     members = [facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts]
     before = sorted({server.rpartition(":")[0] for owner in owners for server in owner.zookeeper})
-    known = {name for host in cluster.hosts for name in (host.name, bracketed(host.address))}
+    known = {name for host in cluster.hosts for name in map(bracketed, host.aliases)}
     known |= {address for member in members for address in _former_address(member)}
     if known.isdisjoint(before) and not any(map(_has_data, members)):
         yield Problem(

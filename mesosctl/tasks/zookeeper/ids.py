@@ -60,8 +60,8 @@ def _own_ids(cluster: Cluster, facts: Mapping[str, Facts], claims: list[Claim]) 
 
 def _aliases(cluster: Cluster, host: Host, facts: Facts) -> set[str]:
     """A server that has moved is still known by its previous address. If a host is still there, this one is a clone."""
-    previous = identity.own_addresses(facts) - {other.address for other in cluster.hosts}
-    return {host.name, host.address, *previous}
+    previous = identity.own_addresses(facts) - {own for other in cluster.hosts for own in (other.address, other.entry)}
+    return {*host.aliases, *previous}
 
 
 def _first_claims(cluster: Cluster, claims: list[Claim]) -> tuple[Claim, ...]:

@@ -10,6 +10,8 @@ from testinfra.host import Host
 
 from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
+from mesosctl.model.places import is_loopback
+from mesosctl.tasks.common import is_named_after_foreign_address
 from mesosctl.verify.checks import check
 from mesosctl.verify.host_names import look_up
 
@@ -106,7 +108,12 @@ def test_open_files_of_a_login(host: Host, cluster: Cluster) -> None:
 
 
 @check(when=lambda cluster: cluster.hosts_file)
-def test_names(host: Host, cluster: Cluster) -> None:
+def test_names(host: Host, node: Node, cluster: Cluster) -> None:
     """The names of all hosts of the cluster resolve"""
-    for node, resolved in look_up(host, cluster.hosts):
-        assert node.address in resolved, f"{node.name} is {' '.join(sorted(resolved)) or 'unknown'}, not {node.address}"
+    # Nobody uses a name that only the control machine reaches.
+    named = [other for other in cluster.hosts if not is_named_after_foreign_address(other)]
+    for other, resolved in look_up(host, named):
+        # Debian gives a host's own name a loopback address.
+        is_itself = other.name == node.name and any(map(is_loopback, resolved))
+        found = " ".join(sorted(resolved)) or "unknown"
+        assert other.ip in resolved or is_itself, f"{other.name} is {found}, not {other.ip}"

@@ -11,7 +11,9 @@ from testinfra.host import Host
 from mesosctl.inspection.agent_probes import ProbeVerdict, probe_agents
 from mesosctl.model import Cluster, DiskType, Role
 from mesosctl.model import Host as Node
+from mesosctl.model.places import is_ip
 from mesosctl.support.text import bracketed
+from mesosctl.tasks.common import agent_hostname
 from mesosctl.verify.checks import check
 from mesosctl.verify.http import Ask, of_leading_master
 from mesosctl.verify.services import environment, open_files, running, starts_again, starts_with_host
@@ -202,12 +204,18 @@ def test_registered(node: Node, cluster: Cluster, ask: Ask) -> None:
 def as_registered(node: Node, cluster: Cluster, ask: Ask) -> Any:
     """What the leading master says about a host's agent. Fails unless it is active."""
     agents = of_leading_master(ask, cluster, "/slaves").json["slaves"]
-    place = at_port(node, cluster.mesos.agent.port)
-    known = [agent for agent in agents if agent["pid"].rpartition("@")[2] == place]
+    known = [agent for agent in agents if is_agent_of(node, agent, cluster)]
     assert known, "the leading master does not know it"
     active = [agent for agent in known if agent["active"]]
     assert active, "the leading master lists it as inactive"
     return active[0]
+
+
+def is_agent_of(node: Node, agent: Any, cluster: Cluster) -> bool:
+    """An agent that is configured by name chooses its address itself."""
+    if is_ip(node.address):
+        return bool(agent["pid"].rpartition("@")[2] == at_port(node, cluster.mesos.agent.port))
+    return bool(agent["hostname"] == agent_hostname(cluster, node))
 
 
 def hosts_differ(cluster: Cluster) -> bool:

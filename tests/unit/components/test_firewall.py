@@ -20,7 +20,9 @@ from mesosctl.facts.firewall import FirewallRule
 from mesosctl.inspection.check.all_checks import findings
 from mesosctl.inventory.initial import initial, targets
 from mesosctl.inventory.load import read_bytes
-from mesosctl.model import GIVEN_ROLES, Cluster, FirewallMode, Role
+from mesosctl.model import GIVEN_ROLES, Cluster, FirewallMode, Role, learned
+from mesosctl.model.origins import Learned
+from mesosctl.model.places import Place, PlaceKind
 from mesosctl.problems import Severity
 from mesosctl.resources.types import Command
 from mesosctl.tasks import ports
@@ -112,11 +114,9 @@ def test_an_agent_opens_its_own_ranges() -> None:
 
 def test_addresses_are_spelled_as_the_firewall_lists_them() -> None:
     text = INVENTORY.replace("10.0.0.3", "a1.example") + "lost_hosts: [10.0.0.9]\n"
-    resolved = [f"firewall_name a1.example {address}" for address in ("FD00:0::3", "10.0.0.9", "127.0.1.1")]
-    assert {rule.source for rule in missing(*UFW, *resolved, text=text) if rule.ports == "2181"} == {
-        "10.0.0.2",
-        "fd00::3",
-    }
+    place = Place(entry="a1.example", ip="FD00:0::3", further_ips=("10.0.0.9", "127.0.1.1"), kind=PlaceKind.NAME)
+    cluster = learned.applied(cluster_of(text), Learned(places=(place,)))
+    assert rules.addresses(cluster, cluster.host("a1")) == ["fd00::3"]
 
 
 @pytest.mark.parametrize(

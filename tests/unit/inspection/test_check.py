@@ -22,7 +22,7 @@ from mesosctl.facts import Facts, ListeningPort, Mount, assumed
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.facts.extras import Extra, without
 from mesosctl.facts.firewall import FirewallFacts
-from mesosctl.facts.network import IpRoute, NetworkFacts
+from mesosctl.facts.network import Interface, IpRoute, NetworkFacts
 from mesosctl.facts.ownership import OwnershipFacts
 from mesosctl.facts.proxy import ProxyFacts, ProxyOverride, ProxyTrial, TrialResult
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
@@ -159,6 +159,10 @@ BRIDGED = {
 OVERRIDE = ProxyOverride(tool="apt", path="/etc/apt/apt.conf", message="apt.conf wins", fix="edit it")
 
 
+def at(*addresses: str) -> NetworkFacts:
+    return NetworkFacts(interfaces=tuple(Interface("eth0", address, 24) for address in addresses))
+
+
 def tried(result: TrialResult) -> dict[str, Any]:
     return {"proxy": ProxyFacts(trials=(ProxyTrial(proxy="p", result=result, message="the answer", fix="the fix"),))}
 
@@ -167,7 +171,8 @@ TABLE: list[tuple[str, str, dict[str, Any], Severity, str]] = [
     # check, host, facts that differ, severity, what the message says
     ("lock", "m1", {"lock": f"R1 C {EXPIRES} 1 ann@box"}, Severity.WARNING, "ann@box is working on it"),
     ("lock", "m1", {"lock": "R1 C 1000 1 ann@box"}, Severity.OK, "expired"),
-    ("address", "m1", {"network": NetworkFacts(addresses=("10.9.0.1",))}, Severity.ERROR, "it has 10.9.0.1"),
+    ("address", "m1", {"network": at("10.9.0.1")}, Severity.OK, "reach it at 10.9.0.1"),
+    ("address", "m1", {"network": at("10.9.0.1", "10.8.0.1")}, Severity.ERROR, "it has 10.9.0.1, 10.8.0.1"),
     ("docker-network", "a1", BRIDGED, Severity.ERROR, "m1 (10.0.0.1)"),
     ("mounts", "m1", {"mounts": {"/usr": Mount("/usr", frozenset({"ro"}))}}, Severity.ERROR, "read-only"),
     ("mounts", "a1", {"mounts": {"/opt": NOEXEC}}, Severity.ERROR, "installed in /opt"),

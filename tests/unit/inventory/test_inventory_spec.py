@@ -44,7 +44,7 @@ NOT_DECLARED = {
         "secret_keys",
     },
     "Clusterd": {"repository"},
-    "Host": {"has_pinned_keys", "name", "certificate", "key", "with_names", "left_out", "origins"},
+    "Host": {"has_pinned_keys", "name", "place", "certificate", "key", "with_names", "left_out", "origins"},
     "Mail": {"sender"},
     "Zookeeper": {"other_logins", "tls_phase"},
 }
@@ -89,7 +89,7 @@ def test_every_section_of_the_model_has_a_spec() -> None:
         name
         for name, item in vars(model).items()
         if dataclasses.is_dataclass(item)
-        and name not in {"Secret", "ProxyUrl", "Keys", "Platform", "Bundle", "Vault", "SharedLogin", "Origins"}
+        and name not in {"Secret", "ProxyUrl", "Keys", "Platform", "Bundle", "Vault", "SharedLogin", "Origins", "Place"}
     }
     of_components = {section.model.__name__ for own in OWN.values() for section in sections(own)}
     assert set(ALL) == declared | {"Clusterd"} | of_components

@@ -63,7 +63,7 @@ def agent_of(master: str, own: str = "10.0.0.2") -> Cluster:
 
 
 def refused(cluster: Cluster, facts: Facts) -> list[str]:
-    return [refusal.id for refusal in safety_checks.network.refusals(cluster, {"a": facts})]
+    return [refusal.id for refusal in safety_checks.network.of_bridges(cluster, {"a": facts})]
 
 
 @pytest.mark.parametrize(
@@ -94,25 +94,6 @@ def test_ssh_address_counts_for_the_control_machine_alone(
 def test_two_hosts_cannot_share_an_ssh_address(tmp_path: Path) -> None:
     with pytest.raises(MesosctlError, match="at the same address"):
         loaded(tmp_path, "address: 10.0.0.1", "address: 10.0.0.2", more="ssh: {address: 203.0.113.5}")
-
-
-@pytest.mark.parametrize(
-    ("address", "lines", "is_refused"),
-    [
-        ("10.0.0.2", [], False),
-        ("203.0.113.5", [], True),
-        ("127.0.0.2", [], False),
-        ("alias", ["resolved alias "], False),  # an agent with a name listens on all addresses
-    ],
-)
-def test_an_address_that_a_service_cannot_bind_is_refused(address: str, lines: list[str], is_refused: bool) -> None:
-    assert refused(agent_of("10.0.0.1", address), told(*lines)) == ["host-address"] * is_refused
-
-
-@pytest.mark.parametrize(("addresses", "is_refused"), [("", True), ("203.0.113.5", True), ("10.0.0.2", False)])
-def test_zookeeper_needs_a_name_that_resolves_to_its_host(addresses: str, is_refused: bool) -> None:
-    cluster = replace(agent_of(""), hosts=(Host(name="a", address="name", roles=frozenset({Role.ZOOKEEPER})),))
-    assert refused(cluster, told(f"resolved name {addresses}")) == ["host-address"] * is_refused
 
 
 @pytest.mark.parametrize(

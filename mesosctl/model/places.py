@@ -1,0 +1,51 @@
+"""Where the other hosts reach a host that the inventory lists by something other than its own IP address.
+
+The inventory has whatever the operator would type after `ssh`: a name, an alias, `localhost`, a public address. That is
+the host's *entry*. The control machine connects to it, and the record knows the host by it. Services need an address
+that the other hosts reach, which `mesosctl.tasks.addresses` finds in the survey.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+from mesosctl.support.frozen import frozen
+
+
+class PlaceKind(StrEnum):
+    GIVEN = "given"
+    """`host_settings` has the address."""
+    RESOLVED = "resolved"
+    """The other hosts resolve the entry to the address."""
+    FOUND = "found"
+    """The entry means nothing to the other hosts. The address is the only one that they can reach."""
+    NAME = "name"
+    """An earlier release has configured the services with the entry, and that works. They keep using it."""
+
+
+@frozen(kw_only=True)
+class Place:
+    entry: str
+    ip: str
+    kind: PlaceKind
+    further_ips: tuple[str, ...] = ()
+    """The other addresses of a `NAME`. Programs that resolve it themselves may use any of them."""
+    agent_listens_on_all: bool = False
+    """Its agent has run without an address to listen on, so running executors may know it by any."""
+
+    @property
+    def address(self) -> str:
+        """What the other hosts connect to."""
+        return self.entry if self.kind is PlaceKind.NAME else self.ip
+
+
+def is_ip(text: str) -> bool:
+    """Whether a valid address of the inventory is an IP address, not a name."""
+    return ":" in text or text.replace(".", "").isdigit()
+
+
+def is_loopback(text: str) -> bool:
+    """Whether a name or an IP address means a different machine to everyone who uses it."""
+    if is_ip(text):
+        return text.startswith("127.") or text == "::1"
+    return text.lower().partition(".")[0] in ("localhost", "localhost4", "localhost6", "ip6-localhost")

@@ -1,0 +1,161 @@
+"""Members change their spelling and their address, and clusters of names come from the release that mishandled them."""
+
+from __future__ import annotations
+
+import ipaddress
+import json
+import re
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from mesosctl.errors import ExitCode
+from mesosctl.lab import ImageKind
+from tests.cluster import sites
+from tests.cluster.sites import ROOT, NamedSite
+from tests.conftest import temporary_lab
+from tests.waiting import eventually
+
+pytestmark = pytest.mark.slow
+
+WITHOUT_ADDRESSES = "96eb6c48"
+"""The last release that configured hosts with their names."""
+SLEEPER = {"id": "/sleeper", "cmd": "sleep 3600", "cpus": 0.1, "mem": 32}
+DATABASE = {
+    "id": "/db",
+    "cmd": "[ -f data/id ] || date +%N >data/id; cat data/id; sleep 3600",
+    "cpus": 0.1,
+    "mem": 32,
+    "container": {"type": "MESOS", "volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"size": 8}}]},
+}
+
+
+@pytest.fixture
+def site(tmp_path: Path) -> Iterator[NamedSite]:
+    with temporary_lab("entries", 3, ImageKind.BAKED) as made, sites.with_names(made, tmp_path) as named:
+        yield named
+
+
+def earlier_release(site: NamedSite) -> str:
+    """The command that runs it."""
+    code = site.desk.folder / WITHOUT_ADDRESSES
+    code.mkdir()
+    archive = subprocess.check_output(["git", "archive", WITHOUT_ADDRESSES, "mesosctl"], cwd=ROOT)
+    subprocess.run(["tar", "-x", "-C", code], input=archive, check=True)
+    return f"PYTHONPATH={code} python -m mesosctl"
+
+
+def run(site: NamedSite, app: dict[str, object], mesosctl: str = "mesosctl") -> None:
+    site.write("app.json", json.dumps(app))
+    site.type(f"{mesosctl} app apply app.json")
+
+
+def rewrite(site: NamedSite, old: str, new: str) -> None:
+    inventory = site.desk.folder / "inventory.yaml"
+    assert old in inventory.read_text()
+    inventory.write_text(inventory.read_text().replace(old, new))
+
+
+def agent_id(site: NamedSite, host: str) -> str:
+    return sites.sh(site.lab, host, "readlink /var/lib/mesos/agent/meta/slaves/latest")
+
+
+def sleepers(site: NamedSite, host: str) -> list[str]:
+    return sites.sh(site.lab, host, "pgrep -fx 'sleep 3600' || true").split()
+
+
+def move(site: NamedSite, host: str, old: str) -> str:
+    """Give a host a new address, as a DHCP server that updates the name server would. Returns that address."""
+    new = str(ipaddress.ip_address(old) + 50)
+    network = f"ip address del {old}/24 dev eth0; ip address add {new}/24 dev eth0"
+    sites.sh(site.lab, host, f"{network}; ip route replace default via {sites.gateway(site.lab)}")
+    site.name_server.serve({**{other.name: other.address for other in site.lab.hosts}, host: new})
+    return new
+
+
+def becomes_green(site: NamedSite) -> None:
+    eventually(lambda: "green" in site.type("mesosctl status || true"), timeout=180)
+
+
+def test_a_working_cluster_of_names_keeps_its_tasks_and_follows_a_name_by_itself(site: NamedSite) -> None:
+    for host in site.lab.hosts:
+        sites.sh(site.lab, host.name, "echo 127.0.0.1 localhost >/etc/hosts")
+    earlier = earlier_release(site)
+    site.write_inventory(masters=["h1"], slaves=["h2"])
+    site.type(f"{earlier} bootstrap inventory.yaml && {earlier} start-cluster")
+    run(site, SLEEPER, earlier)
+    before = agent_id(site, "h2"), sleepers(site, "h2")
+
+    site.type("mesosctl upgrade --yes")
+    assert (agent_id(site, "h2"), sleepers(site, "h2")) == before
+    site.type("mesosctl verify && mesosctl plan")
+
+    move(site, "h2", site.lab.host("h2").address)
+    sites.sh(site.lab, "h2", "systemctl restart mesos-agent")
+    becomes_green(site)
+    assert agent_id(site, "h2") == before[0]
+
+
+def test_a_cluster_of_names_that_advertises_loopback_is_repaired(site: NamedSite) -> None:
+    earlier = earlier_release(site)
+    site.write_inventory(masters=["h1"], slaves=["h1", "h2"])
+    site.type(f"{earlier} bootstrap inventory.yaml")
+    for host, services in (("h1", "zookeeper mesos-master marathon mesos-agent"), ("h2", "mesos-agent")):
+        sites.sh(site.lab, host, f"systemctl start {services}")
+    eventually(lambda: "Marathon" in site.type(f"{earlier} status || true") and agent_id_exists(site), timeout=120)
+    run(site, SLEEPER, earlier)
+    before = agent_id(site, "h1"), sleepers(site, "h1")
+
+    site.type("mesosctl bootstrap --yes && mesosctl start-cluster")
+    assert (agent_id(site, "h1"), sleepers(site, "h1")) == before
+    site.type("mesosctl verify && mesosctl plan")
+
+
+def agent_id_exists(site: NamedSite) -> bool:
+    return site.lab.exec("h1", ["test", "-L", "/var/lib/mesos/agent/meta/slaves/latest"]).returncode == 0
+
+
+def test_members_change_their_spelling_and_their_address(site: NamedSite) -> None:
+    master, agent, spare = (host.address for host in site.lab.hosts)
+    site.write("inventory.yaml", f"masters: [{master}]\nslaves: [{agent}]\n")
+    site.type("mesosctl bootstrap inventory.yaml && mesosctl start-cluster")
+    run(site, DATABASE)
+    before = agent_id(site, "h2"), sleepers(site, "h2")
+
+    # Addresses become names, as the refusal says.
+    for address, name in ((master, site.entries["h1"]), (agent, site.entries["h2"])):
+        rewrite(site, address, name)
+    refusal = site.type("mesosctl hosts trust --yes && mesosctl bootstrap --yes", ExitCode.REFUSED)
+    lines = re.findall(r"(?m)^ +(\S+)=(\S+)$", refusal)
+    assert (len(lines), refusal.count("[host-renamed]")) == (2, 1)
+    for address, name in lines:
+        rewrite(site, name, f"{address}={name}")
+    site.type("mesosctl bootstrap --yes")
+    for address, _ in lines:
+        rewrite(site, f"{address}=", "")
+    site.type("mesosctl bootstrap --yes")
+    assert (agent_id(site, "h2"), sleepers(site, "h2")) == before
+
+    # The name of the agent with the volume moves.
+    sites.sh(site.lab, "h2", "systemctl stop mesos-agent")
+    move(site, "h2", agent)
+    assert "wrong address" in site.type("mesosctl doctor", ExitCode.FAILED)
+    site.type("mesosctl bootstrap --yes --accept agent-containers && mesosctl start-cluster")
+    assert agent_id(site, "h2") == before[0]
+
+    # One machine cannot join twice.
+    rewrite(site, "slaves: [", f"slaves: [{master}, ")
+    assert "[host-twice]" in site.type("mesosctl hosts trust --yes && mesosctl bootstrap --yes", ExitCode.REFUSED)
+    rewrite(site, f"slaves: [{master}, ", f"slaves: [{spare}, ")
+    site.type("mesosctl hosts trust --yes && mesosctl bootstrap --yes && mesosctl start-cluster")
+
+    # An empty agent that is named after its address becomes a new one.
+    site.type(f"mesosctl drain {spare} --yes")
+    former_id, network = agent_id(site, "h3"), spare.rpartition(".")[0]
+    sites.sh(site.lab, "h3", f"ip address del {spare}/24 dev eth0; ip address add {network}.99/24 dev eth0")
+    rewrite(site, spare, f"{network}.99")
+    site.type(f"mesosctl hosts trust --yes && mesosctl bootstrap --yes --limit {network}.99")
+    assert agent_id(site, "h3") != former_id
+    site.type("mesosctl bootstrap --yes && mesosctl verify")

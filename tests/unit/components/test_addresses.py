@@ -1,0 +1,294 @@
+"""Where the other hosts reach a host, whatever its entry is, and what follows from that answer."""
+
+from dataclasses import replace
+
+import pytest
+
+from mesosctl.facts import assumed, network
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.facts.identity import ClusterRecord, IdentityFacts
+from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.inventory import edit
+from mesosctl.inventory.load import load_inventory
+from mesosctl.model import learned
+from mesosctl.model.private_files import state_folder, write_private
+from mesosctl.model.state import ClusterState
+from mesosctl.operations.completion import completed
+from mesosctl.settings.problem import InvalidInventory
+from mesosctl.tasks import hosts_file
+from mesosctl.tasks.firewall import rules
+from mesosctl.tasks.mesos import agent_identity, security
+from mesosctl.tasks.mesos.agent_identity import Fate
+from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
+from mesosctl.tasks.safety_checks import agents, machines
+from mesosctl.tasks.safety_checks.network import of_addresses
+from mesosctl.transport.endpoint import Endpoints
+
+MASTER, AGENT = "10.0.0.11", "10.0.0.21"
+DNS = {"m.corp": MASTER, "a.corp": AGENT}
+
+
+@pytest.fixture
+def listing(tmp_path, monkeypatch):
+    monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path / "state"))
+
+    def load(masters, agents=None, more=""):
+        path = tmp_path / "inventory.yaml"
+        path.write_text(f"name: shop\nmasters: [{masters}]\n" + (f"agents: [{agents}]\n" if agents else "") + more)
+        return load_inventory(path)
+
+    return load
+
+
+def host(*addresses, resolves=None, machine=None, hostname="box"):
+    """The facts of a host with these addresses, as its program prints them. They are on eth0 unless they say."""
+    resolves = resolves or {}
+    interfaces = [text if " " in text else f"{text}/24 eth0" for text in addresses]
+    answers = (
+        f"{ip} STREAM name {ip} DGRAM {ip} RAW " * bool(ip) + "0.0.0.1 STREAM 0.0.0.1" for ip in resolves.values()
+    )
+    lines = [
+        f"machine {machine or ' '.join(addresses)}",
+        f"login_address {interfaces[0].partition('/')[0]}",
+        *(f"address {text}" for text in ("127.0.0.1/8 lo", "172.17.0.1/16 docker0", "fe80::1/64 eth0", *interfaces)),
+        f"looked_up {' '.join(resolves)}",
+        f"answers {' '.join(answers)}",
+    ]
+    answer = PrintedValues("n")
+    for line in lines:
+        answer.line(f"n {line}")
+    return replace(assumed("debian"), hostname=hostname, network=network.read(answer))
+
+
+def installed(facts, *known_as, servers=(), agent=None, **of_mesos):
+    """With our mark, and an agent that has run with these flags."""
+    mark = ClusterRecord(name="shop", servers=tuple(servers), addresses=known_as)
+    flags = {"work_dir": "/var/lib/mesos/agent", "port": "5051", "containerizers": "docker,mesos", **(agent or {})}
+    program = Configured(runtime="bundled", started=True, flags=flags) if agent else None
+    mesos = MesosFacts(agent=program, installed=frozenset({"mesos-agent"} if agent else ()), **of_mesos)
+    return replace(facts, identity=IdentityFacts(record=mark), mesos=mesos, enabled=frozenset({"zookeeper"}))
+
+
+def surveyed(cluster, *facts):
+    """The completed cluster, and the facts by name. They are given in the inventory's order; None for a silent host."""
+    by_name = {one.name: of_host for one, of_host in zip(cluster.hosts, facts, strict=True) if of_host}
+    return completed(cluster, by_name), by_name
+
+
+def addresses(cluster):
+    return [one.address for one in cluster.hosts]
+
+
+def lines_of_hosts_file(cluster):
+    [block] = hosts_file.resources(cluster, cluster.hosts[0], assumed("debian"))
+    return [line.split() for line in block.content.splitlines() if not line.startswith("#")]
+
+
+def on_debian(name, address):
+    """A host that resolves its own name to 127.0.1.1, and the others' by DNS."""
+    return host(address, resolves={**DNS, name: "127.0.1.1", "box": "127.0.1.1"})
+
+
+@pytest.mark.parametrize(("master", "agent"), [("m.corp", "a.corp"), (MASTER, "a.corp"), ("m.corp", AGENT)])
+def test_hosts_with_names_advertise_the_addresses_that_the_others_resolve(listing, master, agent):
+    cluster, facts = surveyed(listing(master, agent), on_debian("m.corp", MASTER), on_debian("a.corp", AGENT))
+    first, second = cluster.hosts
+
+    assert master_flags(cluster, first)["ip"] == MASTER
+    assert (agent_flags(cluster, second)["ip"], agent_flags(cluster, second)["hostname"]) == (AGENT, agent)
+    assert {agent, AGENT} == set(cluster.vault.certified(agent).names)
+    assert not list(of_addresses(cluster, facts))
+    assert not lines_of_hosts_file(cluster)
+    assert Endpoints(cluster).of(second).address == agent
+
+
+@pytest.mark.parametrize(
+    ("entry", "hostname", "lines"),
+    [
+        ("prod-a", "prod-a", [[AGENT, "prod-a"]]),
+        ("203.0.113.5", AGENT, []),
+        ("a1=203.0.113.5", "a1", [[AGENT, "a1"]]),
+        ("localhost", AGENT, []),
+        ("127.0.0.1:2201", AGENT, []),
+    ],
+)
+def test_an_entry_that_the_others_cannot_reach_gets_the_hosts_only_address(listing, entry, hostname, lines):
+    cluster, _ = surveyed(listing(MASTER, entry), host(MASTER, resolves={"localhost": "127.0.0.1"}), host(AGENT))
+
+    flags = agent_flags(cluster, cluster.hosts[1])
+    assert (flags["ip"], flags["hostname"]) == (AGENT, hostname)
+    assert lines_of_hosts_file(cluster) == lines
+
+
+def test_a_name_that_the_others_resolve_to_a_public_address_is_pinned_to_the_private_one(listing):
+    cluster, _ = surveyed(listing(MASTER, "a.corp"), host(MASTER, resolves={"a.corp": "203.0.113.5"}), host(AGENT))
+    assert lines_of_hosts_file(cluster) == [[AGENT, "a.corp"]]
+
+
+def test_our_own_line_of_the_hosts_file_is_not_taken_for_a_name_server(listing):
+    cluster, _ = surveyed(listing(MASTER, "prod-a"), host(MASTER), host(AGENT))
+    cluster, _ = surveyed(cluster, host(MASTER, resolves={"prod-a": AGENT}), host(AGENT))
+    assert lines_of_hosts_file(cluster) == [[AGENT, "prod-a"]]
+
+
+def test_the_nat_adapter_that_all_virtual_machines_have_is_no_choice(listing):
+    cluster = listing("127.0.0.1:2201", "127.0.0.1:2202")
+    cluster, _ = surveyed(cluster, host("10.0.2.15", MASTER), host("10.0.2.15", AGENT))
+
+    assert [(one.name, one.address) for one in cluster.hosts] == [
+        ("ip-127-0-0-1-2201", MASTER),
+        ("ip-127-0-0-1-2202", AGENT),
+    ]
+    assert [Endpoints(cluster).of(one).port for one in cluster.hosts] == [2201, 2202]
+
+
+def test_a_network_that_no_other_host_is_on_is_no_choice(listing):
+    cluster, _ = surveyed(listing(MASTER, "prod-a"), host(MASTER), host("192.168.7.2", AGENT))
+    assert addresses(cluster) == [MASTER, AGENT]
+
+
+def test_a_choice_is_refused_with_lines_that_settle_it(listing):
+    facts = host(MASTER, "192.168.7.11"), host(AGENT, "192.168.7.21")
+    [refusal] = of_addresses(*surveyed(listing("prod-m", "203.0.113.5"), *facts))
+    assert (refusal.id, refusal.hosts) == ("host-address", ("prod-m", "203.0.113.5"))
+
+    pasted = "".join(line.removeprefix("    ") + "\n" for line in refusal.fix.splitlines()[1:])
+    cluster, by_name = surveyed(listing("prod-m", "203.0.113.5", pasted), *facts)
+    assert addresses(cluster) == [MASTER, AGENT]
+    assert not list(of_addresses(cluster, by_name))
+    assert Endpoints(cluster).of(cluster.hosts[1]).address == "203.0.113.5"
+
+
+def test_a_given_address_that_the_host_lacks_is_refused(listing):
+    cluster = listing(MASTER, "prod-a", "host_settings: {prod-a: {address: 10.0.0.99}}\n")
+    [refusal] = of_addresses(*surveyed(cluster, host(MASTER), host(AGENT)))
+    assert f"prod-a: {{address: {AGENT}}}" in refusal.fix
+
+
+@pytest.mark.parametrize("settings", ["{prod-a: {address: 10.0.0.11}}", "{all: {hosts: [prod-a], address: 10.0.0.21}}"])
+def test_two_hosts_cannot_be_given_one_address(listing, settings):
+    with pytest.raises(InvalidInventory):
+        listing(MASTER, "prod-a", f"host_settings: {settings}\n")
+
+
+def test_only_a_cluster_of_one_host_uses_loopback(listing):
+    alone, facts = surveyed(listing("localhost", "localhost"), host(MASTER))
+    assert addresses(alone) == ["127.0.0.1"]
+    assert not list(of_addresses(alone, facts))
+
+    grown = learned.applied(listing("localhost", AGENT), alone.origins.learned)
+    assert addresses(surveyed(grown, host(MASTER), host(AGENT))[0]) == [MASTER, AGENT]
+
+
+def test_loopback_of_a_silent_master_is_not_given_to_an_agent(listing):
+    [refusal] = of_addresses(*surveyed(listing("127.0.0.1:2201", AGENT), None, host(AGENT)))
+    assert (refusal.id, refusal.hosts) == ("host-address", ("127.0.0.1",))
+
+
+def test_a_host_follows_its_name_but_stays_while_the_name_server_is_down(listing):
+    cluster, _ = surveyed(listing(MASTER, "a.corp"), host(MASTER, resolves=DNS), host(AGENT))
+    both = host(AGENT, "10.0.0.22")
+
+    during_outage, _ = surveyed(cluster, host(MASTER, resolves={"a.corp": ""}), both)
+    assert during_outage.origins.learned == cluster.origins.learned
+
+    moved, _ = surveyed(cluster, host(MASTER, resolves={"a.corp": "10.0.0.22"}), both)
+    assert addresses(moved) == [MASTER, "10.0.0.22"]
+
+
+def test_the_firewall_admits_a_new_host_outside_the_run_at_the_address_of_its_name(listing):
+    cluster, _ = surveyed(listing(MASTER, "a.corp"), host(MASTER, resolves=DNS), None)
+    assert rules.addresses(cluster, cluster.hosts[1]) == [AGENT]
+
+
+def test_commands_without_a_survey_have_the_addresses_of_the_last_one(listing):
+    cluster, _ = surveyed(listing("prod-m", "203.0.113.5"), host(MASTER), host(AGENT))
+    state = ClusterState(cluster.state_dir)
+    with state_folder(state):
+        write_private(state.learned, learned.as_text(cluster.origins.learned))
+
+    assert addresses(listing("prod-m", "203.0.113.5")) == [MASTER, AGENT]
+
+
+def test_the_last_host_behind_a_gateway_keeps_its_name(listing):
+    cluster = listing("127.0.0.1:2201", "127.0.0.1:2202")
+    cluster.path.write_bytes(edit.without_host(cluster.path, "ip-127-0-0-1-2202"))
+    assert [one.name for one in load_inventory(cluster.path).hosts] == ["ip-127-0-0-1-2201"]
+
+
+def test_a_successor_does_not_get_the_address_of_the_host_that_it_replaces(listing):
+    cluster = listing(MASTER, "prod-a", f"host_settings:\n  prod-a: {{address: {AGENT}, zone: one}}\n")
+    cluster.path.write_bytes(edit.with_successor(cluster.path, "prod-a", "prod-b", "prod-b", keep=True, zookeeper_id=2))
+
+    agents = load_inventory(cluster.path).hosts[1:]
+    assert [(one.address, one.zone) for one in agents] == [(AGENT, "one"), ("prod-b", "one")]
+
+
+def test_one_machine_under_two_spellings_is_refused(listing):
+    machine = host(MASTER, resolves=DNS)
+    [refusal] = machines.listed_twice(*surveyed(listing(MASTER, "m.corp"), machine, machine))
+    assert (refusal.id, refusal.hosts, refusal.may_be_accepted) == ("host-twice", ("m.corp",), False)
+
+
+class TestClusterOfAnEarlierRelease:
+    def facts(self, name, address, own_name):
+        resolving = host(address, resolves={**DNS, "box": own_name})
+        return installed(resolving, name, servers=["m.corp"], agent={"hostname": name} if name == "a.corp" else None)
+
+    def test_names_that_work_stay_in_its_configuration(self, listing):
+        facts = self.facts("m.corp", MASTER, MASTER), self.facts("a.corp", AGENT, AGENT)
+        cluster, by_name = surveyed(listing("m.corp", "a.corp"), *facts)
+
+        assert addresses(cluster) == ["m.corp", "a.corp"]
+        assert not {"ip", "advertise_ip"} & agent_flags(cluster, cluster.hosts[1]).keys()
+        assert "LIBPROCESS_SSL_VERIFY_IPADD" not in security.variables(cluster, "/etc")
+        assert rules.addresses(cluster, cluster.hosts[1]) == [AGENT]
+        assert not list(of_addresses(cluster, by_name))
+
+    def test_a_server_outside_the_run_keeps_its_name(self, listing):
+        cluster, _ = surveyed(listing("m.corp", "a.corp"), None, self.facts("a.corp", AGENT, AGENT))
+        assert addresses(cluster) == ["m.corp", "a.corp"]
+
+    def test_hosts_that_advertise_loopback_get_addresses_and_their_executors_keep_the_agent(self, listing):
+        facts = self.facts("m.corp", MASTER, "127.0.1.1"), self.facts("a.corp", AGENT, "127.0.1.1")
+        cluster, by_name = surveyed(listing("m.corp", "a.corp"), *facts)
+        flags = agent_flags(cluster, cluster.hosts[1])
+
+        assert addresses(cluster) == [MASTER, AGENT]
+        assert (flags["advertise_ip"], "ip" in flags) == (AGENT, False)
+        assert agent_identity.reconfiguration(cluster, cluster.hosts[1], by_name["a.corp"], flags).fate is Fate.STAYS
+
+    def test_an_agent_below_masters_with_addresses_gets_its_address_into_its_certificate(self, listing):
+        master = installed(host(MASTER, resolves=DNS), MASTER)
+        cluster, _ = surveyed(listing(MASTER, "a.corp"), master, self.facts("a.corp", AGENT, AGENT))
+        assert AGENT in cluster.vault.certified("a.corp").names
+
+
+class TestAgentAtANewAddress:
+    NEW = "10.0.0.22"
+
+    def judged(self, listing, entry, flags=None, **of_mesos):
+        flags = flags or {"hostname": AGENT, "ip": AGENT}
+        moved = installed(host(self.NEW), AGENT, agent=flags, registered_as=AGENT, **of_mesos)
+        cluster, facts = surveyed(listing(MASTER, entry), host(MASTER), moved)
+        agent = cluster.hosts[1]
+        fate = agent_identity.reconfiguration(cluster, agent, moved, agent_flags(cluster, agent)).fate
+        moves = {"agent-identity", "agent-containers"}
+        return fate, [refusal for refusal in agents.refusals(cluster, facts) if refusal.id in moves]
+
+    def test_it_gets_a_new_id_if_it_is_empty(self, listing):
+        assert self.judged(listing, self.NEW) == (Fate.RENEWED, [])
+
+    def test_it_also_does_if_an_earlier_run_has_left_it_refused_by_the_masters(self, listing):
+        assert self.judged(listing, self.NEW, {"hostname": self.NEW, "ip": self.NEW}) == (Fate.RENEWED, [])
+
+    @pytest.mark.parametrize("holdings", [{"volume_paths": ("/volumes/roles/db/data",)}, {"tasks": ("web.1",)}])
+    def test_otherwise_one_refusal_prints_the_line_that_keeps_its_id(self, listing, holdings):
+        _, [refusal] = self.judged(listing, self.NEW, **holdings)
+        line = refusal.fix.rpartition(" ")[2]
+
+        assert line == f"{AGENT}={self.NEW}"
+        assert self.judged(listing, line, **holdings)[0] is Fate.STAYS
+
+    def test_it_can_then_take_its_new_name(self, listing):
+        assert self.judged(listing, self.NEW, {"hostname": AGENT, "ip": self.NEW}) == (Fate.STAYS, [])
