@@ -26,6 +26,8 @@ HOSTS = "local hosts"
 ANSIBLE = "ansible-core"
 IPV6 = "IPv6 on loopback"
 NO_FIREWALL = "a machine without ufw and firewalld"
+SQUID = "/usr/sbin/squid"
+"""Not on the PATH of an ordinary account."""
 
 OF_TESTS = {
     "cluster/": (HOSTS,),
@@ -47,8 +49,8 @@ OF_TESTS = {
     "integration/test_nested.py::test_it_is_*its_parent": (HOSTS,),
     "integration/test_offline_apt": ("apt-get", "gpg"),
     "integration/test_persistent_volume.py::test_a_pod": (HOSTS,),
-    "integration/test_proxy_ca.py::test_downloads": (ROOT, "squid"),
-    "integration/test_proxy_trial": ("tinyproxy", "curl", "git", "strace"),
+    "integration/test_proxy_ca.py::test_downloads": (ROOT, SQUID),
+    "integration/test_proxy_trial": (SQUID, "tinyproxy", "curl", "git", "strace"),
     "integration/test_pymesos": ("gcc", f"{sysconfig.get_path('include')}/Python.h"),
     "integration/test_task_processes.py::*its_secrets": (HOSTS,),
     "integration/test_task_user": (HOSTS,),

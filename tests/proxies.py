@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import BinaryIO
 
 from mesosctl.model import ProxyUrl
+from tests import needs
 from tests.ports import free_port
 from tests.waiting import wait_for_port
 
@@ -90,7 +91,7 @@ def squid(address: str = "127.0.0.1") -> Iterator[Squid]:
         if os.geteuid() == 0:  # only then does Squid switch to its own user
             for path in (folder, *folder.iterdir()):
                 shutil.chown(path, "proxy")
-        with _running(["squid", "-N", "-n", f"test{port}", "-f", f"{folder}/squid.conf"], address, tls_port):
+        with _running([needs.SQUID, "-N", "-n", f"test{port}", "-f", f"{folder}/squid.conf"], address, tls_port):
             yield Squid(
                 ProxyUrl("http", address, port), ProxyUrl("https", address, tls_port), ca, folder / "access.log"
             )

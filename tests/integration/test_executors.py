@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import base64
+import getpass
 import json
+import os
 import signal
 import urllib.request
 from collections.abc import Iterator
@@ -421,11 +423,12 @@ def test_a_task_on_a_terminal(site: tuple[FakeMaster, AgentProcess]) -> None:
     agent.log.parent.chmod(0o755)
     tty = TTYInfo(window_size=TTYInfo.WindowSize(rows=20, columns=30))
     container = ContainerInfo(type=ContainerInfo.Type.MESOS, tty_info=tty)
-    command = CommandInfo(value=ON_A_TERMINAL, user="nobody")
+    user = "nobody" if os.geteuid() == 0 else getpass.getuser()
+    command = CommandInfo(value=ON_A_TERMINAL, user=user)
     master.run("typed", command, container=container)
     master.states_until("RUNNING", "typed")
     written = agent.sandbox("typed") / "stdout"
-    eventually(lambda: written.read_bytes().endswith(b"nobody\r\n20 30\r\ntrouble\r\n"))
+    eventually(lambda: written.read_bytes().endswith(f"{user}\r\n20 30\r\ntrouble\r\n".encode()))
     wait_for_processes("sleep 98813")
     wait_for_processes("sleep 98814")
     kill(master, "typed")

@@ -151,6 +151,7 @@ def test_wget2_gets_settings_that_it_ignores_in_the_login_shell() -> None:
     assert settings(without) == {**addresses, **login, "no-proxy": no_proxy.for_environment(without)}
 
 
+@pytest.mark.needs("systemd-analyze")
 def test_docker_drop_in_is_read_by_systemd(tmp_path: Path) -> None:
     drop_in = resources(cluster())["file /etc/systemd/system/docker.service.d/http-proxy.conf"]
     assert isinstance(drop_in, File)
