@@ -11,6 +11,7 @@ from contextlib import ExitStack, contextmanager
 import pytest
 
 from mesosctl import lab
+from mesosctl.cli import COLLECT_AFTER
 from mesosctl.lab import ImageKind, Lab, Release
 from tests import bystanders, needs, slow_parts
 
@@ -49,6 +50,7 @@ def pytest_configure(config: pytest.Config) -> None:
     if config.args_source is pytest.Config.ArgsSource.TESTPATHS and not config.option.markexpr:
         config.option.markexpr = "not needs and not slow"  # a bare `pytest` is `make unit`
     _stop_ignoring_signals()
+    gc.set_threshold(COLLECT_AFTER)  # as it would be anyway once a test has run a command
 
 
 def _stop_ignoring_signals() -> None:
@@ -70,16 +72,22 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 
 def pytest_collection_finish() -> None:
-    """The collected tests and their modules live to the end, so the garbage collector need not look at them again."""
-    gc.collect()
-    gc.freeze()
+    _set_survivors_aside()
 
 
-def pytest_sessionfinish() -> None:
-    """Spare pytest's last collection of garbage the work of looking at everything that the tests left behind.
+@pytest.fixture(scope="module", autouse=True)
+def _cheap_garbage_collection() -> Iterator[None]:
+    yield
+    _set_survivors_aside()
 
-    pytest-xdist interrupts a worker that takes five seconds to end, which prints a traceback after a passing run.
+
+def _set_survivors_aside() -> None:
+    """What is alive between modules, such as cached syntax trees, lives to the end. Spare the collector looking at it.
+
+    Otherwise each full collection takes seconds on a busy machine. pytest ends with one, and pytest-xdist interrupts a
+    worker that takes five seconds to end, which prints a traceback after a passing run.
     """
+    gc.collect()
     gc.freeze()
 
 

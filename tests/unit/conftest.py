@@ -1,12 +1,14 @@
-"""Unit tests reach nothing but this machine, whatever addresses their inventories have. Their keystores are cheap."""
+"""Unit tests reach nothing but this machine, whatever their inventories say, and avoid what is slow by design."""
 
 import errno
+import os
 import socket
 from ipaddress import ip_address
 
 import pytest
 from cryptography.hazmat.primitives.serialization import PrivateFormat, pkcs12
 
+from mesosctl.operations.backup import sealed
 from tests.unit.cli.command_line import cli, document
 
 __all__ = ["cli", "document"]  # fixtures
@@ -48,4 +50,28 @@ def cheap_keystores():
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(pkcs12, "serialize_key_and_certificates", in_one_round)
+        yield
+
+
+@pytest.fixture(autouse=True, scope="package")
+def no_waiting_for_the_disk():
+    """No unit test cuts the power. A call with a closed file still fails."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(os, "fsync", os.fstat)
+        yield
+
+
+@pytest.fixture(autouse=True, scope="package")
+def each_passphrase_is_stretched_once():
+    """That takes half a second, and tests open the same backup many times."""
+    derive, derived = sealed._keys, {}
+
+    def remembered(passphrase, salt):
+        inputs = (passphrase.reveal(), salt, sealed.COST)
+        if inputs not in derived:
+            derived[inputs] = derive(passphrase, salt)
+        return derived[inputs]
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(sealed, "_keys", remembered)
         yield
