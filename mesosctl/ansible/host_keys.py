@@ -15,7 +15,7 @@ from mesosctl.engine.scripts import TELL
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.program import assemble
-from mesosctl.tasks.ssh_keys import KNOWN_HOSTS, known_names
+from mesosctl.tasks.ssh_client import KNOWN_HOSTS
 
 PREFERRED = ("ssh-ed25519", "ecdsa-sha2-nistp256", "ecdsa-sha2-nistp384", "ecdsa-sha2-nistp521", "ssh-rsa")
 """The order in which mesosctl asks for keys, so that `hosts trust` later stores the same one."""
@@ -45,10 +45,15 @@ def completed(cluster: Cluster, read: Mapping[str, str], execute: Execute) -> Cl
     def keys_of(host: Host) -> tuple[str, ...]:
         if key := read.get(host.name):
             return (key,)
-        return tuple(key for names, key in known if names == known_names(host))
+        return tuple(key for names, key in known if {host.name, host.address} & _without_ports(names))
 
     hosts = tuple(host if host.host_keys else replace(host, host_keys=keys_of(host)) for host in cluster.hosts)
     return replace(cluster, hosts=hosts)
+
+
+def _without_ports(names: str) -> set[str]:
+    """The names in the first field of a line of the known hosts: `a,b` or `[a]:2222,[b]:2222`."""
+    return {name.removeprefix("[").partition("]")[0] for name in names.split(",")}
 
 
 def _ask(body: str, execute: Execute) -> PrintedValues:

@@ -8,11 +8,8 @@ from collections.abc import Mapping
 from dataclasses import field
 
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.model import Cluster, Host, Role, Secret
+from mesosctl.model import NODE_KEY, Cluster, Host, Role, Secret
 from mesosctl.support.frozen import frozen
-
-NODE_KEY = ".ssh/id_ed25519_mesosctl"
-"""The private half of the nodes' key on a master, below root's home."""
 
 
 @frozen(kw_only=True)
@@ -21,6 +18,10 @@ class SshFacts:
 
     login: str = ""
     """The user who logged in and used sudo, "" for root."""
+    port: int | None = None
+    """The port on which sshd listens; `ssh.port` if that is one of several. None if the login did not come by SSH."""
+    has_client_drop_ins: bool = True
+    """On a master: the system's ssh_config includes the files of ssh_config.d."""
     authorized_keys: Mapping[str, str] = field(default_factory=dict)
     """The file from which sshd reads each user's keys; `none` if it reads none."""
     operator_keys: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
@@ -37,6 +38,7 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
     content = f"{private.reveal().strip()}\n" if private else ""
     return {
         "ssh_users": " ".join(dict.fromkeys(("root", host.ssh.user))),
+        "ssh_port": str(host.ssh.port),
         "node_key": NODE_KEY if host.has(Role.MASTER) else "",
         "node_key_sum": hashlib.sha256(content.encode()).hexdigest(),
     }
@@ -47,9 +49,11 @@ def read(answer: PrintedValues) -> SshFacts:
     operators: dict[str, tuple[str, ...]] = {}
     for user, key in answer.pairs("operator_key"):
         operators[user] = (*operators.get(user, ()), key)
-    node_key = answer.first("node_key")
+    node_key, port = answer.first("node_key"), answer.first("ssh_port")
     return SshFacts(
         login=answer.first("login"),
+        port=int(port) if port.isdigit() else None,
+        has_client_drop_ins=not answer.first("no_client_drop_ins"),
         authorized_keys=dict(answer.pairs("authorized_keys")),
         operator_keys=operators,
         has_node_key=bool(node_key),

@@ -3,18 +3,23 @@
 from __future__ import annotations
 
 from mesosctl.engine.run import Run
+from mesosctl.model import Cluster
 from mesosctl.model.places import is_ip
-from mesosctl.tasks.addresses import placed
+from mesosctl.tasks.settle import located
 
 
 def gather_deeply(run: Run, *, prerequisites: bool = True) -> None:
-    """Fill the run's facts. Afterwards its cluster has the hosts' present addresses."""
+    """Fill the run's facts. Afterwards its cluster has the hosts' present addresses and SSH ports."""
     if not all(is_ip(host.ip) for host in run.hosts):
         run.gather()  # an alias would mean nothing to the other hosts
-        run.continue_with(placed(run.cluster, run.facts))
+        run.continue_with(located(run.cluster, run.facts))
 
     run.gather(deep=True, prerequisites=prerequisites)
     tried = run.cluster
-    run.continue_with(placed(run.cluster, run.facts))
-    if [host.address for host in tried.hosts] != [host.address for host in run.cluster.hosts]:
+    run.continue_with(located(run.cluster, run.facts))
+    if _targets(tried) != _targets(run.cluster):
         run.gather(deep=True, prerequisites=prerequisites)
+
+
+def _targets(cluster: Cluster) -> list[tuple[str, int]]:
+    return [(host.address, host.sshd_port) for host in cluster.hosts]

@@ -35,7 +35,11 @@ SSH = Section(
     model.Ssh,
     "How to reach the hosts and become root on them. A host's own `ssh` wins, key by key.",
     Key("user", form.LOGIN, "Login name.", common=True),
-    Key("port", form.PORT, "Port of sshd."),
+    Key(
+        "port",
+        form.PORT,
+        "Port at which the control machine reaches sshd. The hosts reach each other at the port that sshd listens on.",
+    ),
     Key(
         "address",
         form.SSH_ADDRESS,

@@ -178,6 +178,13 @@ class Host:
     """Whether the cluster has names."""
     left_out: frozenset[Role] = frozenset()
     """Roles that it would have by default, but that its system does not support."""
+    learned_ssh_port: int | None = None
+    """The port of its sshd, if that is not `ssh.port`: ~/.ssh/config names another, or `ssh.port` is forwarded."""
+
+    @property
+    def sshd_port(self) -> int:
+        """The port at which the other hosts reach its sshd."""
+        return self.learned_ssh_port or self.ssh.port
 
     @property
     def entry(self) -> str:
@@ -530,6 +537,12 @@ class SharedLogin:
     """Whether masters accept it; None: each of them as it does now."""
     agents: frozenset[str] = frozenset()
     """The hosts that have to use it for now."""
+
+
+NODE_KEY = ".ssh/id_ed25519_mesosctl"
+"""The private half of the nodes' key on a master, below root's home."""
+SCRIPTS_SSH_CONFIG = ".ssh/config_mesosctl"
+"""The client configuration of the start scripts, next to it."""
 
 
 @frozen(kw_only=True)

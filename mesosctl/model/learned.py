@@ -24,9 +24,12 @@ def applied(cluster: Cluster, learned: Learned) -> Cluster:
     cluster = replace(cluster, hosts=at_places(cluster.hosts, learned.places))
     ids = _ids_by_address(cluster, learned.zookeeper) if cluster.origins.has_lists else {}
     reasons = {(item.address, item.role): item.reason for item in learned.unsupported}
+    ssh_ports = dict(learned.ssh_ports)
     hosts = []
     left_out: dict[tuple[Role, str], list[str]] = {}
     for host in cluster.hosts:
+        if host.learned_ssh_port != ssh_ports.get(host.name):
+            host = replace(host, learned_ssh_port=ssh_ports.get(host.name))
         roles = [role for role in optional_roles(cluster, host) if (host.entry, role) in reasons]
         for role in roles:
             left_out.setdefault((role, reasons[host.entry, role]), []).append(host.name)
@@ -110,6 +113,7 @@ def read(state: ClusterState) -> Learned:
             zookeeper=ZooKeeperIds(servers=servers, retired=tuple(map(int, stored["retired_ids"]))),
             unsupported=tuple(Unsupported(*map(str, item)) for item in stored["unsupported"]),
             places=tuple(map(_place, stored.get("places", ()))),
+            ssh_ports=tuple((str(name), int(port)) for name, port in stored.get("ssh_ports", ())),
         )
     except (ValueError, KeyError, TypeError, AttributeError):
         return Learned()
@@ -133,4 +137,6 @@ def as_text(learned: Learned) -> str:
     stored = {"zookeeper_ids": dict(ids.servers), "retired_ids": ids.retired, "unsupported": learned.unsupported}
     if learned.places:
         stored["places"] = [asdict(place) for place in learned.places]
+    if learned.ssh_ports:
+        stored["ssh_ports"] = learned.ssh_ports
     return json.dumps(stored, indent=2) + "\n"

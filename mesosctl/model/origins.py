@@ -45,6 +45,8 @@ class Learned:
     zookeeper: ZooKeeperIds = ZooKeeperIds()
     unsupported: tuple[Unsupported, ...] = ()
     places: tuple[Place, ...] = ()
+    ssh_ports: tuple[tuple[str, int], ...] = ()
+    """The name of each host whose sshd does not listen on its `ssh.port`, with the port on which it does."""
 
 
 @frozen(kw_only=True)

@@ -147,7 +147,7 @@ def is_port(text: str) -> bool:
 
 def listening(cluster: Cluster, host: Host) -> Iterator[Port]:
     """The ports on which a host will listen, including sshd's, which the guide's start scripts use between nodes."""
-    yield Port(host.ssh.port, "sshd", path=("ssh", "port"), program="sshd", callers=frozenset({Role.MASTER}))
+    yield Port(host.sshd_port, "sshd", path=("ssh", "port"), program="sshd", callers=frozenset({Role.MASTER}))
     for role in filter(host.has, Role):
         yield from of_role(cluster, role)
     if cluster.with_role(Role.MONITORING):

@@ -21,10 +21,25 @@ _OLD_SYSTEM = "that needs systemd and HAProxy 2.4 (Debian 12, Ubuntu 22.04, RHEL
 
 def settled(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     """The cluster as these facts complete it. For hosts without facts, what was learned before still holds."""
-    cluster = placed(cluster, facts)
+    cluster = located(cluster, facts)
     unsupported = tuple(item for host in cluster.hosts for item in _unsupported(cluster, host, facts.get(host.name)))
     known = replace(cluster.origins.learned, zookeeper=ids.given_out(cluster, facts), unsupported=unsupported)
     return learned.applied(cluster, known)
+
+
+def located(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
+    """The cluster with the addresses and SSH ports at which its hosts reach each other."""
+    cluster = placed(cluster, facts)
+    known = replace(cluster.origins.learned, ssh_ports=tuple(sorted(_ssh_ports(cluster, facts))))
+    return cluster if known == cluster.origins.learned else learned.applied(cluster, known)
+
+
+def _ssh_ports(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[str, int]]:
+    for host in cluster.hosts:
+        reported = facts[host.name].ssh.port if host.name in facts else None
+        port = reported or host.sshd_port
+        if port != host.ssh.port:
+            yield host.name, port
 
 
 def _unsupported(cluster: Cluster, host: Host, facts: Facts | None) -> Iterator[Unsupported]:

@@ -2,8 +2,8 @@
 
 Every operator has their own key, and a host accepts the keys of all of them. There is one nodes' key. Only the masters
 have its private half, because the start scripts run there. Host keys come from the inventory into the system's known
-hosts, so that nothing has to be trusted on first use. Formats: sshd(8) "AUTHORIZED_KEYS FILE FORMAT" and
-"SSH_KNOWN_HOSTS FILE FORMAT", ssh_config(5).
+hosts, so that nothing has to be trusted on first use. `ssh_client` has the masters' client configuration. Formats:
+sshd(8) "AUTHORIZED_KEYS FILE FORMAT" and "SSH_KNOWN_HOSTS FILE FORMAT".
 """
 
 from __future__ import annotations
@@ -13,18 +13,16 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from mesosctl.facts import Facts
-from mesosctl.facts.ssh import NODE_KEY
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import Block, Command, Directory, File, FileReverted, Resource
+from mesosctl.tasks import ssh_client
 from mesosctl.tasks.common import User, is_address, root, user_of
+from mesosctl.tasks.ssh_client import KNOWN_HOSTS, node_key_path
 from mesosctl.templates import render
 from mesosctl.templates.filters import environment_file, sh
 
 TITLE = "SSH"
-
-KNOWN_HOSTS = "/etc/ssh/ssh_known_hosts"
-SSH_PORT = 22
 
 
 class KnownHost(NamedTuple):
@@ -38,22 +36,6 @@ class KnownHostsFile(NamedTuple):
     entries: tuple[KnownHost, ...]
 
 
-class Node(NamedTuple):
-    name: str
-    address: str
-    port: int
-
-
-class ClientConfig(NamedTuple):
-    key: str
-    nodes: tuple[Node, ...]
-
-
-def node_key_path(facts: Facts) -> str:
-    """The path of the nodes' private key on a master."""
-    return f"{root(facts).home}/{NODE_KEY}"
-
-
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     keys, superuser = cluster.keys, root(facts)
     login = user_of(facts, facts.ssh.login or host.ssh.user)
@@ -65,9 +47,10 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     desired += _authorized(login, "operator", operators, facts)
     known_hosts = Block(path=KNOWN_HOSTS, name="nodes", content=_known_hosts(cluster))
     if keys.leaves_node_key:
-        return [*desired, known_hosts]
+        return [*desired, known_hosts, *ssh_client.resources(cluster, host, facts, has_key=facts.ssh.has_node_key)]
     of_nodes = _authorized(superuser, "nodes", _node_keys(cluster), facts)
-    return [*desired, *of_nodes, known_hosts, *_private_half(cluster, host, facts)]
+    client = ssh_client.resources(cluster, host, facts, has_key=bool(keys.node_private))
+    return [*desired, *of_nodes, known_hosts, _private_half(cluster, host, facts), *client]
 
 
 def operator_keys(present: Iterable[str], own: str, replaced: str) -> str:
@@ -135,32 +118,22 @@ def _authorized(user: User, name: str, keys: str, facts: Facts) -> list[Resource
     return [*unread, Block(path=path, name=name, content=content, mode=mode, owner=owner, group=group)]
 
 
-def _private_half(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _private_half(cluster: Cluster, host: Host, facts: Facts) -> Resource:
     path, secret = node_key_path(facts), cluster.keys.node_private
-    config = f"{root(facts).home}/.ssh/config"
     if not secret or not host.has(Role.MASTER):
-        return [FileReverted(path=path), Block(path=config, name="nodes", content="")]
-    return [
-        File(path=path, content=f"{secret.reveal().strip()}\n", mode="0600", secret=True),
-        Block(path=config, name="nodes", content=_client_config(cluster, path), mode="0600"),
-    ]
-
-
-@once_per_cluster
-def _client_config(cluster: Cluster, key: str) -> str:
-    nodes = tuple(Node(node.name, node.address, node.ssh.port) for node in cluster.hosts)
-    return render("root/dot-ssh/config", ClientConfig(key, nodes))
+        return FileReverted(path=path)
+    return File(path=path, content=f"{secret.reveal().strip()}\n", mode="0600", secret=True)
 
 
 @once_per_cluster
 def _known_hosts(cluster: Cluster) -> str:
-    entries = tuple(KnownHost(known_names(host), key) for host in cluster.hosts for key in host.host_keys)
+    entries = tuple(KnownHost(_known_names(host), key) for host in cluster.hosts for key in host.host_keys)
     return render("etc/ssh/ssh_known_hosts", KnownHostsFile(entries)) if entries else ""
 
 
-def known_names(host: Host) -> str:
+def _known_names(host: Host) -> str:
     """The first field of a host's line in the known hosts."""
-    names = dict.fromkeys([host.name, host.address])
-    if host.ssh.port == SSH_PORT:
+    names = ssh_client.names_among_peers(host)
+    if host.sshd_port == ssh_client.USUAL_PORT:
         return ",".join(names)
-    return ",".join(f"[{name}]:{host.ssh.port}" for name in names)
+    return ",".join(f"[{name}]:{host.sshd_port}" for name in names)

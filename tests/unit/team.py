@@ -11,6 +11,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from mesosctl import model
 from mesosctl.cli import main
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.facts import identity, record, ssh
@@ -31,7 +32,7 @@ from tests.unit.fake_hosts import FakeHosts
 
 CONF = "/usr/local/etc/mesos"
 KEYSTORE = "/usr/local/marathon/conf/keystore.p12"
-NODE_KEY = f"/root/{ssh.NODE_KEY}"
+NODE_KEY = f"/root/{model.NODE_KEY}"
 OPERATORS = "/root/.ssh/authorized_keys operator"
 SERVERS = ("s1", "s2", "s3")
 _PRINTED = re.compile(r"printf (?:'%s\\n'|%s) (.*?)(?: \| base64 -d)? >(\S+)\.new ")

@@ -215,7 +215,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
 
 def _knocks(cluster: Cluster, lost: Sequence[Host]) -> str:
     ports = (cluster.zookeeper.client_port, cluster.zookeeper.election_port, cluster.mesos.master.port)
-    lines = (f"{host.name} {host.address} {port}" for host in lost for port in (host.ssh.port, *ports))
+    lines = (f"{host.name} {host.address} {port}" for host in lost for port in (host.sshd_port, *ports))
     return script("operations/recovery/recover_quorum.sh", {"knocks": "\n".join(lines)})
 
 

@@ -26,7 +26,7 @@ from mesosctl.operations.agents import agent_changes
 from mesosctl.operations.upgrade.package_versions import SOFTWARE, HostPackages, Versions, look, turn
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, File, FileReverted, Packages, Resource, Service
-from mesosctl.tasks import Effect, Stage, components, former_version
+from mesosctl.tasks import Effect, Stage, components, former_version, ssh_client
 from mesosctl.tasks.mesos.package import CURRENT, bundled_release, links
 from mesosctl.tasks.mesos.python import runs_mesos
 from mesosctl.tasks.mesos.releases import FORMER_LINK, outdated
@@ -105,13 +105,18 @@ def upgrade_steps(versions: Versions) -> list[Step]:
         declared = tasks.resources_of(SOFTWARE, cluster, host, facts)
         return [item for item in declared if not (isinstance(item, Packages) and item.notify)]
 
+    def configuration(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+        # The start scripts' settings name these files. A rollback leaves them, because they work with every version.
+        of_ssh = ssh_client.resources(cluster, host, facts, has_key=facts.ssh.has_node_key)
+        return [*of_ssh, *tasks.resources_of(tasks.stage("configure"), cluster, host, facts)]
+
     def service(stage: Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         return [*turn(stage.name, cluster, host, facts, versions), *_patiently(stage, cluster, host, facts)]
 
     return [
         keep_step(versions),
         Step(SOFTWARE, software),
-        Step(tasks.stage("configure"), partial(tasks.resources_of, tasks.stage("configure"))),
+        Step(tasks.stage("configure"), configuration),
         *(Step(stage, partial(service, stage)) for stage in SERVICES),
     ]
 

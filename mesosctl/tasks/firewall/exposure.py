@@ -42,7 +42,7 @@ def exposures(cluster: Cluster, host: Host, facts: Facts) -> Iterator[ExposedPor
     gaps = [gap for zone in zones for gap in _gaps_of_zone(zone, facts.firewall)]
     gaps += _gaps_of_rules(facts.firewall, zones)
     for port in ports.incoming(cluster, host):
-        if port.number == host.ssh.port or rules.is_public(cluster, host, port):
+        if port.number == host.sshd_port or rules.is_public(cluster, host, port):
             continue
         if gap := next((gap for gap in gaps if gap.includes(port)), None):
             yield ExposedPort(port, gap)

@@ -13,13 +13,13 @@ from pathlib import PurePosixPath
 from typing import NamedTuple
 
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster, DiskType, Hardening, Host, Role, TaskLimits
+from mesosctl.model import NODE_KEY, SCRIPTS_SSH_CONFIG, Cluster, DiskType, Hardening, Host, Role, TaskLimits
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Capability, MesosTarball
 from mesosctl.resources.types import Directory, File, FileReverted, Resource
 from mesosctl.settings.references import holds_secret
 from mesosctl.tasks import runtime_programs
-from mesosctl.tasks.common import agent_hostname, endpoint, is_address, zookeeper_logins, zookeeper_url
+from mesosctl.tasks.common import agent_hostname, endpoint, is_address, root, zookeeper_logins, zookeeper_url
 from mesosctl.tasks.common import configuration_directory as configuration_directory
 from mesosctl.tasks.mesos import (
     agent_identity,
@@ -32,7 +32,6 @@ from mesosctl.tasks.mesos import (
     task_user,
 )
 from mesosctl.tasks.mesos import security as mesos_security
-from mesosctl.tasks.ssh_keys import node_key_path
 from mesosctl.templates import render
 
 TITLE = "Mesos"
@@ -108,6 +107,7 @@ class Deploy(NamedTuple):
     """Settings with which the start scripts reach the nodes."""
 
     key: str
+    ssh_config: str
 
 
 class Nodes(NamedTuple):
@@ -311,7 +311,9 @@ def _wanted(cluster: Cluster, host: Host, facts: Facts) -> dict[str, Configurati
     files: dict[str, ConfigurationFile | None] = dict.fromkeys(FILES)
     if host.has(Role.MASTER):
         files["mesos-master-env.sh"] = _environment("mesos-master", master_flags(cluster, host))
-        files["mesos-deploy-env.sh"] = _text("mesos-deploy-env.sh", Deploy(node_key_path(facts)))
+        home = root(facts).home
+        deploy = Deploy(key=f"{home}/{NODE_KEY}", ssh_config=f"{home}/{SCRIPTS_SSH_CONFIG}")
+        files["mesos-deploy-env.sh"] = _text("mesos-deploy-env.sh", deploy)
         files["masters"] = _nodes(cluster, Role.MASTER)
         files["agents"] = files["slaves"] = _nodes(cluster, Role.AGENT)
     if host.has(Role.AGENT):

@@ -44,7 +44,17 @@ NOT_DECLARED = {
         "secret_keys",
     },
     "Clusterd": {"repository"},
-    "Host": {"has_pinned_keys", "name", "place", "certificate", "key", "with_names", "left_out", "origins"},
+    "Host": {
+        "has_pinned_keys",
+        "name",
+        "place",
+        "certificate",
+        "key",
+        "with_names",
+        "left_out",
+        "learned_ssh_port",
+        "origins",
+    },
     "Mail": {"sender"},
     "Zookeeper": {"other_logins", "tls_phase"},
 }
