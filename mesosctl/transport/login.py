@@ -2,7 +2,8 @@
 
 Order: the host's own key, the agent's keys, the cluster's key, the user's default keys, the password. Among the middle
 three, a key that another host has accepted goes first, so that an agent full of keys costs one attempt per host, not
-many (servers disconnect after six).
+many (servers disconnect after six). No key is offered twice. On a master, the nodes' key is the last one, if it opens a
+shell.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ import os
 import socket
 import threading
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -29,12 +31,13 @@ from paramiko import (
 from paramiko.agent import AgentSSH
 from paramiko.pkey import PublicBlob
 
-from mesosctl.model import Secret
+from mesosctl.model import NODE_KEY, Secret
 from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
 from mesosctl.transport.algorithms import CERTIFICATE
 from mesosctl.transport.endpoint import DEFAULT_KEYS, SshEndpoint, SshIdentity
 from mesosctl.transport.host_keys import parse_key
+from mesosctl.transport.own_login import is_this_machine, own_login_advice
 from mesosctl.transport.prompts import Purpose, Question, current_prompts
 from mesosctl.transport.session import SshProtocol
 from mesosctl.transport.ssh_config import NO_AGENT
@@ -52,6 +55,7 @@ OTHER_USER = (
     "correct ssh.key or ssh.password in the inventory. If the host forbids root logins (PermitRootLogin), set ssh.user "
     "to another user, and ssh.sudo: true"
 )
+TOO_MANY_KEYS = "set ssh.key to the right key, because the server allows few attempts (MaxAuthTries)"
 
 
 class LockedKey(Exception):
@@ -66,6 +70,8 @@ class LoginRefused(TransportError):
     """A server has accepted nothing that was tried. The attributes say what else it might accept."""
 
     takes_password = False
+    is_cut_short = False
+    """The server hung up over the number of keys, before the password had its turn."""
     encrypted_keys: Sequence[Path] = ()
 
 
@@ -104,6 +110,11 @@ class Candidate:
     label: str
     key: PKey
 
+    @property
+    def blob(self) -> bytes:
+        """What the server gets to see: the certificate if there is one, or else the public key."""
+        return self.key.public_blob.key_blob if self.key.public_blob else self.key.asbytes()
+
 
 @frozen()
 class Certificate:
@@ -126,8 +137,9 @@ class Certificate:
 class Keyring:
     """The private keys of a run. Each file is read once, whatever the number of hosts; shared by all threads."""
 
-    def __init__(self, cluster_key: Path) -> None:
+    def __init__(self, cluster_key: Path, *, may_use_node_key: bool = False) -> None:
         self._cluster_key = cluster_key
+        self._may_use_node_key = may_use_node_key
         self._lock = threading.Lock()
         self._files: dict[Path, PKey | LockedKey | None] = {}
         self._encrypted: set[Path] = set()
@@ -172,10 +184,16 @@ class Keyring:
         own = list(self._own(endpoint, problems))
         for candidate in own:
             yield from _certified(candidate, certificates)
-        tried = {candidate.key.asbytes() for candidate in own}
-        shared = [candidate for candidate in self._shared(endpoint, problems) if candidate.key.asbytes() not in tried]
+
+        # The SSH agent may hold the nodes' key too. If that is restricted, sshd would accept it and give no shell.
+        of_nodes = self._node_key()
+        named = {candidate.key.asbytes() for candidate in (*own, *of_nodes)}
+        shared = [candidate for candidate in self._shared(endpoint, problems) if candidate.key.asbytes() not in named]
         for candidate in sorted(shared, key=lambda candidate: candidate.key.asbytes() != self._favourite):
             yield from _certified(candidate, certificates)
+
+        if self._may_use_node_key and endpoint.user == "root":
+            yield from of_nodes
 
     def accepted(self, key: PKey) -> None:
         """Remember that a host accepted this key."""
@@ -218,6 +236,15 @@ class Keyring:
                 continue
             if loaded is not None:
                 yield Candidate(f"key {path}", loaded)
+
+    def _node_key(self) -> list[Candidate]:
+        """The nodes' key, if this runs as root on a master."""
+        path = Path("~", NODE_KEY).expanduser()
+        try:
+            key = self.load(SshIdentity(path))
+        except LockedKey:
+            return []
+        return [Candidate(f"key {path}", key)] if key else []
 
     def _agent_keys(self, endpoint: SshEndpoint, problems: list[str]) -> tuple[PKey, ...]:
         path = os.environ.get("SSH_AUTH_SOCK", "") if endpoint.agent is None else str(endpoint.agent)
@@ -335,85 +362,136 @@ def _read_key(path: Path, passphrase: str) -> PKey | None:
 
 
 @dataclass
+class LoginHistory:
+    """What one server has answered so far. A login may take several connections, and each allows few attempts."""
+
+    tried: list[str] = field(default_factory=list)
+    refused_keys: set[bytes] = field(default_factory=set)
+    methods: tuple[str, ...] = ()
+    """Those that the server allows; empty if it has not said so."""
+    needs_key_and_password: bool = False
+    farewell: str = ""
+    """Why the server hung up, if it did."""
+
+    @property
+    def takes_password(self) -> bool:
+        return not {"password", "keyboard-interactive"}.isdisjoint(self.methods)
+
+    def note(self, label: str) -> None:
+        if label not in self.tried:
+            self.tried.append(label)
+
+
+@dataclass
 class SshLogin:
-    """Logs in, as Paramiko's AuthStrategy."""
+    """Logs in on one connection, as Paramiko's AuthStrategy."""
 
     endpoint: SshEndpoint
     keyring: Keyring
+    history: LoginHistory
     typed_password: str = ""
-    tried: list[str] = field(default_factory=list)
     problems: list[str] = field(default_factory=list)
 
     def authenticate(self, transport: SshProtocol) -> Any:
         """Log in, or raise TransportError with the cause authentication or passphrase."""
+        if self.history.farewell:
+            self._ask_for_methods(transport)
+        steps = [self._with_password] if self._is_turn_of_password() else [self._with_keys, self._with_password]
         try:
-            if self._with_keys(transport) or self._with_password(transport):
+            if transport.is_authenticated() or any(step(transport) for step in steps):
                 return []
         except AuthenticationException as error:
             if "timeout" in str(error).lower():
                 raise
         raise self._refusal(transport)
 
+    @property
+    def _password(self) -> str:
+        return self.typed_password or value_of(self.endpoint.password)
+
+    def _is_turn_of_password(self) -> bool:
+        """Whether keys had an earlier connection, and a password is enough. More keys could use up its attempts."""
+        history = self.history
+        is_new = bool(self.typed_password) or (bool(self._password) and "password" not in history.tried)
+        return is_new and history.takes_password and not history.needs_key_and_password
+
     def _with_keys(self, transport: SshProtocol) -> bool:
         """Whether a key was enough to log in. The server may accept one and still want a password."""
         for candidate in self.keyring.candidates(self.endpoint, self.problems):
-            self.tried.append(candidate.label)
+            if candidate.blob in self.history.refused_keys:
+                continue
+            self.history.note(candidate.label)
             try:
                 further_methods = transport.auth_publickey(self.endpoint.user, candidate.key)
             except BadAuthenticationType:
                 return False
             except AuthenticationException as error:
+                self.history.refused_keys.add(candidate.blob)
                 if not transport.is_active():
                     raise
                 if "agree on a pubkey algorithm" in str(error):
                     self.problems.append(f"{candidate.label} needs SHA-1 signatures, which are no longer accepted")
                 continue
             if further_methods:
+                self.history.needs_key_and_password = True
                 return False
             self.keyring.accepted(candidate.key)
             return True
         return False
 
     def _with_password(self, transport: SshProtocol) -> bool:
-        password = self.typed_password or value_of(self.endpoint.password)
-        if not password:
+        if not self._password:
             if self.endpoint.password:
                 self.problems.append(f"ssh.password ({self.endpoint.password.reference}) has no value")
             return False
-        self.tried.append("password")
-        further_methods = transport.auth_password(self.endpoint.user, password)
+        self.history.note("password")
+        further_methods = transport.auth_password(self.endpoint.user, self._password)
         return not further_methods
 
+    def _ask_for_methods(self, transport: SshProtocol) -> None:
+        """Ask only if no refusal has named them: the question counts as a failed attempt unless it is the first."""
+        if transport.is_active() and not (transport.login_methods or self.history.methods):
+            with suppress(SSHException):
+                transport.auth_none(self.endpoint.user)
+        self.history.methods = transport.login_methods or self.history.methods
+
     def _refusal(self, transport: SshProtocol) -> TransportError:
-        allowed: list[str] = []
+        history = self.history
         hung_up = not transport.is_active()
         if hung_up and not transport.farewell:
             return host_refused(self.endpoint, transport.banner)
-        if not hung_up:
-            try:
-                transport.auth_none(self.endpoint.user)
-            except BadAuthenticationType as error:
-                allowed = error.allowed_types
-            except SSHException:
-                pass
+        self._ask_for_methods(transport)
+        history.farewell = transport.farewell or history.farewell
+
+        encrypted = self.keyring.encrypted(self.endpoint) if hung_up or "publickey" in history.methods else []
+        is_cut_short = "too many" in transport.farewell.lower() and "password" not in history.tried
+        fixes = [UNLOCK] if encrypted else []
+        if is_cut_short and not self.endpoint.identities:
+            fixes.append(TOO_MANY_KEYS)
+        if history.takes_password and "password" not in history.tried and not self.endpoint.bastion:
+            fixes.append(GIVE_PASSWORD)
+        if history.tried or not fixes:
+            fixes.append(OTHER_USER if self.endpoint.user == "root" else OTHER_LOGIN)
+        fix = "; or ".join(fixes)
+        if not encrypted and is_this_machine(self.endpoint, transport.host_key):
+            fix = f"{own_login_advice(self.endpoint)}\notherwise, {fix}"
+
+        cause = "passphrase" if encrypted and self.endpoint.identities else "authentication"
+        refusal = LoginRefused(cause, self._what_happened(), host=self.endpoint.host, fix=fix)
+        refusal.takes_password, refusal.encrypted_keys = history.takes_password, encrypted
+        refusal.is_cut_short = is_cut_short
+        return refusal
+
+    def _what_happened(self) -> str:
+        history = self.history
         # Without a needless address the message is the same for all hosts, and is shown once.
         is_evident = (self.endpoint.address, self.endpoint.port) == (self.endpoint.host, 22)
         server = "sshd" if is_evident else f"{self.endpoint.address} port {self.endpoint.port}"
         parts = [f"{server} refused the login of {self.endpoint.user}"]
-        parts.append(f"tried: {', '.join(self.tried)}" if self.tried else "there is no usable key or password")
+        parts.append(f"tried: {', '.join(history.tried)}" if history.tried else "there is no usable key or password")
         parts += self.problems
-        if allowed:
-            parts.append(f"the server allows: {', '.join(allowed)}")
-        if hung_up:
-            parts.append(f"the server disconnected: {transport.farewell}")
-        takes_password = bool({"password", "keyboard-interactive"} & set(allowed))
-        encrypted = self.keyring.encrypted(self.endpoint) if hung_up or "publickey" in allowed else []
-        fixes = [UNLOCK] if encrypted else []
-        if takes_password and "password" not in self.tried and not self.endpoint.bastion:
-            fixes.append(GIVE_PASSWORD)
-        if self.tried or not fixes:
-            fixes.append(OTHER_USER if self.endpoint.user == "root" else OTHER_LOGIN)
-        cause = "passphrase" if encrypted and self.endpoint.identities else "authentication"
-        refusal = LoginRefused(cause, "; ".join(parts), host=self.endpoint.host, fix="; or ".join(fixes))
-        refusal.takes_password, refusal.encrypted_keys = takes_password, encrypted
-        return refusal
+        if history.methods:
+            parts.append(f"the server allows: {', '.join(history.methods)}")
+        if history.farewell:
+            parts.append(f"the server disconnected: {history.farewell}")
+        return "; ".join(parts)

@@ -18,7 +18,7 @@ from contextlib import contextmanager, suppress
 from typing import Any
 
 from paramiko import Channel, ChannelException, Message, SSHException
-from paramiko.common import cMSG_CHANNEL_CLOSE, cMSG_CHANNEL_REQUEST, cMSG_GLOBAL_REQUEST
+from paramiko.common import MSG_USERAUTH_FAILURE, cMSG_CHANNEL_CLOSE, cMSG_CHANNEL_REQUEST, cMSG_GLOBAL_REQUEST
 from paramiko.packet import Packetizer
 
 from mesosctl.transport.algorithms import NegotiatingTransport
@@ -33,6 +33,15 @@ RSA_SIGNATURES = ("rsa-sha2-512", "rsa-sha2-256")
 
 class QuietPacketizer(Packetizer):
     """Leaves the time limit of the handshake to `BufferedSocket`, which needs no timer thread."""
+
+    login_methods: tuple[str, ...] = ()
+    """Those that the server named when it last refused a login (RFC 4252, 5.1). Paramiko does not pass them on."""
+
+    def read_message(self) -> tuple[int, Message]:
+        kind, message = super().read_message()
+        if kind == MSG_USERAUTH_FAILURE:
+            self.login_methods = tuple(Message(message.asbytes()).get_list())
+        return kind, message
 
     def start_handshake(self, timeout: float) -> None: ...
 
@@ -84,6 +93,12 @@ class SshProtocol(NegotiatingTransport):
         # get_banner() returns nothing once the server has disconnected, which is when the banner matters most.
         banner: bytes = getattr(self.auth_handler, "banner", None) or b""
         return banner.decode("utf-8", "replace").strip()
+
+    @property
+    def login_methods(self) -> tuple[str, ...]:
+        """The methods by which the login can continue; empty until the server has refused an attempt."""
+        assert isinstance(self.packetizer, QuietPacketizer)
+        return tuple(filter(None, self.packetizer.login_methods))
 
     def _prefer(self, key_types: list[str]) -> None:
         options = self.get_security_options()

@@ -31,7 +31,7 @@ from mesosctl.transport import Completed, TransportError
 from mesosctl.transport.endpoint import Endpoints, SshEndpoint
 from mesosctl.transport.fabric_connection import FabricConfig, FabricConnection
 from mesosctl.transport.host_keys import HostKey, Stored, TrustedKeys, judge
-from mesosctl.transport.login import Keyring, LoginRefused, OneKey, SshLogin, WithoutClusterKey
+from mesosctl.transport.login import Keyring, LoginHistory, LoginRefused, OneKey, SshLogin, WithoutClusterKey
 from mesosctl.transport.pipe import Pipe
 from mesosctl.transport.prompted_login import log_in
 from mesosctl.transport.prompts import current_prompts
@@ -66,7 +66,7 @@ class SshTransport:
         state = ClusterState(cluster.state_dir)
         self._endpoints = Endpoints(cluster)
         self._trusted = TrustedKeys(state.known_hosts)
-        self._keyring = Keyring(state.operator_key)
+        self._keyring = Keyring(state.operator_key, may_use_node_key=not cluster.hardening.restrict_node_key)
         self._dialler = Connector()
         self._lock = threading.Lock()
         self._wires: set[BufferedSocket] = set()
@@ -121,9 +121,18 @@ class SshTransport:
             wire.close()
 
     def _open(self, endpoint: SshEndpoint, check: HostKeyCheck) -> FabricConnection:
+        history = LoginHistory()
+
         def connect(typed_password: str) -> FabricConnection:
             # A scan for host keys may pass a bastion that is not trusted yet. That one must not get a password.
-            return self._attempt(endpoint, judge if typed_password else check, typed_password)
+            verify = judge if typed_password else check
+            try:
+                return self._attempt(endpoint, verify, history, typed_password)
+            except LoginRefused as refusal:
+                if not refusal.is_cut_short:
+                    raise
+            # Once more, for the password or the remaining keys. The cluster's key may have been the one too many.
+            return self._attempt(endpoint, verify, history, typed_password)
 
         try:
             return log_in(endpoint, connect, self._keyring, self.prompts, lambda: self.interrupted)
@@ -132,9 +141,11 @@ class SshTransport:
                 raise TransportError("interrupted", "interrupted while connecting", host=endpoint.host) from None
             raise
 
-    def _attempt(self, endpoint: SshEndpoint, judge: HostKeyCheck, typed_password: str = "") -> FabricConnection:
+    def _attempt(
+        self, endpoint: SshEndpoint, judge: HostKeyCheck, history: LoginHistory, typed_password: str = ""
+    ) -> FabricConnection:
         stored = self._trusted.stored(endpoint)
-        options: dict[str, Any] = {"auth_strategy": SshLogin(endpoint, self._keyring, typed_password)}
+        options: dict[str, Any] = {"auth_strategy": SshLogin(endpoint, self._keyring, history, typed_password)}
         carried: Carried | None = None
         gateway: FabricConnection | bool = False  # False keeps Fabric from looking for one itself
         if endpoint.jump is not None:
@@ -451,7 +462,7 @@ class OnlyKey(SshTransport):
     def _open(self, endpoint: SshEndpoint, check: HostKeyCheck) -> FabricConnection:
         if endpoint.bastion:
             return super()._open(endpoint, check)
-        return self._attempt(replace(endpoint, password=None), check)
+        return self._attempt(replace(endpoint, password=None), check, LoginHistory())
 
 
 class WithoutOperatorKey(SshTransport):

@@ -45,6 +45,9 @@ SINGLE = frozenset(
 CRITERIA = frozenset({"host", "originalhost", "user", "localuser"})
 """Conditions of `Match` that are decided here, besides `all`."""
 
+OLD_BLOCK = "# BEGIN mesosctl nodes", "# END mesosctl nodes"
+"""Up to 0.5.0, mesosctl named the nodes' key between these lines on a master. That is not the operator's choice."""
+
 NO_AGENT = Path(os.devnull)
 """Stands for `IdentityAgent none`."""
 
@@ -295,10 +298,12 @@ class SshConfiguration:
         """Read a file. Its settings apply only if the block that includes it matches."""
         if depth > MAX_INCLUDES:
             raise Unreadable(f"{file} is included too deeply")
-        conditions = outer
+        conditions, is_ours = outer, False
         for number, text in enumerate(file.read_text(encoding="utf-8").splitlines(), 1):
+            if text in OLD_BLOCK:
+                is_ours = text == OLD_BLOCK[0]
             keyword, value = _split(text)
-            if not keyword:
+            if not keyword or (is_ours and keyword == "identityfile"):
                 continue
             where = f"{file} line {number}"
             try:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import os
+import re
 import shutil
 import signal
 import socket
@@ -19,12 +20,13 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.model import Host, Secret
+from mesosctl.model import NODE_KEY, Hardening, Host, Secret
+from mesosctl.model.state import ClusterState
 from mesosctl.resources.program import assemble
-from mesosctl.transport import TransportError
+from mesosctl.transport import TransportError, own_login
 from mesosctl.transport import session as session_module
 from mesosctl.transport.prompts import asking_at
-from mesosctl.transport.ssh import OnlyKey, SshConnection, SshTransport
+from mesosctl.transport.ssh import OnlyKey, SshConnection, SshTransport, WithoutOperatorKey
 from tests import processes
 from tests.integration.sshd import SSHD, Sshd, etc_locked, make_cluster, make_key, secret, user
 from tests.integration.transports import Open, failure, key, make_sshd, output, refusal, transport
@@ -69,6 +71,33 @@ class TestTypedSecrets:
         with typing("typo", "se cret") as asked:
             assert output(transport(), host) == output(transport(), host) == ["root"]
         assert asked[0] == "Sudo password of mctl-asks@h"
+
+    @pytest.mark.parametrize(("attempts", "connections"), [(6, 2), (4, 2), (3, 3), (1, 3)])
+    def test_keys_do_not_use_up_the_attempts_of_the_password(
+        self,
+        transport: Open,
+        make_sshd: Callable[..., Sshd],
+        users: None,
+        tmp_path: Path,
+        monkeypatch: pytest.MonkeyPatch,
+        attempts: int,
+        connections: int,
+    ) -> None:
+        """Two keys are both in the agent and in ~/.ssh, and the cluster has a third."""
+        server = make_sshd("one", options=f"MaxAuthTries {attempts}\nLogLevel VERBOSE")
+        keys = [make_key(tmp_path / "home/.ssh" / name) for name in ("id_ed25519", "id_ecdsa")]
+        operator_key = ClusterState(tmp_path / "state").operator_key
+        operator_key.parent.mkdir(exist_ok=True)
+        make_key(operator_key)
+        monkeypatch.setenv("SSH_AUTH_SOCK", str(tmp_path / "agent"))
+        host = server.host("h", user="mctl-free")
+
+        with ssh_agent(tmp_path / "agent", *keys), typing("pw"):
+            assert output(transport(), host) == ["mctl-free"]
+
+        refused = re.findall(r"Failed publickey .* port (\d+) .*(SHA256:\S+)", server.log)
+        assert len({fingerprint for _, fingerprint in refused}) == len(refused) > 0
+        assert len(set(re.findall(r"for mctl-free from \S+ port (\d+)", server.log))) <= connections
 
     def test_a_typed_password_proves_no_key(self, transport: Open, sshd: Sshd, users: None, tmp_path: Path) -> None:
         host = sshd.host("h", user="mctl-free")
@@ -183,6 +212,55 @@ class TestLogin:
         assert error.cause == "authentication"
         assert "disconnected" in error.what
 
+    def test_the_password_or_a_later_key_gets_a_second_connection(
+        self, transport: Open, make_sshd: Callable[..., Sshd], key: Path, tmp_path: Path
+    ) -> None:
+        server = make_sshd("one", options="MaxAuthTries 2")
+        for name in ("id_ed25519", "id_ecdsa"):
+            make_key(tmp_path / "home/.ssh" / name)
+        with user("mctl-login", "pw") as name:
+            assert output(transport(), server.host("h", user=name, password=secret("pw"))) == [name]
+        shutil.copy(key, tmp_path / "home/.ssh/id_rsa")
+        assert output(transport(), server.host("h")) == ["root"]
+
+    def test_the_nodes_key_of_a_master_comes_last_and_only_if_it_opens_a_shell(
+        self, transport: Open, make_sshd: Callable[..., Sshd], key: Path, tmp_path: Path
+    ) -> None:
+        """0.5.0 named it in root's ~/.ssh/config."""
+        server, home = make_sshd("one"), tmp_path / "home"
+        node_key, host = make_key(home / NODE_KEY), server.host("h")
+        with (server.folder / "authorized").open("a") as authorized:
+            authorized.write(f'command="echo no shell" {Path(f"{node_key}.pub").read_text()}')
+        block = f"# BEGIN mesosctl nodes\nHost 127.0.0.1\n IdentityFile {node_key}\nHost *\n# END mesosctl nodes\n"
+        (home / ".ssh/config").write_text(block)
+        cluster = make_cluster(tmp_path / "state")
+
+        transport().connect(host).close()
+        for without in (
+            SshTransport(replace(cluster, hardening=Hardening(restrict_node_key=True))),
+            WithoutOperatorKey(cluster),
+        ):
+            assert "there is no usable key" in failure(without, host).what
+
+        shutil.copy(key, home / ".ssh/id_rsa")
+        assert output(transport(), host) == ["root"]
+
+    def test_advice_for_a_login_to_this_machine_works_as_printed(
+        self, transport: Open, make_sshd: Callable[..., Sshd], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    ) -> None:
+        server = make_sshd("one", options=f"AuthorizedKeysFile {tmp_path}/home/.ssh/authorized_keys")
+        host = server.host("h")
+        assert "ssh-keygen" not in failure(transport(), host).fix, "another machine may be behind this port"
+
+        shutil.copy(f"{server.key}.pub", tmp_path / "ssh_host_ed25519_key.pub")
+        monkeypatch.setattr(own_login, "HOST_KEYS", tmp_path)
+        for count in (2, 1):  # the second time, the key exists
+            commands = [line for line in failure(transport(), host).fix.splitlines() if "ssh-keygen" in line]
+            assert len(commands) == count
+            subprocess.run(["sh", "-ec", "\n".join(commands)], check=True, stdin=subprocess.DEVNULL)
+            assert output(transport(), host) == ["root"]
+            (tmp_path / "home/.ssh/authorized_keys").unlink()
+
     def test_alias_of_ssh_config(self, transport: Open, sshd: Sshd, key: Path, tmp_path: Path) -> None:
         (tmp_path / "home/.ssh/config").write_text("Include extra/*\n")
         (tmp_path / "home/.ssh/extra").mkdir()
@@ -257,12 +335,14 @@ class TestOpenSshConfiguration:
     ) -> None:
         """With it, an agent full of keys does not use up the attempts."""
         server = make_sshd("one", options="MaxAuthTries 2")
-        others = [make_key(tmp_path / f"other{number}") for number in range(3)]
+        others = [make_key(tmp_path / f"other{number}") for number in range(4)]
         host = server.host("h")
         with ssh_agent(tmp_path / "agent", *others, key):
             config = f"IdentityAgent {tmp_path}/agent\n"
             (tmp_path / "home/.ssh/config").write_text(config)
-            assert "disconnected" in failure(transport(host), host).what
+            error = failure(transport(host), host)
+            assert "disconnected" in error.what
+            assert "set ssh.key" in error.fix
             (tmp_path / "home/.ssh/config").write_text(f"{config}IdentityFile {key}.pub\n")
             assert output(transport(host), host) == ["root"]
 

@@ -126,8 +126,8 @@ def _lines(findings: Sequence[Problem], width: int, *, verbose: bool) -> Iterato
                 continue
             where = host_list(finding.hosts, width // 2) or "the cluster"
             yield from _wrapped(_line(finding.severity, check_id, f"{where}: "), finding.text, width)
-            if finding.fix:
-                yield from _wrapped(" " * 25 + "→ ", finding.fix, width)
+            for number, line in enumerate(finding.fix.splitlines()):
+                yield from _wrapped(" " * 25 + ("  " if number else "→ "), line, width)
 
 
 def _line(severity: Severity, check_id: str, text: str) -> str:

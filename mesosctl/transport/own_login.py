@@ -1,0 +1,56 @@
+"""Advice for an operator whose control machine is one of the hosts, and does not accept a login from itself."""
+
+from __future__ import annotations
+
+import os
+import pwd
+import shlex
+import socket
+from contextlib import suppress
+from pathlib import Path
+
+from paramiko import PKey
+
+from mesosctl.transport.endpoint import DEFAULT_KEYS, SshEndpoint
+
+HOST_KEYS = Path("/etc/ssh")
+
+
+def is_this_machine(endpoint: SshEndpoint, host_key: PKey | None) -> bool:
+    """Whether the login is to the account that runs mesosctl.
+
+    Neither sign is enough alone: a port of this machine may be forwarded to another, and clones share their host keys.
+    """
+    if host_key is None or endpoint.jump or endpoint.proxy_command:
+        return False
+    try:
+        is_own_account = pwd.getpwnam(endpoint.user).pw_uid == os.getuid()
+        own_keys = [path.read_text(errors="replace") for path in HOST_KEYS.glob("ssh_host_*_key.pub")]
+    except (KeyError, OSError):
+        return False
+    has_own_key = any(host_key.get_base64() in text for text in own_keys)
+    return is_own_account and has_own_key and _is_own_address(endpoint.address)
+
+
+def own_login_advice(endpoint: SshEndpoint) -> str:
+    """The commands that authorize a key which mesosctl will offer, each on a line of its own."""
+    offered = [identity.path for identity in endpoint.identities]
+    offered += [Path("~/.ssh", name).expanduser() for name in DEFAULT_KEYS]
+    existing = next((path for path in offered if path.suffix != ".pub" and os.path.exists(path)), None)
+    key = shlex.quote(str(existing)) if existing else f"~/.ssh/{DEFAULT_KEYS[0]}"
+
+    lines = ["this is the machine that runs mesosctl, which logs in to it over SSH too. To authorize your key, run:"]
+    if not existing:
+        lines.append(f"  ssh-keygen -q -t ed25519 -N '' -f {key}")
+    lines.append(f"  ssh-keygen -y -f {key} >>~/.ssh/authorized_keys")
+    return "\n".join(lines)
+
+
+def _is_own_address(name: str) -> bool:
+    """A socket can only be bound to an address that this machine has."""
+    with suppress(OSError):
+        family, kind, _, _, address = socket.getaddrinfo(name, 0, type=socket.SOCK_STREAM)[0]
+        with socket.socket(family, kind) as probe:
+            probe.bind(address)
+        return True
+    return False
