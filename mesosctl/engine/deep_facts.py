@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from mesosctl.engine.scripts import script
-from mesosctl.facts import assumed
+from mesosctl.facts import assumed, root_login
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import File
 from mesosctl.tasks import certificate_expiry, components, ports, proxy_url
@@ -22,7 +22,17 @@ def program(cluster: Cluster, host: Host, *, prerequisites: bool = True) -> str:
         "names": " ".join(name for name in dict.fromkeys(names) if not is_address(name)),
         "knocks": "\n".join(f"{other.address} {port.number}" for other, port in calls),
     }
-    return script("engine/deep_facts.sh", variables) + (_prerequisites(cluster, host) if prerequisites else "wait\n")
+    rest = _prerequisites(cluster, host) if prerequisites else "wait\n"
+    return script("engine/deep_facts.sh", variables) + _root_login(cluster) + rest
+
+
+def _root_login(cluster: Cluster) -> str:
+    """sshd is asked about the first master only, because each question loads all host keys."""
+    masters = cluster.with_role(Role.MASTER)
+    if not masters:
+        return ""
+    told = 'while read -r _line; do tell root_login "$_line"; done'
+    return f"master={sh(masters[0].ip)}\n{root_login.QUESTION} | {told}\n"
 
 
 def _prerequisites(cluster: Cluster, host: Host) -> str:

@@ -31,6 +31,7 @@ from mesosctl.facts import (
     network,
     ownership,
     record,
+    root_login,
     ssh,
     zookeeper,
 )
@@ -201,6 +202,7 @@ class FactsReader(PrintedValues):
             firewall=firewall.read(self),
             network=network.read(self),
             ownership=ownership.read(self),
+            root_login=root_login.read(self.all("root_login")),
             ssh=ssh.read(self),
             zookeeper=zookeeper.read(self),
             mesos=mesos.read(self),

@@ -14,6 +14,7 @@ from mesosctl.facts.network import NetworkFacts
 from mesosctl.facts.ownership import Occupant, OwnershipFacts
 from mesosctl.facts.proxy import ProxyFacts
 from mesosctl.facts.record import RecordFacts
+from mesosctl.facts.root_login import RootLogin
 from mesosctl.facts.ssh import SshFacts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
 from mesosctl.model.expiry import Expiry
@@ -163,6 +164,7 @@ class Facts:
     occupants: tuple[Occupant, ...] = ()
     """What is in the places that `bootstrap` would take, and is not ours."""
     proxy: ProxyFacts = field(default_factory=ProxyFacts)
+    root_login: RootLogin = field(default_factory=RootLogin)
     ssh: SshFacts = field(default_factory=SshFacts)
     packages: PackageFacts = field(default_factory=PackageFacts)
     zookeeper: ZooKeeperFacts = field(default_factory=ZooKeeperFacts)

@@ -17,7 +17,10 @@ class Extra(Enum):
 
     OCCUPANTS = ("occupants",)
     PACKAGES = ("packages",)
-    PREFLIGHT = ("listeners", "names", "port_probes", "cloud_init_hosts", "cgroup", "memory_cgroup", "clusterd")
+    PREFLIGHT = (
+        *("listeners", "names", "port_probes", "cloud_init_hosts", "cgroup", "memory_cgroup", "clusterd"),
+        "root_login",
+    )
     PREREQUISITES = (
         *("cpus", "memory_mb", "disk_free_mb", "mounts", "container", "hardening", "java", "docker", "sources"),
         *("unoffered_packages", "time_synchronised", "time_service", "sudo_logs_input", "certificates", "lock"),

@@ -21,6 +21,7 @@ from mesosctl.inspection.check import (
     proxy,
     safety,
     security,
+    start_scripts,
     zookeeper_tls,
 )
 from mesosctl.inspection.check import host as host_checks
@@ -138,6 +139,7 @@ def _host_findings(view: HostView) -> Iterator[Problem]:
     yield from mounts.findings(view)
     yield addresses.docker_network(view)
     yield from firewall.findings(view)
+    yield from start_scripts.findings(view)
     yield from network.prerequisites(view)
     yield from _certificates(view)
     yield from _host_faults(view)

@@ -31,8 +31,9 @@ HARDENING = {
         "add rules to /etc/fapolicyd/rules.d that allow /opt/mesos, /opt/zookeeper and the agents' sandboxes",
     ),
     "fips": (
-        "FIPS mode is on, in which mesosctl is not tested and its cryptography is not validated",
-        "try one host first, with mesosctl verify",
+        "FIPS mode is on, in which mesosctl is not tested and its cryptography is not validated, and sshd refuses the "
+        "operator's and the nodes' SSH keys, which are Ed25519",
+        "keep logging in with an RSA or ECDSA key of your own (ssh.key), and try one host first, with mesosctl verify",
     ),
 }
 

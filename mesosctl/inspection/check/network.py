@@ -6,7 +6,7 @@ import ipaddress
 from collections.abc import Iterator
 
 from mesosctl.facts import Facts, ListeningPort
-from mesosctl.inspection.check import HostView
+from mesosctl.inspection.check import HostView, start_scripts
 from mesosctl.model import Host, Role
 from mesosctl.problems import Problem
 from mesosctl.tasks.common import is_address
@@ -162,6 +162,8 @@ def _node_ports(view: HostView) -> Iterator[Problem]:
             reached += 1
         if other.name not in view.everyone:
             continue  # it did not answer us either
+        if port.program == "sshd" and start_scripts.obstacle(view.cluster, view.everyone[other.name]):
+            continue  # only the start scripts would connect, and they cannot log in anyway
         if how in ("silent", "unreachable"):
             lost.append((other, port))
         elif how == "refused" and _listens(view.everyone[other.name], port.number):

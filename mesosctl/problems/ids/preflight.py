@@ -103,6 +103,14 @@ IDS = (
     ),
     declare(
         IdKind.PREFLIGHT,
+        "start-scripts",
+        meaning="sshd lets the masters log in as root with the nodes' key. Only the guide's start scripts need that.",
+        method="Reads `PermitRootLogin`, the allowed and denied users and groups, and the accepted methods and key "
+        "types from `sshd -T`. A refusal is a warning; `verify` and `node-ports` then leave out these logins.",
+        advice="Use `mesosctl start-cluster` and `stop-cluster`.",
+    ),
+    declare(
+        IdKind.PREFLIGHT,
         "proxy",
         meaning="The declared proxy can be reached, and accepts the login.",
         method="The hosts [try the inventory's login](../proxy.md#the-trial). Only a refused login is an error.",

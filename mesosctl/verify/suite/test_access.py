@@ -4,25 +4,40 @@ from __future__ import annotations
 
 import re
 import shlex
+from collections.abc import Callable
 
 import pytest
 from testinfra.host import Host
 
-from mesosctl.model import Cluster, Role
+from mesosctl.facts import root_login
+from mesosctl.model import NODE_KEY, SCRIPTS_SSH_CONFIG, Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.model.places import is_loopback
+from mesosctl.support.text import host_list, some
 from mesosctl.tasks.common import is_named_after_foreign_address
+from mesosctl.transport import TransportError
 from mesosctl.verify.checks import check
 from mesosctl.verify.host_names import look_up
 
 TITLE = "SSH"
-LOG_IN = r"""log_in() {
-	exchanges=$(ssh -G "$1" | sed -nE 's/^kexalgorithms (.+),(curve25519-sha256)(,|$)/\2,\1\3/p')
-	ssh ${exchanges:+-o "KexAlgorithms=$exchanges"} -o BatchMode=yes -o StrictHostKeyChecking=yes \
-		-o ConnectTimeout=30 "$1" true
-}
+LOG_IN = rf"""options="-i $(echo ~root)/{NODE_KEY} -o BatchMode=yes -o StrictHostKeyChecking=yes -o ConnectTimeout=30"
+[ ! -f ~root/{SCRIPTS_SSH_CONFIG} ] || options="-F $(echo ~root)/{SCRIPTS_SSH_CONFIG} $options"
+log_in() {{
+	exchanges=$(ssh $options -G "$2" | sed -nE 's/^kexalgorithms (.+),(curve25519-sha256)(,|$)/\2,\1\3/p')
+	said=$(ssh -v $options ${{exchanges:+-o "KexAlgorithms=$exchanges"}} "$2" true 2>&1 </dev/null) && return
+	case $said in
+	*"This key can only start"*) key=broken ;;
+	*"Server accepts key"*) key=accepted ;;
+	*) key=refused ;;
+	esac
+	last=$(printf '%s\n' "$said" | tr -d '\r' | grep -vE '^(debug1|Transferred|Bytes per second):' | tail -n 1)
+	printf '%s %s %s\n' "$1" $key "$last"
+}}
 """
-"""Offers the key exchanges that the host is configured with, but a cheap one first: OpenSSH's favourite, sntrup761,
+"""`log_in NAME ADDRESS` logs in as the start scripts do. After a failure it prints the name, whether sshd has accepted
+the key, and the last message.
+
+It offers the key exchanges that the host is configured with, but a cheap one first: OpenSSH's favourite, sntrup761,
 costs several times as much as the rest of a login, and this session carries nothing secret."""
 
 
@@ -51,7 +66,8 @@ def key_files(host: Host, user: str) -> list[str]:
 def authorized(host: Host, user: str) -> str:
     """The keys that a user can log in with. Fails if anyone but the user and root can change them."""
     paths = " ".join(map(shlex.quote, key_files(host, user)))
-    assert paths, f"sshd reads no keys of {user}: AuthorizedKeysFile is none"
+    if not paths:
+        pytest.skip(f"sshd reads no keys of {user} (AuthorizedKeysFile none)")
     listing = host.run(f'for path in {paths}; do [ ! -f "$path" ] || stat -c \'%U %a %n\' "${{path%/*}}" "$path"; done')
     for line in listing.stdout.splitlines():
         owner, mode, path = line.split(" ", 2)
@@ -74,11 +90,37 @@ def test_nodes_key(host: Host, cluster: Cluster) -> None:
 
 
 @check(Role.MASTER, when=lambda cluster: bool(cluster.keys.node_public))
-def test_masters_reach_all(host: Host, cluster: Cluster) -> None:
+def test_masters_reach_all(host: Host, node: Node, cluster: Cluster, on: Callable[[Node], Host]) -> None:
     """The master can log in to every node over SSH without a prompt, with verified host keys"""
-    names = " ".join(shlex.quote(node.name) for node in cluster.hosts)
-    refused = host.run(f"{LOG_IN}for name in {names}; do (log_in $name >/dev/null 2>&1 || echo $name) & done; wait")
-    assert refused.stdout == "", f"not reached: {' '.join(sorted(refused.stdout.split()))}"
+    logins = "".join(f"log_in {shlex.join([other.name, other.address])} &\n" for other in cluster.hosts)
+    lines = host.run(f"{LOG_IN}{logins}wait").stdout.splitlines()
+    failures = {name: (key, message) for name, key, message in (line.split(" ", 2) for line in lines)}
+
+    faults: list[str] = []
+    closed: dict[str, list[str]] = {}
+    for other in (other for other in cluster.hosts if other.name in failures):
+        key, message = failures[other.name]
+        if setting := _obstacle(cluster, node, other, on):
+            closed.setdefault(setting, []).append(other.name)
+        elif key == "accepted":
+            closed.setdefault("the key is accepted, but root gets no session", []).append(other.name)
+        else:
+            faults.append(f"{other.name} ({message})")
+
+    assert not faults, f"not reached: {some(faults, 'hosts')}"
+    if closed:
+        where = "; ".join(f"{host_list(names, 60)} ({setting})" for setting, names in closed.items())
+        pytest.skip(f"sshd refuses root's login on {where}, so the guide's start scripts do not work there")
+
+
+def _obstacle(cluster: Cluster, master: Node, node: Node, on: Callable[[Node], Host]) -> str:
+    """The setting with which a node's administrator keeps the master's root out, "" if there is none."""
+    try:
+        answer = on(node).run(f"master={shlex.quote(master.ip)}\n{root_login.QUESTION}")
+    except TransportError:
+        return ""
+    settings = root_login.read(answer.stdout.splitlines())
+    return settings.obstacle(master.ip, has_forced_command=cluster.hardening.restrict_node_key)
 
 
 @check(Role.AGENT, when=lambda cluster: bool(cluster.keys.node_public))

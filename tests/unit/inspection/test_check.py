@@ -25,6 +25,7 @@ from mesosctl.facts.firewall import FirewallFacts
 from mesosctl.facts.network import Interface, IpRoute, NetworkFacts
 from mesosctl.facts.ownership import OwnershipFacts
 from mesosctl.facts.proxy import ProxyFacts, ProxyOverride, ProxyTrial, TrialResult
+from mesosctl.facts.root_login import RootLogin
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.inspection import doctor
 from mesosctl.inspection.check import CHECKS, check_of, repair
@@ -214,6 +215,7 @@ TABLE: list[tuple[str, str, dict[str, Any], Severity, str]] = [
     ("cgroups", "m1", {"cgroup": ""}, Severity.OK, "not needed"),
     ("cgroups", "a1", {}, Severity.OK, "v2"),
     ("cgroups", "a1", {"memory_cgroup": False}, Severity.OK, "v2"),
+    ("start-scripts", "a1", {"root_login": RootLogin({"permitrootlogin": ("no",)})}, Severity.WARNING, "will not work"),
     ("firewall", "a1", {"firewall": FirewallFacts(ufw=True)}, Severity.WARNING, "31000-32000 (the tasks)"),
     ("selinux", "m1", {"selinux": "enforcing"}, Severity.WARNING, "enforcing, not permissive"),
     ("selinux", "m1", {"selinux": "disabled"}, Severity.WARNING, "needs a reboot"),

@@ -1,0 +1,109 @@
+"""Whether sshd lets a master log in as root with the nodes' key, as the guide's start scripts do.
+
+`check` and `verify` both judge by the output of `sshd -T`. The rules are those of sshd_config(5).
+"""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from dataclasses import field
+
+from mesosctl.model.known_hosts import matches
+from mesosctl.support.frozen import frozen
+
+QUESTION = """(
+	set -- ${SSH_CONNECTION:-127.0.0.1 0 127.0.0.1 22}
+	PATH=$PATH:/usr/sbin sshd -T -C "user=root,host=$master,addr=$master,laddr=$3,lport=$4" 2>/dev/null |
+		grep -E '^(permitrootlogin|pubkey|authenticationmethods|authorizedkeysfile|(allow|deny)(users|groups))'
+	echo "groups $(id -Gn root)"
+)"""
+"""A shell command that prints what `read` reads. The variable `master` has the client's address."""
+
+NODE_KEY_TYPE = "ssh-ed25519"
+
+
+@frozen()
+class RootLogin:
+    """The settings of sshd for a login of root. Without any, sshd did not answer, and nothing is known to refuse it."""
+
+    settings: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """The values of each keyword, in lower case as sshd prints it. `groups` has root's groups."""
+
+    def obstacle(self, client: str, *, has_forced_command: bool) -> str:
+        """The setting that refuses the nodes' key from this address, "" if there is none."""
+        return self._against_root(has_forced_command) or self._in_lists(client) or self._against_key()
+
+    def _against_root(self, has_forced_command: bool) -> str:
+        permit = " ".join(self._values("permitrootlogin"))
+        is_refused = permit == "no" or (permit == "forced-commands-only" and not has_forced_command)
+        return f"PermitRootLogin {permit}" if is_refused else ""
+
+    def _in_lists(self, client: str) -> str:
+        if any(_names_root(pattern, client, if_unknown=False) for pattern in self._values("denyusers")):
+            return "DenyUsers has root"
+        users = self._values("allowusers")
+        if users and not any(_names_root(pattern, client, if_unknown=True) for pattern in users):
+            return "AllowUsers lacks root"
+
+        if self._has_group_of_root("denygroups"):
+            return "DenyGroups has a group of root"
+        if self._values("allowgroups") and not self._has_group_of_root("allowgroups"):
+            return "AllowGroups lacks root's groups"
+        return ""
+
+    def _against_key(self) -> str:
+        if self._values("pubkeyauthentication") == ("no",):
+            return "PubkeyAuthentication no"
+        if self._values("authorizedkeysfile") == ("none",):
+            return "AuthorizedKeysFile none"
+
+        methods = self._values("authenticationmethods")
+        if methods and {"any", "publickey"}.isdisjoint(methods):
+            return f"AuthenticationMethods {' '.join(methods)}"
+
+        # Before OpenSSH 8.5, the setting had the second name.
+        algorithms = self._values("pubkeyacceptedalgorithms") or self._values("pubkeyacceptedkeytypes")
+        if algorithms and NODE_KEY_TYPE not in algorithms[0].split(","):
+            return f"PubkeyAcceptedAlgorithms lacks {NODE_KEY_TYPE}"
+        return ""
+
+    def _has_group_of_root(self, keyword: str) -> bool:
+        return any(matches(group, self._values(keyword)) for group in self._values("groups"))
+
+    def _values(self, keyword: str) -> tuple[str, ...]:
+        return self.settings.get(keyword, ())
+
+
+def read(lines: Iterable[str]) -> RootLogin:
+    """The settings in the output of `QUESTION`. sshd prints a line for each entry of a list."""
+    settings: dict[str, tuple[str, ...]] = {}
+    for line in lines:
+        keyword, _, values = line.partition(" ")
+        settings[keyword] = (*settings.get(keyword, ()), *values.split())
+    return RootLogin(settings)
+
+
+def _names_root(pattern: str, client: str, *, if_unknown: bool) -> bool:
+    """Whether `USER` or `USER@SOURCES` stands for root at the client. Names cannot be compared with the sources."""
+    user, _, sources = pattern.partition("@")
+    if not matches("root", [user]):
+        return False
+    if not sources:
+        return True
+
+    try:
+        address = ipaddress.ip_address(client)
+    except ValueError:
+        return if_unknown
+    return matches(client, [_as_pattern(source, address) for source in sources.split(",")])
+
+
+def _as_pattern(source: str, address: ipaddress.IPv4Address | ipaddress.IPv6Address) -> str:
+    """A network that contains the address becomes that address. Other sources are patterns already."""
+    network = source.removeprefix("!")
+    with suppress(ValueError):
+        if address in ipaddress.ip_network(network):
+            return source.replace(network, str(address))
+    return source
