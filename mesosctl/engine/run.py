@@ -26,7 +26,7 @@ from mesosctl.engine.scripts import answer_to
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.extras import Extra
-from mesosctl.model import Cluster, Host
+from mesosctl.model import Cluster, Host, changed_host_keys
 from mesosctl.model.report import (
     HostFailure,
     HostReport,
@@ -242,6 +242,7 @@ class Run:
                     future.cancel()
                 self.transport.interrupt()
                 raise
+        changed_host_keys.join_failures(self.report)
 
     def apply(self, host: Host, stage: str, resources: Sequence[Resource], mode: Mode, *, unlock: bool) -> None:
         """Apply the resources of a stage to a host, and report their results.

@@ -125,7 +125,7 @@ def some(names: Sequence[str], kind: str) -> str:
 def host_list(names: Iterable[str], width: int) -> str:
     """Names of hosts in at most about `width` characters: runs of numbers are joined (h1-h3), the rest is counted."""
     names = list(names)
-    parts = _runs(names)
+    parts = host_ranges(names)
     text = ", ".join(parts)
     if len(text) <= width or len(parts) == 1:
         return text
@@ -147,7 +147,8 @@ def versions_text(versions: Mapping[str, str]) -> str:
     return "; ".join(f"{version} on {host_list(names, 60)}" for version, names in hosts.items())
 
 
-def _runs(names: Sequence[str]) -> list[str]:
+def host_ranges(names: Sequence[str]) -> list[str]:
+    """The names, with each run of numbers as one word: `h1-h3`, `10.0.0.1-3`."""
     runs: list[tuple[str, str, str]] = []  # first name, last name, and the part before their numbers
     for name in names:
         match = re.fullmatch(r"(.*?)(\d+)(\D*)", name)

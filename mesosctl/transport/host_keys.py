@@ -13,7 +13,7 @@ import hashlib
 from collections.abc import Sequence
 from pathlib import Path
 
-from mesosctl.model import Ssh
+from mesosctl.model import Ssh, changed_host_keys
 from mesosctl.model.known_hosts import HostKeyEntry, KnownHosts
 from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
@@ -67,6 +67,10 @@ def parse_key(text: str, source: str) -> HostKey | None:
 SYSTEM = Path("/etc/ssh/ssh_known_hosts")
 INVENTORY = "the inventory"
 """Source of keys that are pinned there."""
+CORRECT_PINNED_KEY = (
+    "someone may be intercepting the connection, or the host was reinstalled: ask its owner, compare the fingerprint, "
+    "then correct host_keys in the inventory"
+)
 
 
 @frozen()
@@ -153,13 +157,7 @@ def judge(endpoint: SshEndpoint, stored: Stored, key: HostKey) -> None:
             f"the host key of {where} has CHANGED: it presents {key.type} {key.fingerprint}, "
             f"but {known.source} has {known.type} {known.fingerprint}",
             host=endpoint.host,
-            fix="someone may be intercepting the connection, or the host was reinstalled: ask its owner, "
-            "compare the fingerprint, "
-            + (
-                "then correct host_keys in the inventory"
-                if known.source == INVENTORY
-                else f"then: mesosctl hosts trust --replace {endpoint.name}"
-            ),
+            fix=CORRECT_PINNED_KEY if known.source == INVENTORY else changed_host_keys.advice(endpoint.name),
         )
     uncertified = ""
     if stored.authorities:

@@ -13,6 +13,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from mesosctl.cli import root
+from mesosctl.cli.diagnose.exec_logs import exec_
 from mesosctl.cli.setup.hosts import hosts
 from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.inventory.load import load_inventory
@@ -129,6 +130,33 @@ def test_changed_key(call: Call, inventory: Path, servers: list[Sshd], tmp_path:
     lines = (tmp_path / "state/demo/known_hosts").read_text().splitlines()
     assert len(lines) == 3
     assert f"[127.0.0.1]:{direct.port} {direct.public_key}" in lines
+
+
+def test_rebuilt_hosts_get_one_command(call: Call, inventory: Path, servers: list[Sshd], key: Path) -> None:
+    inventory.write_text(
+        f"name: demo\nssh: {{key: {key}, connect_timeout: 60}}\nhosts:\n"
+        + "".join(
+            f"  h{number}: {{address: 127.0.0.1, roles: [{roles}], ssh: {{port: {server.port}}}}}\n"
+            for number, roles, server in zip((1, 2, 3), ("master", "agent", "agent"), servers, strict=True)
+        )
+    )
+    assert call("trust", "--yes").return_value == ExitCode.OK
+    for server in servers:
+        server.stop()
+        server.key.unlink()
+        make_key(server.key)
+        server.start()
+
+    shown = call("trust", "--yes").output
+    assert shown.count("CHANGED") == shown.count("--replace") == 1
+    assert "mesosctl hosts trust --replace h1-h3" in " ".join(shown.split())
+    run = CliRunner().invoke(exec_, ["-i", str(inventory), "--", "true"], standalone_mode=False)
+    assert run.output.count("mesosctl hosts trust --replace h1-h3") == run.output.count("--replace") == 1
+
+    assert call("trust", "--yes", "--replace", "h[1:2]").return_value == ExitCode.FAILED
+    assert states(call("trust", "-n", "-o", "json")) == {"h1": "known", "h2": "known", "h3": "changed"}
+    assert isinstance(call("trust", "--replace", "h4-h6", "--yes").exception, UsageError)
+    assert call("trust", "--yes", "--replace", "h1,h2-h9").return_value == ExitCode.OK
 
 
 def test_expected_key(call: Call, servers: list[Sshd], tmp_path: Path) -> None:

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Sequence
+
 import click
 
 from mesosctl.cli import questions
 from mesosctl.cli.common import table
 from mesosctl.cli.layout import GAP, fitted, width
 from mesosctl.cli.screen import echo
+from mesosctl.model.changed_host_keys import replace_command
 from mesosctl.operations.access.host_trust import KeyDecision, KeyVerdict, TrustPlan
+from mesosctl.support.text import host_ranges
+from mesosctl.transport.host_key_scan import HostKeyScan
 
 ON_THE_HOST = "ssh-keygen -l -f /etc/ssh/ssh_host_{algorithm}_key.pub"
 
@@ -19,10 +24,10 @@ def show(plan: TrustPlan) -> None:
         rows = [(host, state, fingerprint) for host, _, _, fingerprint, state in rows]
     table(rows)
     for decision in plan.decisions:
-        if alarm := _alarm(decision):
-            echo(click.style(fitted(f"\n{alarm}"), fg="red", bold=True))
-        elif decision.server.problem:
+        if decision.server.problem:
             echo(fitted(f"\n{decision.server.problem}"))
+    for alarm in _alarms(plan):
+        echo(click.style(fitted(f"\n{alarm}"), fg="red", bold=True))
 
 
 def confirm(plan: TrustPlan) -> None:
@@ -46,19 +51,36 @@ def _row(decision: KeyDecision) -> tuple[str, ...]:
     return server.host, f"{server.address}:{server.port}", *key, str(server.state)
 
 
-def _alarm(decision: KeyDecision) -> str:
-    server = decision.server
-    if decision.verdict is KeyVerdict.UNEXPECTED:
-        return (
+def _alarms(plan: TrustPlan) -> Iterator[str]:
+    """One paragraph for all hosts with the same verdict."""
+    for server in plan.servers_with(KeyVerdict.UNEXPECTED):
+        yield (
             f"THE KEY OF {server.host} IS NOT THE EXPECTED ONE. Another machine may be answering in its place. "
             "It is NOT trusted."
         )
-    if decision.verdict not in (KeyVerdict.CHANGED, KeyVerdict.REPLACED):
-        return ""
-    stored = ", ".join(f"{key.type} {key.fingerprint} ({key.source})" for key in server.stored)
-    how_to_trust = f"If the fingerprint is right, run: mesosctl hosts trust --replace {server.host}"
-    consequence = "is replaced." if decision.is_trusted else f"is NOT trusted.\n{how_to_trust}"
+    if replaced := plan.servers_with(KeyVerdict.REPLACED):
+        yield _change_of(replaced, "replaced.")
+    if changed := plan.servers_with(KeyVerdict.CHANGED):
+        yield "\n".join([_change_of(changed, "NOT trusted."), *_how_to_trust(changed)])
+
+
+def _change_of(servers: Sequence[HostKeyScan], fate: str) -> str:
+    if len(servers) > 1:
+        names = ", ".join(host_ranges([server.host for server in servers]))
+        return (
+            f"THE KEYS OF {names} HAVE CHANGED. `mesosctl hosts list` shows the stored ones.\n"
+            f"Someone may be intercepting the connections, or the hosts were reinstalled. The new keys are {fate}"
+        )
+    stored = ", ".join(f"{key.type} {key.fingerprint} ({key.source})" for key in servers[0].stored)
     return (
-        f"THE KEY OF {server.host} HAS CHANGED. Stored: {stored}.\n"
-        f"Someone may be intercepting the connection, or the host was reinstalled. The new key {consequence}"
+        f"THE KEY OF {servers[0].host} HAS CHANGED. Stored: {stored}.\n"
+        f"Someone may be intercepting the connection, or the host was reinstalled. The new key is {fate}"
     )
+
+
+def _how_to_trust(servers: Sequence[HostKeyScan]) -> Iterator[str]:
+    condition = "If the fingerprints are right" if len(servers) > 1 else "If the fingerprint is right"
+    if stored := [server.host for server in servers if not server.pinned]:
+        yield f"{condition}, run: {replace_command(stored)}"
+    if pinned := [server.host for server in servers if server.pinned]:
+        yield f"{condition}, correct host_keys of {', '.join(host_ranges(pinned))} in the inventory."

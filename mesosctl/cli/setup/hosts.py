@@ -60,8 +60,8 @@ def _show_stored(findings: Sequence[HostKeyScan]) -> None:
 @click.option(
     "--replace",
     multiple=True,
-    metavar="HOST",
-    help="Replace the stored key of this host with its current one. Repeatable.",
+    metavar="HOSTS",
+    help="Replace the stored keys of these hosts with their current ones: h1,h4-h6,10.0.0.21-40. Repeatable.",
 )
 @click.option(
     "--expect",
@@ -82,7 +82,7 @@ def trust(
     """Fetch the hosts' SSH host keys, show the fingerprints, and store the keys once you confirm.
 
     Compare the fingerprints with those on the hosts (ssh-keygen -l -f /etc/ssh/ssh_host_ed25519_key.pub), or pass the
-    expected ones with --expect. If a host's key has changed, the stored one is replaced only with --replace HOST, or if
+    expected ones with --expect. If a host's key has changed, the stored one is replaced only with --replace, or if
     the new key is the expected one.
     """
     from mesosctl.cli.output import fingerprints

@@ -5,12 +5,15 @@ This is not an `Operation`: the runner logs in to the hosts first, which needs t
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 
 from mesosctl.errors import UsageError
 from mesosctl.model import Cluster, Host
+from mesosctl.settings import host_range
+from mesosctl.settings.kinds import Wrong
 from mesosctl.tasks.identity import servers
 from mesosctl.transport.host_key_scan import HostKeyScan, State, not_stored, scan, store
 
@@ -65,6 +68,9 @@ class TrustPlan:
     def trusts_all(self) -> bool:
         return all(decision.is_trusted for decision in self.decisions)
 
+    def servers_with(self, verdict: KeyVerdict) -> list[HostKeyScan]:
+        return [decision.server for decision in self._with(verdict)]
+
     def apply(self) -> None:
         """Raises MesosctlError if the cluster's known_hosts cannot be written."""
         if self.to_store:
@@ -83,7 +89,7 @@ def plan_trust(
     """
     fingerprints = _fingerprints_by_host(expect)
     scans = scan(cluster, hosts)
-    _require_scanned("--replace", replace, scans)
+    replace = _names_to_replace(replace, scans)
     _require_scanned("--expect", fingerprints, scans)
     for server in scans:
         if server.pinned and server.host in replace:
@@ -122,6 +128,28 @@ def _verdict(server: HostKeyScan, *, may_replace: bool, is_stored: bool) -> KeyV
             return KeyVerdict.KEPT if is_stored or server.pinned else KeyVerdict.COPIED
 
 
+def _names_to_replace(values: Iterable[str], scans: Sequence[HostKeyScan]) -> set[str]:
+    """Each value is a list of hosts and ranges, separated by commas. A range may have gaps."""
+    scanned = {server.host for server in scans}
+    names: set[str] = set()
+    for word in (word.strip() for value in values for word in value.split(",")):
+        named = {word} if word in scanned else scanned.intersection(_hosts_in_range(word))
+        if not named:
+            raise _not_scanned("--replace", word)
+        names |= named
+    return names
+
+
+def _hosts_in_range(word: str) -> list[str]:
+    """The range is written as in an inventory, or as messages print it: `h1-h3`."""
+    if ends := re.fullmatch(r"(?P<head>.*?)(?P<first>\d+)(?P<tail>\D*)-(?P=head)(?P<last>\d+)(?P=tail)", word):
+        word = f"{ends['head']}[{ends['first']}:{ends['last']}]{ends['tail']}"
+    try:
+        return host_range.expand(word)
+    except Wrong as error:
+        raise UsageError(f"--replace: {error}", fix="write a range as 10.0.0.21-40 or node01-node20") from None
+
+
 def _fingerprints_by_host(expect: Iterable[str]) -> Mapping[str, set[str]]:
     fingerprints: dict[str, set[str]] = {}
     for text in expect:
@@ -138,6 +166,8 @@ def _require_scanned(option: str, names: Iterable[str], scans: Sequence[HostKeyS
     scanned = {server.host for server in scans}
     for name in names:
         if name not in scanned:
-            raise UsageError(
-                f"{option}: {name} is not one of the selected hosts", fix="use the name that `hosts list` shows"
-            )
+            raise _not_scanned(option, name)
+
+
+def _not_scanned(option: str, name: str) -> UsageError:
+    return UsageError(f"{option}: {name} is not one of the selected hosts", fix="use the name that `hosts list` shows")

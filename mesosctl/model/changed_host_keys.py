@@ -1,0 +1,36 @@
+"""The advice for hosts whose SSH host keys have changed. Hosts that were rebuilt together get one command."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from mesosctl.model.report import HostFailure, Report
+from mesosctl.support.text import host_ranges
+
+
+def replace_command(names: Iterable[str]) -> str:
+    return f"mesosctl hosts trust --replace {','.join(host_ranges(list(names)))}"
+
+
+def advice(name: str) -> str:
+    """For one host, whose stored key is not pinned in the inventory."""
+    return (
+        "someone may be intercepting the connection, or the host was reinstalled: ask its owner, "
+        f"compare the fingerprint, then: {replace_command([name])}"
+    )
+
+
+def join_failures(report: Report) -> None:
+    """Give all hosts that got that advice the same failure, which is shown once."""
+    names = [name for name, failure in report.failures.items() if failure.fix == advice(name)]
+    if len(names) < 2:
+        return
+
+    shared = HostFailure(
+        cause="host-key-changed",
+        message="the host key has CHANGED: it is not the stored one",
+        fix="someone may be intercepting the connections, or the hosts were reinstalled: ask their owner. To compare "
+        f"the new fingerprints and store them, run: {replace_command(names)}",
+    )
+    for name in names:
+        report.hosts[name].failure = shared
