@@ -169,6 +169,7 @@ class SshTransport:
             user=endpoint.user,
             port=endpoint.port,
             gateway=gateway,
+            gateway_timeout=endpoint.timeout,
             config=FabricConfig(lazy=True, ssh_config=NO_ALIASES),
             connect_kwargs={"transport_factory": start, **options},
         )

@@ -183,6 +183,18 @@ def test_a_lost_bastion_is_tried_once(network: Network) -> None:
     assert network.direct == [hosts[0].address]
 
 
+def test_a_silent_host_behind_a_bastion_is_given_up_after_the_connect_timeout(network: Network, tmp_path: Path) -> None:
+    gate = network.make_sshd("gate")
+    (tmp_path / ".ssh/known_hosts").write_text(f"[127.0.0.1]:{gate.port} {gate.public_key}\n")
+    _, m1 = network.server("m1", 11, jump=f"127.0.0.1:{gate.port}")
+
+    # With its queue full, a listener drops further attempts to connect.
+    with socket.create_server((m1.address, 0), backlog=0) as full, socket.create_connection(full.getsockname()):
+        silent = replace(m1, ssh=replace(m1.ssh, port=full.getsockname()[1]))
+        with pytest.raises(TransportError, match="no answer within 3 s"):
+            network.routes(silent, via_ssh=True).dial("m1", 8080)
+
+
 @pytest.mark.parametrize("obstacle", ["no forwarding", "down"])
 def test_loopback_of_a_forwarded_port_is_dialled_from_nowhere_else(network: Network, obstacle: str) -> None:
     own = network.make_sshd("m1", options=NO_FORWARDING)
