@@ -193,8 +193,8 @@ def member(cluster: Cluster, host: str) -> Host | None:
 
 @once_per_cluster
 def _members(cluster: Cluster) -> dict[str, Host]:
-    by_address = {host.address.lower(): host for host in reversed(cluster.hosts)}
-    return by_address | {host.name.lower(): host for host in cluster.hosts}
+    by_alias = {alias.lower(): host for host in reversed(cluster.hosts) for alias in host.aliases}
+    return by_alias | {host.name.lower(): host for host in cluster.hosts}
 
 
 @once_per_cluster

@@ -18,6 +18,7 @@ from mesosctl.cli.common import (
     yes_option,
 )
 from mesosctl.cli.envelope import conclude, documented
+from mesosctl.cli.layout import tell
 from mesosctl.cli.output.summary import exit_code
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
@@ -32,6 +33,7 @@ from mesosctl.operations.base import Outcome
 from mesosctl.operations.known_users import current_users
 from mesosctl.operations.runner import Performed
 from mesosctl.support.text import host_list
+from mesosctl.transport.route import Routes, Way
 
 host_options = run_options_without("limit", "timeout", "step_timeout", "output")
 
@@ -193,6 +195,12 @@ def _introduce(cluster: Cluster, name: str, password: str | None) -> None:
         echo(f"export MESOSCTL_MARATHON={','.join(marathons)}")
         echo("mesosctl app list")
     echo(f"\nThe same login opens the pages: {' and '.join(marathons[:1] + masters[:1])}")
+    routes = Routes(cluster)
+    if any(routes.way(host) is not Way.DIRECT for host in cluster.with_role(Role.MARATHON)):
+        tell(
+            "From outside the cluster's network, use the inventory and an SSH login instead of MESOSCTL_MARATHON. "
+            "`mesosctl status` then shows the way to the pages."
+        )
 
 
 def _show_failures(report: Report, consequence: str, command: str) -> None:

@@ -14,6 +14,7 @@ from mesosctl.cli.output import status_table
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster, Host, Role, Ssh
+from mesosctl.model.places import Place, PlaceKind
 from mesosctl.tasks.marathon.component import Marathons
 from mesosctl.tasks.mesos.master import Masters
 from mesosctl.tasks.status import HostStatus
@@ -82,6 +83,21 @@ def server(address: str = "10.0.0.11", ssh: Ssh | None = None, name: str = "m1")
 def test_the_way_follows_that_of_ssh(host: Host, configuration: str, way: Way, ssh_config: Path) -> None:
     ssh_config.write_text(configuration + "\n")
     assert way_to(host) is way
+
+
+@pytest.mark.parametrize(
+    ("entry", "port", "way"),
+    [
+        ("m1.corp", 22, Way.DIRECT),
+        ("localhost", 22, Way.DIRECT),
+        ("public.corp", 22, Way.TUNNEL_FIRST),
+        ("203.0.113.10", 22, Way.TUNNEL_FIRST),
+        ("127.0.0.1", 2201, Way.TUNNEL_FIRST),
+    ],
+)
+def test_an_entry_is_direct_if_it_leads_to_the_address_that_the_survey_found(entry: str, port: int, way: Way) -> None:
+    place = Place(entry=entry, ip="10.0.0.11", kind=PlaceKind.FOUND)
+    assert way_to(replace(server(ssh=Ssh(port=port)), place=place)) is way
 
 
 def test_via_ssh_and_any_ssh_address_apply_to_all_hosts() -> None:
