@@ -1,4 +1,4 @@
-"""Whom the control machine trusts when it downloads: the system's authorities, and those of `proxy.ca`."""
+"""Makes pip trust what our own downloads trust: the system's authorities, and those of `proxy.ca`."""
 
 from __future__ import annotations
 
@@ -7,24 +7,17 @@ import ssl
 from collections.abc import Sequence
 from pathlib import Path
 
+from mesosctl.shared import download_tls
+
 PIP_VARIABLES = ("PIP_CERT", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE")
 """The last two take precedence even over pip's option --cert."""
-
-
-def context(authorities: Sequence[str]) -> ssl.SSLContext:
-    trusting = ssl.create_default_context()
-    if authorities:
-        trusting.load_verify_locations(cadata="".join(authorities))
-        # From Python 3.13 on, this flag rejects the certificates that many proxies generate.
-        trusting.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    return trusting
 
 
 def pip_environment(authorities: Sequence[str], folder: Path) -> dict[str, str]:
     """pip takes one file in place of its own authorities. That file is written to the folder."""
     if not authorities:
         return dict(os.environ)
-    trusting = context(authorities)
+    trusting = download_tls.context(authorities)
     for variable in PIP_VARIABLES:
         if os.path.isfile(path := os.environ.get(variable, "")):
             trusting.load_verify_locations(cafile=path)

@@ -16,6 +16,7 @@ from urllib.parse import quote, unquote, unquote_to_bytes, urlsplit
 
 from mesosctl.runtime.fetcher.plan import FetchError
 from mesosctl.runtime.secret_values import split_login, without_login
+from mesosctl.shared import download_tls
 
 _CHUNK_BYTES = 1 << 18
 _REMOTE = ("http", "https", "ftp")
@@ -60,11 +61,18 @@ def _local(uri: str, scheme: str, frameworks_home: str) -> str:
 
 def _get(uri: str, file: IO[bytes], stall_seconds: float, route: _Route) -> None:
     # A new opener: the shared one keeps the proxies that it found first.
-    with urllib.request.build_opener(_Redirects, route).open(_request(uri), timeout=stall_seconds) as answer:
+    opener = urllib.request.build_opener(_Redirects, _Https, route)
+    with opener.open(_request(uri), timeout=stall_seconds) as answer:
         expected = answer.headers.get("Content-Length")
         shutil.copyfileobj(answer, file, _CHUNK_BYTES)
         if expected is not None and file.tell() != int(expected):
             raise ValueError(f"the download ended after {file.tell()} of {expected} bytes")
+
+
+class _Https(urllib.request.HTTPSHandler):
+    def https_open(self, req: urllib.request.Request) -> http.client.HTTPResponse:
+        # Reading the system's authorities takes time, so a download over http does without.
+        return self.do_open(http.client.HTTPSConnection, req, context=download_tls.context())
 
 
 class _Route(urllib.request.BaseHandler):

@@ -7,6 +7,7 @@ import gzip
 import os
 import random
 import shutil
+import ssl
 import tarfile
 import threading
 import time
@@ -21,6 +22,7 @@ import pytest
 from mesosctl.runtime.fetcher.archives import is_archive
 from mesosctl.runtime.fetcher.plan import FetchError, Item, Plan, basename
 from mesosctl.runtime.fetcher.program import fetch
+from tests.proxies import certificate
 from tests.unit.executors.archives import tar
 
 
@@ -109,6 +111,40 @@ def test_files_of_a_web_server_and_of_the_host(server: str, sandbox: Path, tmp_p
     assert sandbox.joinpath("deep/er/name").read_text() == "got /x"
     assert sandbox.joinpath("a%20b").read_text() == "local"
     assert os.access(sandbox / "tool", os.X_OK)
+
+
+def test_an_authority_with_the_flaws_of_commercial_proxies_is_trusted(
+    sandbox: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Its basic constraints are not marked critical, which Python refuses from 3.13 on."""
+    extensions = ("basicConstraints=CA:TRUE", "keyUsage=keyCertSign", "subjectKeyIdentifier=hash")
+    ca = certificate(
+        tmp_path, "ca", "-config", os.devnull, *(word for text in extensions for word in ("-addext", text))
+    )
+    signed = ("-CA", "ca.pem", "-CAkey", "ca.key", "-addext", "subjectAltName=IP:127.0.0.1")
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(certificate(tmp_path, "files", *signed), tmp_path / "files.key")
+
+    def as_in_python_3_13(create: Callable[[], ssl.SSLContext] = ssl.create_default_context) -> ssl.SSLContext:
+        context = create()
+        context.verify_flags |= ssl.VERIFY_X509_STRICT
+        return context
+
+    monkeypatch.setattr(ssl, "create_default_context", as_in_python_3_13)
+    monkeypatch.setattr(ssl, "_create_default_https_context", as_in_python_3_13)
+    monkeypatch.setenv("no_proxy", "127.0.0.1")
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as web:
+        web.socket = tls.wrap_socket(web.socket, server_side=True)
+        threading.Thread(target=web.serve_forever, args=(0.05,), daemon=True).start()
+        item = Item(f"https://127.0.0.1:{web.server_port}/a")
+        try:
+            with pytest.raises(FetchError, match="certificate verify failed"):
+                run(sandbox, item)
+            monkeypatch.setenv("SSL_CERT_FILE", str(ca))
+            run(sandbox, item)
+        finally:
+            web.shutdown()
+    assert sandbox.joinpath("a").read_text() == "got /a"
 
 
 def test_http_goes_through_the_proxy(server: str, sandbox: Path, monkeypatch: pytest.MonkeyPatch) -> None:
