@@ -41,12 +41,14 @@ def announce(connection: ClusterConnection) -> None:
     name_cluster(connection.name, connection.source)
 
 
-def host_session(connection: ClusterConnection, options: RunOptions, *, needs_ssh: bool = True) -> Session:
+def host_session(
+    connection: ClusterConnection, options: RunOptions, *, needs_ssh: bool = True, uses_proxy: bool = True
+) -> Session:
     """The session of an operation on hosts that reaches the cluster's APIs this way. Raises UsageError."""
     from mesosctl.cli.session import Session
 
     cluster = connection.require_inventory()
-    session = Session(cluster.path if needs_ssh else cluster, options)
+    session = Session(cluster.path if needs_ssh else cluster, options, uses_proxy=uses_proxy)
     session.context = replace(session.context, open_apis=connection.apis_factory())
     return session
 

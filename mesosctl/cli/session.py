@@ -43,26 +43,34 @@ class Session(Events):
 
     Reads the inventory (its warnings go to standard error), narrows it with --limit, and asks for passwords, all
     before anything is contacted. `stages` are the names that --limit may give besides hosts and roles; `bundle` is a
-    file to install from instead of the inventory's. Raises InvalidInventory and UsageError.
+    file to install from instead of the inventory's. Without `uses_proxy` the proxy's password may be missing.
+    Raises InvalidInventory and UsageError.
     """
 
     def __init__(
-        self, inventory: Path | Cluster, options: RunOptions, *, stages: Sequence[str] = (), bundle: Path | None = None
+        self,
+        inventory: Path | Cluster,
+        options: RunOptions,
+        *,
+        stages: Sequence[str] = (),
+        bundle: Path | None = None,
+        uses_proxy: bool = True,
     ) -> None:
         self.options = options
         self._is_named = self._has_caught_up = False
         self._requires_secrets = isinstance(inventory, Path)
+        self._uses_proxy = uses_proxy
         self._stages = stages
         self._bundle = bundle
         self._planned: list[Fields] = []
         self._written: list[Fields] = []
-        cluster = load(inventory) if isinstance(inventory, Path) else inventory
+        cluster = load(inventory, uses_proxy=uses_proxy) if isinstance(inventory, Path) else inventory
         self.context = self._context_of(cluster)
         ask_passwords(options)
 
     def reload(self) -> None:
         """Read the inventory and the cluster's state again, without repeating warnings or questions."""
-        cluster = load_inventory(self.cluster.path, require_secrets=self._requires_secrets)
+        cluster = load_inventory(self.cluster.path, require_secrets=self._requires_secrets, uses_proxy=self._uses_proxy)
         self.context = replace(self._context_of(cluster), open_apis=self.context.open_apis)
 
     def catch_up(self, *, only_if_behind: bool = False) -> Record | None:
@@ -208,9 +216,9 @@ def ask_passwords(options: RunOptions) -> None:
         typed[Purpose.SUDO] = questions.ask_secret("sudo password", fix=fix)
 
 
-def load(inventory: Path, *, require_secrets: bool = True) -> Cluster:
+def load(inventory: Path, *, require_secrets: bool = True, uses_proxy: bool = True) -> Cluster:
     """The cluster of an inventory, its warnings printed to standard error. Raises InvalidInventory."""
-    loaded = read(inventory, require_secrets=require_secrets)
+    loaded = read(inventory, require_secrets=require_secrets, uses_proxy=uses_proxy)
     if loaded.cluster is None:
         raise InvalidInventory(inventory, loaded.problems)
     for warning in loaded.warnings:

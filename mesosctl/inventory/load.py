@@ -46,18 +46,19 @@ class Loaded:
         return tuple(problem for problem in self.problems if problem.severity is Severity.WARNING)
 
 
-def load_inventory(path: Path, *, require_secrets: bool = True) -> Cluster:
+def load_inventory(path: Path, *, require_secrets: bool = True, uses_proxy: bool = True) -> Cluster:
     """The cluster that an inventory declares. Raises InvalidInventory with every problem.
 
     Without `require_secrets` a secret whose variable or file is missing has the value None instead of being an error.
+    Without `uses_proxy` that holds for the proxy's password.
     """
-    loaded = read(path, require_secrets=require_secrets)
+    loaded = read(path, require_secrets=require_secrets, uses_proxy=uses_proxy)
     if loaded.cluster is None:
         raise InvalidInventory(path, loaded.problems)
     return loaded.cluster
 
 
-def read(path: Path, *, require_secrets: bool = True, require_logins: bool = False) -> Loaded:
+def read(path: Path, *, require_secrets: bool = True, require_logins: bool = False, uses_proxy: bool = True) -> Loaded:
     """Like `load_inventory`, but returns the problems, warnings included. Raises nothing."""
     try:
         with path.open("rb") as file:
@@ -67,7 +68,7 @@ def read(path: Path, *, require_secrets: bool = True, require_logins: bool = Fal
         return _unreadable(path, f"the inventory cannot be read: {reason}")
     if len(data) > MAX_SIZE:
         return _unreadable(path, f"the inventory is larger than {MAX_SIZE // 1024 // 1024} MiB")
-    return read_bytes(data, path, require_secrets=require_secrets, require_logins=require_logins)
+    return read_bytes(data, path, require_secrets=require_secrets, require_logins=require_logins, uses_proxy=uses_proxy)
 
 
 def read_bytes(
@@ -76,6 +77,7 @@ def read_bytes(
     *,
     require_secrets: bool = True,
     require_logins: bool = False,
+    uses_proxy: bool = True,
     alone: Mapping[str, str] = NOTHING,
 ) -> Loaded:
     """Like `read`, for the present or future content of the file `path`.
@@ -83,7 +85,11 @@ def read_bytes(
     `alone` has the addresses of further hosts by their names: hosts without a role, which no file can declare.
     """
     reader = SettingsReader(
-        path.absolute().parent, require_secrets=require_secrets, require_logins=require_logins, elsewhere=elsewhere
+        path.absolute().parent,
+        require_secrets=require_secrets,
+        require_logins=require_logins,
+        uses_proxy=uses_proxy,
+        elsewhere=elsewhere,
     )
     source = Source(path, data, reader)
     cluster = _cluster(source.text, path, reader, alone) if source.text is not None else None
@@ -95,6 +101,7 @@ def read_bytes(
             path,
             require_secrets=require_secrets,
             require_logins=require_logins,
+            uses_proxy=uses_proxy,
             alone=alone,
         )
         errors = {finding.message for finding in findings if finding.severity is Severity.ERROR}

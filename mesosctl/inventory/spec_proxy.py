@@ -11,7 +11,7 @@ from mesosctl.settings import formats as form
 from mesosctl.settings import nodes
 from mesosctl.settings.kinds import BOOLEAN, ListOf, Text
 from mesosctl.settings.reader import KeyPath, SettingsReader
-from mesosctl.settings.references import SECRET, literal
+from mesosctl.settings.references import PROXY_PASSWORD, literal
 from mesosctl.settings.section import Abbreviated, Key, Section
 
 _SEPARATE_LOGIN = "proxy: {http: URL, https: URL, username: NAME, password: env:NAME}, without a login in the URLs"
@@ -136,7 +136,7 @@ PROXY = Abbreviated(
     _address("https", common=True),
     _address("ftp", common=False),
     Key("username", Text("a user name"), "User name at the proxy.", example="alice", common=True),
-    Key("password", SECRET, "Password at the proxy.", example="env:PROXY_PASSWORD", common=True),
+    Key("password", PROXY_PASSWORD, "Password at the proxy.", example="env:PROXY_PASSWORD", common=True),
     Key(
         "ca", form.AUTHORITIES, "Authority of a proxy that intercepts TLS; the hosts trust it.", example="proxy-ca.pem"
     ),

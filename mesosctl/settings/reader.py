@@ -47,6 +47,7 @@ class SettingsReader:
         *,
         require_secrets: bool = True,
         require_logins: bool = False,
+        uses_proxy: bool = True,
         elsewhere: Callable[[str], str] = lambda _: "",
     ) -> None:
         self.folder = folder
@@ -55,6 +56,8 @@ class SettingsReader:
         self.require_secrets = require_secrets
         self.require_logins = require_logins
         """Whether the secrets for SSH and sudo must have values too."""
+        self.uses_proxy = uses_proxy
+        """False if the proxy's password need not have a value."""
         self.findings: dict[UnplacedProblem, None] = {}
         self.hidden: dict[int, int] = {}
         """Lines of the text with the column from which on they are not to be shown."""

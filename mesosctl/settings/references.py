@@ -97,8 +97,16 @@ class LoginSecretKind(SecretKind):
         return reader.require_logins
 
 
+class ProxyPasswordKind(SecretKind):
+    """It may be missing for a command that neither writes the proxy's settings nor tries it."""
+
+    def _is_required(self, reader: SettingsReader) -> bool:
+        return reader.require_secrets and reader.uses_proxy
+
+
 SECRET = SecretKind()
 LOGIN_SECRET = LoginSecretKind()
+PROXY_PASSWORD = ProxyPasswordKind()
 
 
 class PemSecretKind(SecretKind):

@@ -47,7 +47,7 @@ def push(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCode:
 
     The first login can use a password: from the inventory, or typed on a terminal.
     """
-    session = Session(inventory, options)
+    session = Session(inventory, options, uses_proxy=False)
     return session.perform(PushKeys(), ReportView(session), yes=True, dry_run=dry_run)
 
 
@@ -62,7 +62,7 @@ def rotate(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCode:
     The new keys are installed next to the old ones and tried on every host. The old ones are removed once all hosts
     accept the new key. Until then the old keys stay in use; run the same command again to finish.
     """
-    session = Session(inventory, options)
+    session = Session(inventory, options, uses_proxy=False)
     return session.perform(RotateKeys(), KeyRotationView(session, inventory), yes=True, dry_run=dry_run)
 
 
@@ -103,7 +103,7 @@ def revoke(inventory: Path, operator: str | None, dry_run: bool, yes: bool, opti
     Refused if the operator has no other way to log in to a host. The keys are kept here until every host has removed
     them.
     """
-    session = Session(inventory, options)
+    session = Session(inventory, options, uses_proxy=False)
     if operator:
         return session.perform(RevokeOperator(operator), ReportView(session), yes=True, dry_run=dry_run)
     return session.perform(RevokeKeys(), ReportView(session), yes=yes, dry_run=dry_run)

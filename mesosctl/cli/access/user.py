@@ -76,7 +76,7 @@ def add(
     """
     chosen = sys.stdin.read().rstrip("\r\n") if password_stdin else None
     operation = AddUser(name=name, level=level, groups=groups, chosen=chosen, may_replace=replace)
-    session = Session(inventory, options)
+    session = Session(inventory, options, uses_proxy=False)
     view = AddUserView(session, None if password_stdin else operation.password)
     return session.perform(operation, view, yes=yes, dry_run=dry_run)
 
@@ -136,7 +136,7 @@ def remove(name: str, inventory: Path, dry_run: bool, yes: bool, options: RunOpt
 
     Exits with 1 if a host still accepts the login; run it again when that host is back.
     """
-    session = Session(inventory, options)
+    session = Session(inventory, options, uses_proxy=False)
     return session.perform(RemoveUser(name), RemoveUserView(session, yes), yes=yes, dry_run=dry_run)
 
 
@@ -163,7 +163,7 @@ class RemoveUserView(UserView):
 @host_options
 def list_(inventory: Path, options: RunOptions) -> ExitCode:
     """List the users, including those added from other control machines."""
-    session = Session(inventory, options)
+    session = Session(inventory, options, uses_proxy=False)
     users = [account for account in current_users(session.context) if account.is_active]
     if users:
         rows = (

@@ -74,7 +74,7 @@ def backup(
     selection = ("/", *apps) if all_volumes else apps
     if no_stop and not selection:
         raise UsageError("--no-stop applies only to volumes", fix="add --volumes or --volume APP")
-    session = Session(inventory, RunOptions(ask_login=ask_login, ask_sudo=ask_sudo))
+    session = Session(inventory, RunOptions(ask_login=ask_login, ask_sudo=ask_sudo), uses_proxy=False)
     replaces = saving.check_target(file)  # before the hosts are asked
     session.catch_up()
     data = saving.cluster_data(session.context, dry_run=dry_run)

@@ -39,7 +39,7 @@ def send_test(inventory: Path, options: RunOptions) -> ExitCode:
     Waits until the webhooks and the mail server have accepted it, and says why if one has not. The alert is resolved a
     minute later. Exits with 0 if all have accepted it, otherwise with 1.
     """
-    session = Session(inventory, options)
+    session = Session(inventory, options, uses_proxy=False)
     hosts = alert_delivery.senders(session.cluster, tuple(session.limit.hosts))
     session.say(f"Sending a test alert from {host_list([host.name for host in hosts], 60)}; this may take a minute.")
     with session.run("alert test") as run:

@@ -63,7 +63,7 @@ def audit(
     entries = list(records(cluster))
     code = ExitCode.OK
     if everyone:
-        entries, code = _with_runs_of_hosts(entries, Session(inventory, options))
+        entries, code = _with_runs_of_hosts(entries, Session(inventory, options, uses_proxy=False))
 
     needs_requests = bool(requests or login)
     is_table = options.output == "text" and not run_id
@@ -114,7 +114,7 @@ def _requests(
 ) -> tuple[list[Entry], bool]:
     """The requests that the hosts have logged, and whether all hosts have answered."""
     try:
-        with Session(inventory, options).run("audit") as run:
+        with Session(inventory, options, uses_proxy=False).run("audit") as run:
             requests = collect(run, count=count, login=login)
     except MesosctlError as error:
         if required:

@@ -48,7 +48,7 @@ def exec_(command: tuple[str, ...], inventory: Path, stream: bool, dry_run: bool
     together. Exits with 0 if the command succeeded on all hosts. The audit log records who ran it.
     """
     text = command[0] if len(command) == 1 else shlex.join(command)
-    session = Session(inventory, options)
+    session = Session(inventory, options, uses_proxy=False)
     if dry_run:
         hosts = host_list((host.name for host in session.limit.hosts), 60)
         return would(f"run the command as root on {hosts}", options.output)
@@ -133,7 +133,7 @@ def logs(service: str, inventory: Path, lines: int, since: str | None, follow: b
     """
     wanted = log.service_named(service)
     start = None if since is None else log.moment(since, time.time())
-    session = Session(inventory, options)
+    session = Session(inventory, options, uses_proxy=False)
     prefixes = _prefixes(session)
 
     def show(entry: LogLine) -> None:

@@ -38,7 +38,7 @@ def status(inventory: Path, watch: float | None, options: RunOptions) -> ExitCod
     failing, waiting or unhealthy; they do not change the exit code. With --limit, ZooKeeper's quorum, the masters and
     Marathon are reported only if all of their hosts are selected.
     """
-    session = Session(inventory, options)
+    session = Session(inventory, options, uses_proxy=False)
     while True:
         cluster_status = session.status()
         show = partial(_show, session.cluster, watch=watch)

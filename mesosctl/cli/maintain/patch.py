@@ -63,7 +63,7 @@ def _perform(
     options: RunOptions,
     connection: ClusterConnection,
 ) -> ExitCode:
-    session = host_session(connection, options)
+    session = host_session(connection, options, uses_proxy=operation.with_updates)
     view = PatchView(session, operation.action)
     return session.perform(operation, view, yes=yes, dry_run=dry_run, accepted=accepted)
 

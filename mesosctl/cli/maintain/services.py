@@ -41,7 +41,7 @@ def start_cluster(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCo
     connected to it. Running services are not restarted unless their configuration has changed. Exits with 1 if a
     service is not installed, or does not become ready; then it shows the end of its log.
     """
-    session = Session(inventory, options)
+    session = Session(inventory, options, uses_proxy=False)
     code = session.perform(StartCluster(), ReportView(session), yes=True, dry_run=dry_run)
     if dry_run or code is not ExitCode.OK:
         return code
@@ -61,7 +61,7 @@ def stop_cluster(inventory: Path, dry_run: bool, yes: bool, options: RunOptions)
     Asks first. Stops Marathon first, then the agents, the masters and ZooKeeper. The services stay enabled and start
     again after a reboot. Tasks keep running for a while without their agent, as after a failure.
     """
-    session = Session(inventory, options)
+    session = Session(inventory, options, uses_proxy=False)
     return session.perform(stopping(session.cluster), ReportView(session), yes=yes, dry_run=dry_run)
 
 
@@ -79,7 +79,7 @@ def restart(service: str, inventory: Path, dry_run: bool, diff: bool, yes: bool,
     ports meanwhile, so clients must fall back to another one.
     """
     component = service_named(service)
-    session = Session(inventory, options)
+    session = Session(inventory, options, uses_proxy=False)
     operation = restarting(component, session.limit.hosts)
     return session.perform(operation, ServiceRestartView(session, dry_run, diff=diff), yes=yes, dry_run=dry_run)
 

@@ -41,7 +41,7 @@ def unlock(inventory: Path, dry_run: bool, yes: bool, accepted: tuple[str, ...],
     Shows who holds which hosts since when, and asks. Refuses while that run is alive on this machine, or one of its
     programs is still working on a host. A run that is alive on another machine stops at its next step.
     """
-    session = Session(inventory, options)
+    session = Session(inventory, options, uses_proxy=False)
     return session.perform(Unlock(), UnlockView(session), yes=yes, dry_run=dry_run, accepted=accepted)
 
 

@@ -34,7 +34,7 @@ def selinux() -> None:
 @run_options
 def show(inventory: Path, options: RunOptions) -> ExitCode:
     """Show each host's mode, now and after the next reboot."""
-    session = Session(inventory, options)
+    session = Session(inventory, options, uses_proxy=False)
     with session.run("selinux show") as run:
         run.gather()
     render(run, options.output, text=_show_modes, document=_document)
@@ -78,7 +78,7 @@ def set_(mode: str | None, inventory: Path, dry_run: bool, diff: bool, yes: bool
     enforcing passes through permissive mode, so that files get their missing labels. Hosts without SELinux are left
     alone.
     """
-    session = Session(inventory, options)
+    session = Session(inventory, options, uses_proxy=False)
     wanted = SelinuxMode(mode) if mode else session.cluster.selinux
     if wanted is not session.cluster.selinux:
         echo(f"the inventory declares {session.cluster.selinux}: the next bootstrap will restore that", err=True)

@@ -128,7 +128,7 @@ def export(
     target = TarTarget("standard output", _binary_output()) if file == "-" else TarTarget(file)
     with text_aside() if target.stream else nullcontext():
         treat_termination_as_interrupt()
-        session = host_session(connection, options)
+        session = host_session(connection, options, uses_proxy=False)
         operation = ExportVolume(choice=VolumeChoice(owner, name), target=target, stops=not no_stop, meter=meter)
         return session.perform(operation, VolumeExportView(session, file, target.name), yes=yes, dry_run=dry_run)
 
@@ -164,7 +164,7 @@ def import_(
         raise UsageError("standard input is a terminal", fix="give a file, or use a pipe")
     source = TarSource("standard input" if is_piped else file.name, file)
     treat_termination_as_interrupt()
-    session = host_session(connection, options)
+    session = host_session(connection, options, uses_proxy=False)
     operation = ImportVolume(choice=VolumeChoice(owner, name), source=source, meter=meter)
     return session.perform(operation, VolumeImportView(session, source.name), yes=yes, dry_run=dry_run)
 

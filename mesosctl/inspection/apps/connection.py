@@ -98,7 +98,7 @@ class ClusterConnection(ClusterApis):
                 "Marathon's address is missing, and there is no inventory",
                 fix="pass --marathon http://HOST:8080 or -i FILE, or set MESOSCTL_MARATHON",
             ) from None
-        cluster = load_inventory(path, require_secrets=self._via_ssh)
+        cluster = load_inventory(path, require_secrets=self._via_ssh, uses_proxy=False)
         # During a rotation the certificates stay trusted, but the password may have changed.
         if cluster.vault and (cluster.vault.rotating or not ClusterState(cluster.state_dir).secrets.exists()):
             return self._caught_up(cluster)
@@ -111,7 +111,7 @@ class ClusterConnection(ClusterApis):
 
         if self._ca_file or not cluster.vault:
             return cluster
-        reload = functools.partial(load_inventory, cluster.path, require_secrets=self._via_ssh)
+        reload = functools.partial(load_inventory, cluster.path, require_secrets=self._via_ssh, uses_proxy=False)
         with self._catching_up:  # agents are asked by several threads
             if not self._newest:
                 own = reload() if leave_namesake(cluster) else cluster

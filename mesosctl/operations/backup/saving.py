@@ -58,7 +58,7 @@ def record_written(file: Path, contents: Contents, kept: previous.KeptBackup | N
 
 def collect(inventory: Path, cluster: Cluster | None = None, data: Data | None = None) -> tuple[Contents, list[str]]:
     """Return what a file will hold, and lines that describe this machine's part. Raises MesosctlError."""
-    loaded = read(inventory, require_secrets=cluster is not None)
+    loaded = read(inventory, require_secrets=cluster is not None, uses_proxy=False)
     if loaded.cluster is None:
         raise InvalidInventory(inventory, loaded.problems)
     try:

@@ -10,6 +10,7 @@ from mesosctl import tasks
 from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
+from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import Command, File, Resource, Service
 from mesosctl.tasks import Effect
 from mesosctl.tasks.claims import unit_paths
@@ -34,8 +35,18 @@ def started(stage: tasks.Stage) -> Step:
     return Step(stage, resources)
 
 
+def outline(stage: tasks.Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """The resources of a stage, for a command that writes none of its files, and so may lack the proxy's password."""
+    return tasks.resources_of(stage, _without_proxy_password(cluster), host, facts)
+
+
+@once_per_cluster
+def _without_proxy_password(cluster: Cluster) -> Cluster:
+    return replace(cluster, proxy=replace(cluster.proxy, password=None)) if cluster.proxy.password else cluster
+
+
 def _installed_services(stage: tasks.Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    declared = tasks.resources_of(stage, cluster, host, facts)
+    declared = outline(stage, cluster, host, facts)
     left_out = not_installed(declared, facts)
     return [replace(item, start=True) for item in declared if isinstance(item, Service) and item.name not in left_out]
 

@@ -61,9 +61,10 @@ def gather(run: Run, facts: Mapping[str, Facts], *, with_updates: bool) -> dict[
     """Changes nothing, not even the hosts' package lists."""
 
     def program(host: Host) -> str:
-        resource = updates(run.cluster, host, facts[host.name])
-        manager = resource.manager if with_updates else ""
-        variables = {"requested": REQUESTED, "drained": DRAINED, "manager": manager, "held": " ".join(resource.held)}
+        # A reboot alone asks no package manager, and so needs no proxy.
+        resource = updates(run.cluster, host, facts[host.name]) if with_updates else Updates(manager="")
+        held = " ".join(resource.held)
+        variables = {"requested": REQUESTED, "drained": DRAINED, "manager": resource.manager, "held": held}
         exports = "".join(f"export {name}={sh(value)}\n" for name, value in resource.proxy)
         return exports + script("operations/patch/needs.sh", variables)
 

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from mesosctl import tasks
 from mesosctl.model.report import HostFailure
 from mesosctl.operations.base import Operation, Outcome, Plan, planned
 from mesosctl.operations.context import Context
-from mesosctl.operations.parts.services import not_installed, start_steps
+from mesosctl.operations.parts.services import not_installed, outline, start_steps
 from mesosctl.operations.preconditions import no_disaster
 from mesosctl.resources.program import APPLY
 
@@ -29,9 +28,7 @@ class StartCluster(Operation[Plan, Outcome]):
             if report.interrupted or report.hosts[host.name].failure:
                 continue
             facts = context.facts[host.name]
-            declared = [
-                item for step in plan.steps for item in tasks.resources_of(step.stage, context.cluster, host, facts)
-            ]
+            declared = [item for step in plan.steps for item in outline(step.stage, context.cluster, host, facts)]
             if names := not_installed(declared, facts):
                 report.hosts[host.name].failure = HostFailure(
                     cause="not-installed",
