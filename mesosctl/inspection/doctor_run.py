@@ -18,7 +18,8 @@ from mesosctl.inspection.check.all_checks import faults
 from mesosctl.inspection.client_ways import ClientWays
 from mesosctl.inspection.deep_survey import gather_deeply
 from mesosctl.inspection.doctor import diagnose, installed_certificates
-from mesosctl.inspection.proxy import proxy_causes
+from mesosctl.inspection.proxy import proxy_causes, proxy_processes
+from mesosctl.inspection.proxy.proxy_processes import OutdatedTask
 from mesosctl.inspection.status import ClusterStatus, gather, with_disasters
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
@@ -33,6 +34,8 @@ class Examination:
     """Those that explain others come first."""
     probes: tuple[AgentProbe, ...]
     ways: ClientWays = field(default_factory=ClientWays)
+    old_proxy_tasks: Sequence[OutdatedTask] = ()
+    """They are no fault of the cluster, and may not use the proxy at all."""
 
     @property
     def healthy(self) -> bool:
@@ -58,7 +61,8 @@ def examine(run: Run, *, probe: bool) -> Examination:
     ways = client_ways.go(run, {host for cause in causes for host in cause.hosts}) if may_probe else ClientWays()
     causes = [cause for cause in causes if not work_causes.repeats_probes(cause, cluster, run.facts, probes)]
     causes = [*map(_cause, own_faults), *status.unlisted, *work_causes.of_authority(cluster, status), *causes]
-    causes += proxy_causes.find(run)
+    agents = proxy_processes.gather(run, with_tasks=True)
+    causes += proxy_causes.find(run, agents)
     causes += [*work_causes.of_probes(probes), *work_causes.of_apps(cluster, status), *work_causes.of_acme(status)]
     causes += ways.causes(troubled_apps={app.id for app in status.troubled})
     causes += work_causes.of_set_aside(status)
@@ -68,7 +72,9 @@ def examine(run: Run, *, probe: bool) -> Examination:
     if not causes:  # otherwise these may be mere symptoms
         causes += work_causes.of_stuck_apps(cluster, status, _crowded_out(cluster, status))
     causes += state_folder.twins(cluster)
-    return Examination(status, tuple(causes), tuple(probes), ways)
+    return Examination(
+        status, tuple(causes), tuple(probes), ways, proxy_processes.tasks_with_old_proxy(cluster, agents)
+    )
 
 
 def _crowded_out(cluster: Cluster, status: ClusterStatus) -> set[str]:

@@ -1,14 +1,16 @@
 """`mesosctl doctor`: why the cluster is not healthy.
 
 The JSON document: {"cluster": name, "healthy": bool, "causes": [cause], "effects": [text], "apps": [diagnosis],
-"probes": [AgentProbe], "clients": ClientWays} with the fields of those classes, and of `as_cause`.
+"probes": [AgentProbe], "clients": ClientWays, "old_proxy_tasks": [OutdatedTask]} with the fields of those classes, and
+of `as_cause`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import asdict
 from functools import partial
+from itertools import groupby
 from pathlib import Path
 
 import click
@@ -24,11 +26,12 @@ from mesosctl.inspection.client_ways import ClientWays
 from mesosctl.inspection.doctor import effects
 from mesosctl.inspection.doctor_run import Examination, examine
 from mesosctl.inspection.probe_clients import NameResult
+from mesosctl.inspection.proxy.proxy_processes import OutdatedTask
 from mesosctl.inspection.work_causes import drained
 from mesosctl.model import Cluster
 from mesosctl.problems import Problem
 from mesosctl.problems.documents import as_cause
-from mesosctl.support.text import host_list, plural
+from mesosctl.support.text import host_list, plural, some
 from mesosctl.tasks.marathon import diagnoses
 
 
@@ -43,8 +46,8 @@ def doctor(inventory: Path, no_probe: bool, options: RunOptions) -> ExitCode:
     that are taken or blocked, expired certificates, services that keep exiting, a configuration that differs from the
     inventory, a lost quorum, a drained agent that apps wait for. Launches a short-lived task on each agent, reads its
     log and connects to its port; tries each URL on each ingress host, and a name and a VIP on each agent; changes
-    nothing else. Exits with 0 if there is nothing to fix, otherwise with 1. Apps that fail through their own fault are
-    listed, but do not affect the exit code.
+    nothing else. Exits with 0 if there is nothing to fix, otherwise with 1. Apps that fail through their own fault, and
+    tasks that still have an old proxy, are listed, but do not affect the exit code.
     """
     session = Session(inventory, options)
     session.catch_up()
@@ -64,6 +67,7 @@ def _document(cluster: Cluster, result: Examination) -> Fields:
         "apps": diagnoses.documents(result.status.troubled),
         "probes": [asdict(probe) for probe in result.probes],
         "clients": asdict(result.ways),
+        "old_proxy_tasks": [asdict(task) for task in result.old_proxy_tasks],
     }
 
 
@@ -77,6 +81,7 @@ def _show_examination(cluster: Cluster, result: Examination) -> None:
 def _summary(cluster: Cluster, result: Examination) -> Iterator[str]:
     yield from effects(result.status)
     yield from app_lines(result.status)
+    yield from _old_proxy_lines(result.old_proxy_tasks)
     if not any(cause.id in ("certificate", "authority") for cause in result.causes):
         yield from certificate_lines(cluster, result.status)
     if hosts := drained(result.status):
@@ -101,6 +106,15 @@ def verdict(result: Examination) -> str:
         trouble = click.style(f"{plural(len(apps), 'app')} in trouble", fg="yellow", bold=True)
         return f"{trouble}, but no fault in the cluster; see mesosctl app show {apps[0].id}"
     return click.style("healthy", fg="green", bold=True)
+
+
+def _old_proxy_lines(tasks: Sequence[OutdatedTask]) -> Iterator[str]:
+    if not tasks:
+        return
+    yield click.style("Tasks that still have an old proxy or login:", fg="yellow")
+    for app, group in groupby(tasks, key=lambda task: task.app):
+        yield f"  {app}: {some([f'{task.task} on {task.host}' for task in group], 'tasks')}"
+    yield f"  → restart the apps that use the proxy, as in: mesosctl app restart {tasks[0].app}"
 
 
 def _client_lines(ways: ClientWays) -> Iterator[str]:

@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from mesosctl.engine.run import Run
 from mesosctl.facts.proxy import TrialResult
 from mesosctl.inspection.proxy import proxy_processes
+from mesosctl.inspection.proxy.proxy_processes import AgentProxy
 from mesosctl.problems import Problem, merged
 
 
-def find(run: Run) -> list[Problem]:
+def find(run: Run, agents: Mapping[str, AgentProxy]) -> list[Problem]:
     """The causes on a run's hosts, whose facts must have the proxy's trials."""
-    return merged([*_unreachable(run), *_outdated(run)]) if run.cluster.proxy.configured else []
+    return merged([*_unreachable(run), *_outdated(run, agents)]) if run.cluster.proxy.configured else []
 
 
 def _unreachable(run: Run) -> Iterator[Problem]:
@@ -23,8 +24,8 @@ def _unreachable(run: Run) -> Iterator[Problem]:
                 yield Problem("proxy-unreachable", (host.name,), trial.message, fix, title="the proxy does not answer")
 
 
-def _outdated(run: Run) -> Iterator[Problem]:
+def _outdated(run: Run, agents: Mapping[str, AgentProxy]) -> Iterator[Problem]:
     fix = "`mesosctl bootstrap` gives the agents the inventory's settings; tasks keep running"
-    for name, running in proxy_processes.gather(run).items():
+    for name, running in agents.items():
         if evidence := "\n".join(proxy_processes.deviations(run.cluster, running)):
             yield Problem("proxy-outdated", (name,), evidence, fix, title="agents have outdated proxy settings")

@@ -28,6 +28,7 @@ Variables = Mapping[str, str]
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TaskProxy:
     app: str
+    id: str
     in_docker: bool
     environments: Sequence[Variables] = field(repr=False)
     """The distinct ones among the task's processes."""
@@ -42,6 +43,13 @@ class AgentProxy:
     containers: Variables = field(repr=False)
     """What a new Docker task gets."""
     tasks: Sequence[TaskProxy] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, order=True)
+class OutdatedTask:
+    app: str
+    task: str
+    host: str
 
 
 def gather(run: Run, *, with_tasks: bool = False) -> dict[str, AgentProxy]:
@@ -72,8 +80,8 @@ def read(answer: PrintedValues) -> AgentProxy | None:
         if len(words) >= 3:  # kind, app and task
             by_task[tuple(words[:3])].append(_variables(words[3:]))
     tasks = [
-        TaskProxy(app=app, in_docker=kind == "container", environments=environments)
-        for (kind, app, _), environments in by_task.items()
+        TaskProxy(app=app, id=id, in_docker=kind == "container", environments=environments)
+        for (kind, app, id), environments in by_task.items()
     ]
     return AgentProxy(
         variables=_variables(answer.all("agent")), containers=_variables(answer.all("containers")), tasks=tasks
@@ -115,13 +123,50 @@ def outdated_apps(agents: Iterable[AgentProxy], apis: ClusterApis) -> list[str]:
     suspects = [(task, running) for running in agents for task in running.tasks if _is_outdated(task, running)]
     if not suspects:
         return []
-    try:
-        own = {shown.id: _own_names(shown.spec) for shown in (*apis.marathon.apps(), *apis.marathon.pods())}
-    except MesosctlError:
+    own = _own_names_by_app(apis)
+    if own is None:
         return sorted({printable(task.app) for task, _ in suspects})  # better one too many
     return sorted(
         {task.app for task, running in suspects if task.app in own and _is_outdated(task, running, own[task.app])}
     )
+
+
+def tasks_with_old_proxy(cluster: Cluster, agents: Mapping[str, AgentProxy]) -> list[OutdatedTask]:
+    """The tasks to which a restart would give another proxy or login.
+
+    Their exceptions do not count, because those change with every host that joins or leaves.
+    """
+    suspects = [
+        (host, task, running)
+        for host, running in agents.items()
+        for task in running.tasks
+        if _has_old_proxy(task, running)
+    ]
+    if not suspects:
+        return []
+
+    with closing(ClusterApis(cluster, via_ssh=True)) as apis:
+        own = _own_names_by_app(apis)
+    return sorted(
+        OutdatedTask(app=printable(task.app), task=printable(task.id), host=host)
+        for host, task, running in suspects
+        if own is None or (task.app in own and _has_old_proxy(task, running, own[task.app]))
+    )
+
+
+def _has_old_proxy(task: TaskProxy, running: AgentProxy, own_names: Iterable[str] = ()) -> bool:
+    is_ours = any(no_proxy.ZONES[-1] in variables.get("no_proxy", "") for variables in task.environments)
+    if not (running.variables or running.containers or is_ours):
+        return False  # on a host without a proxy, the task's command may have set one
+    return _is_outdated(task, running, {*own_names, "no_proxy"})
+
+
+def _own_names_by_app(apis: ClusterApis) -> dict[str, set[str]] | None:
+    """None if Marathon does not answer."""
+    try:
+        return {shown.id: _own_names(shown.spec) for shown in (*apis.marathon.apps(), *apis.marathon.pods())}
+    except MesosctlError:
+        return None
 
 
 def outdated_apps_of(cluster: Cluster, agents: Iterable[AgentProxy]) -> list[str]:
