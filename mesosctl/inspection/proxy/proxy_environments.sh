@@ -23,8 +23,8 @@ addresses() {
 	*) _likely="/etc/profile.d /etc/profile /etc" ;;
 	esac
 	grep -aiE '^(https?|ftp)_proxy=.' | sort -u | while read -r _variable; do
-		# What our own file gives a login is about to be replaced.
-		case $1:$_written in login:*"=${_variable#*=}"*) continue ;; esac
+		# What our own file sets is about to be replaced. On the RHEL family, /etc/bashrc reads it for SSH commands too.
+		case $1:$_written in login:*"=${_variable#*=}"* | ssh:*"=${_variable#*=}"*) continue ;; esac
 		tell environment "$1 $(printf %s "$_variable" | base64 -w 0) $(origin "$_variable" "$2")"
 	done
 }

@@ -60,7 +60,10 @@ if has docker; then
 	tell tool docker
 	docker_says | while read -r _key _value; do printf '%s\n' "$_value" | setting docker "$_key"; done
 fi
-if has sudo; then
+# sudo is tried, because sudo-rs does not list its settings. One that refuses root cannot be judged.
+_names='http_proxy https_proxy ftp_proxy no_proxy HTTP_PROXY HTTPS_PROXY FTP_PROXY NO_PROXY'
+# shellcheck disable=SC2046,SC2086 # one word each
+if has sudo && _kept=$(env $(printf '%s=kept.invalid ' $_names) sudo -n -u root env </dev/null 2>/dev/null); then
 	tell tool sudo
-	sudo -V </dev/null 2>/dev/null | sed -n 's/^[ 	]*\([a-z_A-Z]*_[pP][rR][oO][xX][yY]\)$/\1/p' | sort | tr '\n' ' ' | setting sudo env_keep
+	printf '%s\n' "$_kept" | sed -n 's/=kept\.invalid$//p' | tr '\n' ' ' | setting sudo env_keep
 fi
