@@ -8,7 +8,7 @@ from functools import partial
 from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.layout import tell
 from mesosctl.cli.maintain.draining import moves_document, show_moves
-from mesosctl.cli.output import versions
+from mesosctl.cli.output import restarts, versions
 from mesosctl.cli.output.summary import exit_code
 from mesosctl.cli.output.tasks_and_volumes import holdings_document, task_lines
 from mesosctl.cli.output.volume_moves import volume_lines, volumes_document
@@ -28,6 +28,8 @@ class RemoveView(ClusterView[Departure, Outcome]):
 
     def show_plan(self, plan: Departure, *, dry_run: bool) -> None:
         _show_departure(plan, self.cluster)
+        _show_restarts(plan)
+        _show_upgrade(plan, self.cluster)
 
     def show_outcome(self, plan: Departure, outcome: Outcome) -> None:
         _show_departed(self.cluster, self.host, f"{self.host} has been removed")
@@ -48,6 +50,9 @@ class ReplaceView(ClusterView[Succession, Outcome]):
         if host.has(Role.ZOOKEEPER):
             echo(f"  ZooKeeper: {host.name} will join as server {host.zookeeper_id}")
         _show_departure(plan.departure, self.cluster)
+        _show_restarts(plan.departure)
+        _show_restarts_of_successor(plan, self.cluster)
+        _show_upgrade(plan.departure, self.cluster)
 
     def show_outcome(self, plan: Succession, outcome: Outcome) -> None:
         _show_departed(self.cluster, self.old, f"{plan.new.name} has replaced {self.old}")
@@ -115,7 +120,22 @@ def _show_departure(plan: Departure, cluster: Cluster) -> None:
     _show_revocation(name, revoked_with(cluster, host))
     lost = ", and its address added to lost_hosts, so that the other hosts ignore it" if plan.force else ""
     echo(f"  {cluster.path.name}: {name} will be deleted{lost}")
-    _show_upgrade(plan, cluster)
+
+
+def _show_restarts(plan: Update) -> None:
+    for line in restarts.lines(plan.dry_runs):
+        echo(f"  {line}")
+
+
+def _show_restarts_of_successor(plan: Succession, cluster: Cluster) -> None:
+    """What no dry run shows: the new host has no services yet, and cannot be asked before it is trusted."""
+    new, old = plan.new, plan.departure.host
+    if plan.host_keys and new.has(Role.AGENT) and cluster.proxy.configured and cluster.proxy.tools.docker:
+        echo(f"  docker will restart on {new.name} for the proxy, if it already runs there")
+    if not plan.departure.force:
+        echo(
+            f"  services may restart twice: when {new.name} joins, and when {old.name} leaves (then also on {new.name})"
+        )
 
 
 def _show_upgrade(plan: Update, cluster: Cluster) -> None:

@@ -44,6 +44,8 @@ class Update(Plan):
 
     upgrade: ImplicitUpgrade | None = None
     """Set if that also gives them another version."""
+    dry_runs: Sequence[Report] = ()
+    """Of all the runs that the operation consists of. They show what restarts."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -164,9 +166,9 @@ def departure(
     if not force:
         alone = context.on(host).accepting("zookeeper-members")  # it will have left the ensemble by then
         steps = reset.steps(alone.limit, data=True, keep_access=frozenset())
-        plan = replace(plan, changes=[*plan.changes, PlannedRun(alone, steps, revert=True)])
         report = alone.execute(steps, Mode(write=False, revert=True))
         expect(report, f"if {host.name} is permanently lost, add --force")
+        plan = replace(plan, changes=[*plan.changes, PlannedRun(alone, steps, revert=True)], dry_runs=[report])
         if host.has(Role.AGENT):
             plan = _with_agent(plan, alone, successor)
     if force or delete_volumes:
@@ -174,19 +176,26 @@ def departure(
     elif host.has(Role.AGENT):
         volumes = volume_moves.plan_moves(context, host, plan.holdings, successor)
         plan = replace(plan, volumes=volumes, moves_volumes=True)
-    return replace(plan, upgrade=upgrade_of(after))
+    of_others = dry_run_of(after)
+    return replace(plan, upgrade=upgrade_of(after, of_others), dry_runs=[*plan.dry_runs, of_others])
 
 
-def upgrade_of(context: Context, dry_run: Report | None = None) -> ImplicitUpgrade | None:
+def dry_run_of(context: Context) -> Report:
+    """What applying the inventory would change. A host that does not answer is left to the real run."""
+    report = context.execute(workflow.steps_for(context.limit), PLAN)
+    if report.interrupted:
+        raise KeyboardInterrupt
+    return report
+
+
+def upgrade_of(context: Context, dry_run: Report | None) -> ImplicitUpgrade | None:
     """The change of version that applying the inventory brings along.
 
     It is announced and not refused, because `upgrade` may itself be refused until a lost server has been replaced.
     """
-    is_possible = implicit.is_possible(context)
-    # With --dry-run, which takes no lock, programs read the changes of the other hosts from this run's report.
-    if not dry_run and (is_possible or context.ledger.lock is None):
-        dry_run = context.execute(workflow.steps_for(context.limit), PLAN)
-    return implicit.planned(context, dry_run, use_canary=False) if is_possible and dry_run else None
+    if not implicit.is_possible(context):
+        return None
+    return implicit.planned(context, dry_run or dry_run_of(context), use_canary=False)
 
 
 def _with_agent(plan: Departure, context: Context, successor: str) -> Departure:

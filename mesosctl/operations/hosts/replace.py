@@ -59,7 +59,8 @@ class Replace(Operation[Succession, Outcome]):
         if not host_keys:
             joined.survey([], [new])
             joined = joined.completed()
-        upgrade = remove.upgrade_of(joined)
+        joining = remove.dry_run_of(joined)
+        upgrade = remove.upgrade_of(joined, joining)
         if force:
             members = [member.name for member in joined.cluster.with_role(Role.ZOOKEEPER)]
             volumes = volume_moves.plan_giving_up(context, old)
@@ -68,7 +69,7 @@ class Replace(Operation[Succession, Outcome]):
             )
         else:
             departure = self._departure(context, new, text)
-        departure = replace(departure, upgrade=departure.upgrade or upgrade)
+        departure = replace(departure, upgrade=departure.upgrade or upgrade, dry_runs=[joining, *departure.dry_runs])
         question = f"Replace {old.name} by {new.name}?"
         changes = [PlannedRun(joined, workflow.steps_for(joined.limit)), *departure.changes]
         return Succession(
