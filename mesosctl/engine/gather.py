@@ -30,6 +30,7 @@ from mesosctl.facts import (
     mesos,
     network,
     ownership,
+    proxy,
     record,
     root_login,
     ssh,
@@ -48,7 +49,15 @@ from mesosctl.tasks.mesos.python import runs_mesos
 from mesosctl.tasks.mesos.service import LAUNCHER
 from mesosctl.tasks.tools import PROGRAMS
 
-TOPICS = {"docker": docker, "network": network, "ssh": ssh, "zookeeper": zookeeper, "mesos": mesos, "disks": disks}
+TOPICS = {
+    "docker": docker,
+    "network": network,
+    "ssh": ssh,
+    "zookeeper": zookeeper,
+    "mesos": mesos,
+    "disks": disks,
+    "proxy": proxy,
+}
 """Each is a module and a program of the package `facts`."""
 IDENTITY = ("identity", "authorities", "record")
 """Programs that come last, and need no variables of their own."""
@@ -203,6 +212,7 @@ class FactsReader(PrintedValues):
             network=network.read(self),
             ownership=ownership.read(self),
             root_login=root_login.read(self.all("root_login")),
+            proxy_files=proxy.read(self),
             ssh=ssh.read(self),
             zookeeper=zookeeper.read(self),
             mesos=mesos.read(self),

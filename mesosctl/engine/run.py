@@ -260,7 +260,7 @@ class Run:
             results.append(result)
             self._tell(lambda: self._listener.result(host.name, stage, result))
             if result.status is Status.PENDING:
-                services = frozenset(resources[index].notify)
+                services = frozenset(resources[index].notified(revert=mode.revert))
                 self._dirty[host.name] = self._dirty.get(host.name, frozenset()) | services
             elif result.status in (Status.CHANGED, Status.FAILED):
                 self.service_changes += isinstance(resources[index], Service | ServiceRemoved)

@@ -12,7 +12,7 @@ from mesosctl.facts.identity import IdentityFacts
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.facts.network import NetworkFacts
 from mesosctl.facts.ownership import Occupant, OwnershipFacts
-from mesosctl.facts.proxy import ProxyFacts
+from mesosctl.facts.proxy import ProxyFacts, ProxyFiles
 from mesosctl.facts.record import RecordFacts
 from mesosctl.facts.root_login import RootLogin
 from mesosctl.facts.ssh import SshFacts
@@ -165,6 +165,7 @@ class Facts:
     """What is in the places that `bootstrap` would take, and is not ours."""
     proxy: ProxyFacts = field(default_factory=ProxyFacts)
     root_login: RootLogin = field(default_factory=RootLogin)
+    proxy_files: ProxyFiles = field(default_factory=ProxyFiles)
     ssh: SshFacts = field(default_factory=SshFacts)
     packages: PackageFacts = field(default_factory=PackageFacts)
     zookeeper: ZooKeeperFacts = field(default_factory=ZooKeeperFacts)

@@ -1,10 +1,27 @@
-"""What a host finds out about the declared proxy when `mesosctl.inspection.proxy` asks it."""
+"""The proxy settings that a host has, which `facts/proxy.sh` collects; and what it finds out about the declared proxy
+when `mesosctl.inspection.proxy` asks it."""
 
 from __future__ import annotations
 
+import base64
+import re
+from collections.abc import Mapping
+from dataclasses import field
 from enum import StrEnum
 
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.model import Cluster, Host
 from mesosctl.support.frozen import frozen
+
+FILES = (
+    "/etc/profile.d/proxy.sh",
+    "/etc/apt/apt.conf.d/90mesosctl-proxy",
+    "/etc/systemd/system/docker.service.d/http-proxy.conf",
+    "/etc/mesos-container-proxy.json",
+)
+"""Our files that have the addresses with the login. Any of them may be switched off."""
+
+_SERVER = re.compile(r"([A-Za-z0-9._-]+)(?::[0-9]+)?")
 
 
 class TrialResult(StrEnum):
@@ -45,3 +62,33 @@ class ProxyOverride:
 class ProxyFacts:
     trials: tuple[ProxyTrial, ...] = ()
     overrides: tuple[ProxyOverride, ...] = ()
+
+
+@frozen(kw_only=True)
+class ProxyFiles:
+    """What the host's files say now."""
+
+    settings: str = field(default="", repr=False)
+    """The lines of `FILES` that have a proxy's address and login, or the exceptions of login shells."""
+    docker: Mapping[str, str] = field(default_factory=dict, repr=False)
+    """Docker's drop-in, and our block in its file of variables, by path."""
+    apt_hosts: tuple[str, ...] = ()
+    """The servers of apt's sources. Empty unless `no_proxy` has domains."""
+
+
+def variables(cluster: Cluster, host: Host) -> dict[str, str]:
+    """The shell variables that `facts/proxy.sh` reads."""
+    return {
+        "proxy_files": " ".join(FILES),
+        "proxy_sources": "1" if cluster.proxy.no_proxy.domains else "",
+    }
+
+
+def read(answer: PrintedValues) -> ProxyFiles:
+    """The facts in a host's answer."""
+    servers = (_SERVER.fullmatch(server) for server in answer.all("apt_host"))
+    return ProxyFiles(
+        settings="\n".join(answer.all("proxy_line")),
+        docker={path: base64.b64decode(text).decode(errors="replace") for path, text in answer.pairs("docker_proxy")},
+        apt_hosts=tuple(sorted({server[1] for server in servers if server})),
+    )

@@ -31,6 +31,11 @@ class PlannedRun:
         """Whether hosts get anything from the inventory."""
         return not self.revert and any(step.effect is Effect.INSTALL for step in self.steps)
 
+    @property
+    def sets_proxy(self) -> bool:
+        installing = (step for step in self.steps if step.effect is Effect.INSTALL and not self.revert)
+        return any("proxy" in step.stage.components for step in installing)
+
     def check(self) -> None:
         self.context.check(self.steps, revert=self.revert)
 
@@ -106,6 +111,8 @@ class Operation(ABC, Generic[P, R]):
     works_without_vault = False
     """Whether the operator may accept that this machine lacks the current secrets of a secured cluster. Its
     command must have `--accept`."""
+    tries_proxy = False
+    """Whether its `check` tries the proxy. Otherwise the runner does, if a host's proxy settings would change."""
     accepts_with = "bootstrap"
     """The command whose `--accept` overrides its refusals; "" if there is none."""
     accepts: Sequence[str] = ()

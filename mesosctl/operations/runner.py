@@ -15,7 +15,7 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory import naming
 from mesosctl.model import Host, origins
 from mesosctl.model.report import HostReport, Report, new_run_id
-from mesosctl.operations import hooks, membership
+from mesosctl.operations import hooks, membership, proxy_gate
 from mesosctl.operations.agents import agent_changes
 from mesosctl.operations.base import Operation, Outcome, P, Plan, R
 from mesosctl.operations.context import Context, Ledger
@@ -110,7 +110,15 @@ def _check(operation: Operation[P, R], plan: P, context: Context) -> Dependents:
             if change.installs and any(step.stage.name == hooks.CONFIGURE for step in change.steps):
                 refuse(agent_changes.refusals(change.context), context.accepted)
         dependents.check()
+        if not operation.tries_proxy:
+            _try_proxy(plan)
     return dependents
+
+
+def _try_proxy(plan: Plan) -> None:
+    """Once for the whole plan: each attempt with a wrong password brings the account closer to being locked."""
+    if change := next((change for change in plan.changes if change.sets_proxy), None):
+        proxy_gate.try_changed_settings(change.context)
 
 
 def _present(

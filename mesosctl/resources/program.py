@@ -286,7 +286,8 @@ def _steps_back(resources: Sequence[Resource]) -> Iterator[str]:
     readers = [item for item in indexed if isinstance(item[1], Service) and item[1].only_if_installed]
     own = [item for item in reversed(indexed) if item not in readers]
     for index, resource in [*own, *readers]:
-        yield _hushed(resource, f"{_revert(resource, index)}\n")
+        undone = replace(resource, notify=resource.notified(revert=True))
+        yield _hushed(undone, f"{_revert(undone, index)}\n")
 
 
 def _batch(batch: list[tuple[int, File | Directory]], *, write: bool) -> Iterator[str]:

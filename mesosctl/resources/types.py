@@ -27,6 +27,12 @@ class Resource:
     reread_by: tuple[str, ...] = ()
     """Services that read this again by themselves, and so need no restart. A service that opens a file must be here or
     in `notify`: tests/cluster/test_readers.py traces them."""
+    postponed: tuple[str, ...] = ()
+    """Services for which the coming change can wait until their next restart. A revert does restart them."""
+
+    def notified(self, *, revert: bool) -> tuple[str, ...]:
+        """The services that restart for a change in that direction."""
+        return (*self.notify, *self.postponed) if revert else self.notify
 
     @property
     def id(self) -> str:

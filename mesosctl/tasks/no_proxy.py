@@ -9,10 +9,11 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterable
+from urllib.parse import urlsplit
 
 from mesosctl.model import Cluster
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.support.text import bracketed, host_list
+from mesosctl.support.text import bracketed
 from mesosctl.tasks.common import is_address
 
 _MOST_WILDCARDS = 16
@@ -51,13 +52,30 @@ def for_environment(cluster: Cluster) -> str:
 
 
 @once_per_cluster
-def for_docker(cluster: Cluster) -> str:
-    """NO_PROXY of the Docker daemon (Go).
-
-    Neither hosts in the networks nor hosts' names are listed, because the daemon must not restart when a host is added.
-    """
+def declared(cluster: Cluster) -> tuple[str, ...]:
+    """The inventory's own entries."""
     no_proxy = cluster.proxy.no_proxy
-    return ",".join(_once([*no_proxy.hosts, *no_proxy.domains, *no_proxy.cidrs, *_outside(cluster)]))
+    return tuple(_once([*no_proxy.hosts, *no_proxy.domains, *no_proxy.cidrs]))
+
+
+@once_per_cluster
+def nodes_for_docker(cluster: Cluster) -> tuple[str, ...]:
+    """The names and addresses of the cluster's hosts that Docker needs besides `declared`."""
+    return tuple(name for name in exact(cluster) if name not in declared(cluster) and not _covered(cluster, name))
+
+
+@once_per_cluster
+def for_docker(cluster: Cluster) -> str:
+    """NO_PROXY of the Docker daemon (Go). The nodes come last; see `tasks.proxy.docker_nodes`."""
+    return ",".join([*declared(cluster), *nodes_for_docker(cluster)])
+
+
+def for_apt(cluster: Cluster, sources: Iterable[str]) -> tuple[str, ...]:
+    """The servers that apt reaches directly. Its settings know no domains, so those are applied to the servers of a
+    host's `sources`, and to that of Docker's repository, which the same run may add."""
+    servers = {*sources, urlsplit(cluster.docker.repository).hostname or ""}
+    covered = sorted(server for server in servers if _is_in_a_domain(cluster, server))
+    return tuple(_once([*exact(cluster), *covered]))
 
 
 @once_per_cluster
@@ -73,9 +91,7 @@ def for_java(cluster: Cluster) -> str:
 
 def covers(cluster: Cluster, target: str) -> bool:
     """Whether a host name or address is one that is to be reached directly."""
-    no_proxy = cluster.proxy.no_proxy
-    below = any(target == domain or target.endswith(f".{domain}") for domain in no_proxy.domains)
-    return target in exact(cluster) or below or _covered(cluster, target)
+    return target in exact(cluster) or _is_in_a_domain(cluster, target) or _covered(cluster, target)
 
 
 def is_built_in(cluster: Cluster, target: str) -> bool:
@@ -107,24 +123,11 @@ def limitations(cluster: Cluster) -> list[str]:
     coarse = [cidr for cidr in no_proxy.cidrs if not _wildcards(ipaddress.ip_network(cidr, strict=False))]
     if tools.maven and coarse:
         messages.append(f"Maven cannot express {', '.join(coarse)}: it reaches only the hosts of this cluster directly")
-    if tools.packages and no_proxy.domains:
-        messages.append(
-            f"apt does not support domains: list the hosts of {', '.join(no_proxy.domains)} in no_proxy.hosts"
-        )
-    outside = _outside(cluster)
-    if tools.docker and outside:
-        messages.append(
-            f"no network of no_proxy.cidrs covers {host_list(outside, 60)}, so adding a host will restart Docker; "
-            "add the hosts' network there"
-        )
     return messages
 
 
-def _outside(cluster: Cluster) -> list[str]:
-    """Addresses of the cluster's hosts outside of all networks, if hosts are to be reached directly."""
-    if not cluster.proxy.no_proxy.nodes:
-        return []
-    return [host.address for host in cluster.hosts if not _covered(cluster, host.address)]
+def _is_in_a_domain(cluster: Cluster, name: str) -> bool:
+    return any(f".{name}".lower().endswith(f".{domain}".lower()) for domain in cluster.proxy.no_proxy.domains)
 
 
 def _covered(cluster: Cluster, target: str) -> bool:

@@ -221,6 +221,27 @@ def test_docker(told: Cluster, site: Site) -> None:
         assert {client for client, _ in site.requests[came:]} == {site.host}, host
 
 
+def test_apt_goes_directly_to_a_source_in_a_domain(told: Cluster, site: Site) -> None:
+    source = "/etc/apt/sources.list.d/inside.list"
+    site.serve("apt-domain", "apt")
+    told.sh("h1", f"echo 'deb [trusted=yes] http://{NAME}:{site.web_port}/apt-domain ./' >{source}")
+    told.mesosctl("proxy", "set", "--yes", "--limit", "h1")
+
+    only = f"-o Dir::Etc::sourcelist={source} -o Dir::Etc::sourceparts=-"
+    told.sh("h1", f"apt-get -q update {only} -o APT::Update::Error-Mode=any && rm {source}")
+    assert site.way("apt-domain/./Packages") == "direct"
+
+
+def test_a_new_node_waits_for_the_next_restart_of_docker(told: Cluster) -> None:
+    before = start_times(told)
+    told.edit(lambda document: document["hosts"].update(newcomer={"address": "192.0.2.77", "roles": ["agent"]}))
+    assert "waits for its next restart" in told.mesosctl("proxy", "set", "--yes", "--limit", "h1").stdout
+
+    assert start_times(told) == before
+    assert "192.0.2.77" in told.sh("h1", "systemctl show -p Environment docker")
+    told.mesosctl("proxy", "show", "--limit", "h1")
+
+
 def test_docker_of_its_vendor_is_left_alone(told: Cluster) -> None:
     told.sh("h1", AS_DOCKER_CE)
     look = "docker inspect --format '{{.State.Pid}}' sleeper; systemctl show -p MainPID docker; dpkg -l docker-ce"

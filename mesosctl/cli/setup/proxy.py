@@ -39,7 +39,9 @@ from mesosctl.inspection.proxy.proxy_settings import ToolSetting
 from mesosctl.model import Cluster
 from mesosctl.model.report import Report
 from mesosctl.operations.base import Outcome, Plan
-from mesosctl.operations.setup.proxy import SetProxy, UnsetProxy, grouped
+from mesosctl.operations.proxy_gate import grouped
+from mesosctl.operations.runner import Performed
+from mesosctl.operations.setup.proxy import SetProxy, UnsetProxy
 from mesosctl.support.text import host_list
 
 COLOURS = {Way.DIRECT: "green", Way.PROXY: "cyan", Way.UNKNOWN: "bright_black"}
@@ -110,6 +112,14 @@ def unset(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: RunOpt
 
 class ProxyView(ReportView[Plan, Outcome]):
     needs_operator = False  # a script may run it without --yes as long as nothing changes
+
+    def show_advice(self, done: Performed[Plan, Outcome], code: ExitCode) -> None:
+        report = done.report
+        if report and report.failures and (done.outcome or not done.plan.pending):
+            self.session.warn(
+                f"warning: {host_list(report.failures, 60)} may still have the previous proxy settings\n"
+                f"  → once that is fixed, repeat this command: mesosctl {report.action}"
+            )
 
 
 @proxy.command()
@@ -224,8 +234,9 @@ def _settings(by_host: Mapping[str, Sequence[ToolSetting]], width: int) -> Itera
             where = "" if hosts == list(by_host) else f"{host_list(hosts, 40)}: "
             mark = "" if setting.as_declared else click.style("  not as declared", fg="red")
             yield from _value(f"  {key:<22} ", f"{where}{setting.value or '-'}", width, mark)
-            if mark:
-                yield from _value(f"  {'':<22} ", f"declared: {setting.declared or '-'}", width, "")
+            if setting.value != setting.declared:
+                label = "after its next restart" if setting.waits_for_restart else "declared"
+                yield from _value(f"  {'':<22} ", f"{label}: {setting.declared or '-'}", width, "")
 
 
 def _value(head: str, value: str, width: int, mark: str) -> Iterator[str]:

@@ -2,32 +2,26 @@
 
 from __future__ import annotations
 
+import functools
 import re
 from urllib.parse import unquote, urlsplit
 
-from mesosctl.engine.probe import ask
-from mesosctl.engine.run import Run
-from mesosctl.facts import Facts
-from mesosctl.model import Host, Proxy, ProxyUrl, Secret
-from mesosctl.tasks.proxy import agent, tools
+from mesosctl.model import Cluster, Proxy, ProxyUrl, Secret
+from mesosctl.tasks import no_proxy
+from mesosctl.templates.filters import sh
 
-_FILES = (tools.PROFILE, tools.APT_CONF, tools.DOCKER_DROP_IN, agent.CONTAINERS)
-"""Our files that have the addresses with the login. Any of them may be switched off."""
 _SETTING = re.compile(r"""\b(https?|ftp)(?:_proxy|::Proxy)[=:"' ]+(https?://[^\s"']+)""", re.IGNORECASE)
-_PROGRAM = f"""grep -hs '://' {" ".join(_FILES)} | sed "s/^/$n setting /"\n"""
 
 
-def is_written(facts: Facts) -> bool:
-    return any(path in facts.ownership.paths for path in _FILES)
+def has_other_exceptions(cluster: Cluster, text: str) -> bool:
+    """Whether the host's login shells have another no_proxy than the declared one."""
+    present = [line for line in text.splitlines() if line.startswith("export no_proxy=")]
+    return present not in ([], [f"export no_proxy={sh(no_proxy.for_environment(cluster))}"])
 
 
-def gather(run: Run, host: Host) -> Proxy:
-    """The addresses and the login; none if the host does not answer."""
-    answers = ask(run, "present proxy", lambda host: _PROGRAM, hosts=[host])
-    return read("\n".join(line for answer in answers.values() for line in answer.all("setting")))
-
-
+@functools.lru_cache(maxsize=16)  # most hosts have the same settings
 def read(text: str) -> Proxy:
+    """The addresses and the login in `ProxyFiles.settings`; none if the host has no proxy."""
     urls: dict[str, ProxyUrl] = {}
     username = password = ""
     for scheme, address in reversed(_SETTING.findall(text)):  # the first file has the last word

@@ -29,10 +29,11 @@ EXTERNAL = ("http://example.com/", "https://example.com/")
 TOOLS = ("curl", "wget", "git", "git://", "apt", "dnf", "python", "maven", "docker")
 PORTS = {"http": 80, "https": 443, "git": 9418}
 
-PROXY = re.compile(r"Could not resolve proxy: (?P<host>\S+)")
+PROXY = re.compile(r"(?:Could not resolve proxy:|Failed to connect to \S+ over proxy) (?P<host>\S+)")
+"""Messages of libcurl that name the proxy. In 8.23, the address before `over proxy` may be the target's."""
 NAMED = (
     re.compile(r"Could not resolve host: (?P<host>\S+)"),
-    re.compile(r"Failed to connect to (?P<host>\S+) port (?P<port>\d+)"),
+    re.compile(r"Failed to connect to (?P<host>\S+)(?: port |:)(?P<port>\d+)\b(?!:)"),
     re.compile(r"Connecting to (?P<host>\[[^]]+\]|[^\s:]+)(?: \([^)]*\)\|[^|]*\|)?:(?P<port>\d+)"),
     re.compile(r"unable to resolve host address .(?P<host>[^\s'`]+)'"),
     re.compile(r"resolving '(?P<host>[^':]+)"),
@@ -216,11 +217,10 @@ def _excuse(cluster: Cluster, tool: str, address: str) -> str:
     if tool == "dnf":
         return "this tool supports no exceptions"
     if tool == "docker":
-        names = {node.name for node in cluster.hosts} - set(cluster.proxy.no_proxy.hosts)
-        excuse = "it gets the nodes' networks instead of their names, so a new node does not restart it"
-        return excuse if host in names else ""
+        is_node = host in no_proxy.nodes_for_docker(cluster)
+        return "it learns of new nodes at its next restart" if is_node else ""
     if host in no_proxy.exact(cluster):
         return ""
     if is_address(host) and tool in ("wget", "git://", "apt", "python", "maven"):
         return "this tool supports only addresses, not networks"
-    return "this tool supports only full names, not domains" if tool == "apt" and not is_address(host) else ""
+    return "this tool supports domains only for its own sources" if tool == "apt" and not is_address(host) else ""

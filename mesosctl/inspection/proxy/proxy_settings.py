@@ -7,18 +7,19 @@ from __future__ import annotations
 
 import base64
 import re
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
 from xml.etree import ElementTree
 
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.engine.scripts import script
+from mesosctl.facts import proxy as proxy_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.proxy.proxy_processes import AgentProxy
 from mesosctl.model import Cluster, Host, ProxyUrl, Role
 from mesosctl.tasks import no_proxy, proxy_url
-from mesosctl.tasks.proxy import maven
+from mesosctl.tasks.proxy import docker_nodes, maven
 from mesosctl.tasks.proxy import tools as proxy
 
 HIDDEN = "***"
@@ -35,16 +36,20 @@ class ToolSetting:
     """The present value, "" if none is set."""
     declared: str
     """The declared value, "" if none is declared."""
+    waits_for_restart: bool = False
+    """The tool's file is as declared, and only its list of nodes has changed since the tool started."""
 
     @property
     def as_declared(self) -> bool:
-        return self.value == self.declared
+        return self.value == self.declared or self.waits_for_restart
 
 
 def gather(run: Run, agents: Mapping[str, AgentProxy]) -> dict[str, list[ToolSetting]]:
     """The settings of each host of a run, by host; those of tools that are not installed are left out."""
     text = script("inspection/proxy/proxy_env.sh", {"home": "/root"}) + script("inspection/proxy/proxy_settings.sh", {})
-    answers = ask(run, "proxy show", lambda host: text)
+    answers = ask(
+        run, "proxy show", lambda host: text + script("facts/proxy.sh", proxy_facts.variables(run.cluster, host))
+    )
     settings = {host.name: read(run.cluster, host, answers[host.name]) for host in run.hosts if host.name in answers}
     for name in settings.keys() & agents.keys():
         settings[name] += _of_agent(run.cluster, agents[name])
@@ -77,12 +82,13 @@ def read(cluster: Cluster, host: Host, answer: PrintedValues) -> list[ToolSettin
     for line in answer.all("setting"):
         tool, key, value = [*line.split(" ", 2), ""][:3]
         present[tool, key] = value.strip()
-    if settings := answer.first("maven"):
-        present |= {("maven", key): value for key, value in _maven(base64.b64decode(settings)).items()}
-    wanted = declared(cluster, host)
+    if of_maven := answer.first("maven"):
+        present |= {("maven", key): value for key, value in _maven(base64.b64decode(of_maven)).items()}
+    files = proxy_facts.read(answer)
+    wanted = declared(cluster, host, files.apt_hosts)
     installed = {"profile", *(tool for tool, _ in answer.pairs("tool"))}
     keys = [key for key in dict.fromkeys([*wanted, *present]) if wanted.get(key) or present.get(key)]
-    return [
+    settings = [
         ToolSetting(
             tool=tool,
             key=key,
@@ -92,16 +98,24 @@ def read(cluster: Cluster, host: Host, answer: PrintedValues) -> list[ToolSettin
         for tool, key in sorted(keys, key=lambda pair: TOOLS.index(pair[0]))
         if tool in installed
     ]
+    return [replace(setting, waits_for_restart=_only_nodes_wait(cluster, setting, files)) for setting in settings]
 
 
-def declared(cluster: Cluster, host: Host) -> Mapping[tuple[str, str], str]:
-    """The declared settings of a host, by tool and key."""
+def _only_nodes_wait(cluster: Cluster, setting: ToolSetting, files: proxy_facts.ProxyFiles) -> bool:
+    if (setting.tool, setting.key) != ("docker", "NoProxy") or setting.value == setting.declared:
+        return False
+    is_written = any(",".join(docker_nodes.exceptions_in(text)) == setting.declared for text in files.docker.values())
+    return is_written and docker_nodes.may_add_only_nodes(cluster, setting.value.split(","))
+
+
+def declared(cluster: Cluster, host: Host, apt_hosts: Iterable[str] = ()) -> Mapping[tuple[str, str], str]:
+    """The declared settings of a host, by tool and key. `apt_hosts` are the servers of its package sources."""
     if not cluster.proxy.configured:
         return {}
-    return {(tool, key): value for tool, key, value in _declared(cluster, host) if value}
+    return {(tool, key): value for tool, key, value in _declared(cluster, host, apt_hosts) if value}
 
 
-def _declared(cluster: Cluster, host: Host) -> Iterator[tuple[str, str, str]]:
+def _declared(cluster: Cluster, host: Host, apt_hosts: Iterable[str]) -> Iterator[tuple[str, str, str]]:
     settings, tools = cluster.proxy, cluster.proxy.tools
     addresses = {
         "http": _shown_url(cluster, settings.http),
@@ -119,7 +133,7 @@ def _declared(cluster: Cluster, host: Host) -> Iterator[tuple[str, str, str]]:
         yield "git", "core.gitproxy", proxy.GITPROXY
     if tools.packages:
         yield from (("apt", f"Acquire::{scheme}::Proxy", address) for scheme, address in addresses.items())
-        yield "apt", "DIRECT", " ".join(no_proxy.exact(cluster)) if settings.http else ""
+        yield "apt", "DIRECT", " ".join(no_proxy.for_apt(cluster, apt_hosts)) if settings.http else ""
         yield "dnf", "proxy", str(settings.https or settings.http or "")
     if tools.maven:
         yield from _declared_for_maven(cluster)

@@ -58,7 +58,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
         if only_configures and implicit.is_possible(context):
             refuse(agent_changes.refusals_before_upgrade(context), context.accepted)
         if any("proxy" in step.stage.components for step in plan.steps):
-            proxy.review(context, command="bootstrap", overrides=context.preview)
+            proxy.review(context, overrides=context.preview)
 
     def preview(self, plan: BootstrapPlan, context: Context) -> BootstrapPlan:
         plan = replace(plan, exposure=_exposure(context))

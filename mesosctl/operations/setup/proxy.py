@@ -2,28 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import TypeVar
 
 from mesosctl.engine.step import Step
 from mesosctl.errors import UsageError
-from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
-from mesosctl.inspection.proxy import proxy_overrides, proxy_present, proxy_trial
+from mesosctl.inspection.proxy import proxy_overrides, proxy_trial
 from mesosctl.inventory import edit
 from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.report import Report, Status
+from mesosctl.operations import proxy_gate
 from mesosctl.operations.base import Outcome, Plan, StepsOperation
 from mesosctl.operations.context import Context
-from mesosctl.operations.refusals import refuse
-from mesosctl.problems import Problem
 from mesosctl.settings.formats import PROXY_ADDRESS
 from mesosctl.settings.kinds import Wrong
-from mesosctl.support.text import host_list
 from mesosctl.tasks import Effect, Stage
 from mesosctl.tasks.proxy import agent, services, tools
-from mesosctl.tasks.proxy_url import login
 
 STEPS = (
     Step(Stage("proxy", "Proxy settings", ("proxy",)), tools.resources),
@@ -32,13 +27,12 @@ STEPS = (
     Step(Stage("proxy-alerts", "Alertmanager", (), canary=True), services.alertmanager),
 )
 """The settings of every tool with the restart of Docker, and then our own services that use the proxy."""
-REFUSED_LOGIN, UNREACHABLE = "proxy-login", "proxy-unreachable"
-
-Finding = TypeVar("Finding", ProxyTrial, ProxyOverride)
 
 
 class SetProxy(StepsOperation):
     """Tries the new settings before it writes them: a wrong password would cut every tool off."""
+
+    tries_proxy = True
 
     def __init__(self, url: str | None = None) -> None:
         """A `url` takes the place of the inventory's. Raises UsageError."""
@@ -54,7 +48,9 @@ class SetProxy(StepsOperation):
         return replace(plan, changes_this_machine=True)
 
     def check(self, plan: Plan, context: Context) -> None:
-        review(plan.changes[0].context, command=self.action, always_tries=True, overrides=True)
+        edited = plan.changes[0].context
+        proxy_gate.try_changed_settings(edited, command=self.action, always=True)
+        review(edited, overrides=True)
 
     def apply(self, plan: Plan, context: Context) -> Outcome:
         text = self._inventory(context)
@@ -117,62 +113,16 @@ def _without_proxy(cluster: Cluster) -> Cluster:
     return replace(cluster, proxy=Proxy(tools=cluster.proxy.tools, users=cluster.proxy.users))
 
 
-def review(context: Context, *, command: str, overrides: bool, always_tries: bool = False) -> None:
-    """Try a proxy that replaces another, and warn about what concerns this run. Raises RefusedError.
-
-    With `always_tries` a first or unchanged proxy is tried too. With `overrides` the hosts are searched for settings
-    that take precedence.
-    """
-    declared = context.cluster.proxy
-    if not declared.configured:
+def review(context: Context, *, overrides: bool) -> None:
+    """Warn about what concerns this run. With `overrides` the hosts are searched for settings that take precedence."""
+    if not context.cluster.proxy.configured:
         return
-    reached = [host for host in context.limit.hosts if host.name in context.facts]
-    written = [host for host in reached if proxy_present.is_written(context.facts[host.name])]
-    present = Proxy()
-    if written:
-        with context.on(written[0]).run() as run:
-            present = proxy_present.gather(run, written[0])
-    is_new = _access(present) != _access(declared)
-    replaces = is_new and present.configured
-    if replaces or always_tries:
-        with context.on(*reached).run() as run:
-            trials = proxy_trial.gather(run)
-        problems = list(_unusable(trials))
-        is_dead = any(problem.id == UNREACHABLE for problem in problems)
-        if is_dead and not (replaces and _works(context.on(*written), present)):  # nothing would get worse
-            problems = [problem for problem in problems if problem.id != UNREACHABLE]
-        refuse(problems, context.accepted, command=command)
-        for hosts, trial in grouped(trials):
-            if trial.result is not TrialResult.ACCEPTED:
-                _warn(context, hosts, trial)
+    reached = proxy_gate.reached_hosts(context)
+    is_new = sum(map(len, proxy_gate.previous_proxies(context).values())) == len(reached)  # no host has it yet
     for warning in _warnings(context, reached, is_new=is_new):
         context.events.warn(f"warning: {warning}")
     if overrides:
         _warn_of_overrides(context)
-
-
-def _access(proxy: Proxy) -> tuple[str, ...]:
-    """The addresses and the login, for a comparison. Docker's file has no address for ftp."""
-    return str(proxy.http).lower(), str(proxy.https).lower(), login(proxy)
-
-
-def _unusable(trials: Mapping[str, Sequence[ProxyTrial]]) -> Iterator[Problem]:
-    """The proxies that refuse the login, or that no host reaches."""
-    silent = (TrialResult.UNREACHABLE, TrialResult.UNTRIED)
-    answering = {trial.proxy for of_host in trials.values() for trial in of_host if trial.result not in silent}
-    for hosts, trial in grouped(trials):
-        if trial.result is TrialResult.REFUSED:
-            yield Problem(REFUSED_LOGIN, hosts, trial.message, trial.fix, may_be_accepted=True)
-        elif trial.result is TrialResult.UNREACHABLE and trial.proxy not in answering:
-            text = f"{trial.message}; the present proxy works"
-            yield Problem(UNREACHABLE, hosts, text, trial.fix, may_be_accepted=True)
-
-
-def _works(context: Context, proxy: Proxy) -> bool:
-    """Whether any host can use any of the addresses."""
-    with context.run() as run:
-        trials = proxy_trial.gather(run, proxy=proxy)
-    return any(not proxy_trial.has_failed([trial]) for of_host in trials.values() for trial in of_host)
 
 
 def _warnings(context: Context, hosts: Sequence[Host], *, is_new: bool) -> Iterator[str]:
@@ -190,9 +140,9 @@ def _warn_of_overrides(context: Context) -> None:
     with context.run() as run:
         run.gather()
         by_host = proxy_overrides.gather(run)
-    for hosts, override in grouped(by_host):
+    for hosts, override in proxy_gate.grouped(by_host):
         if override.tool != "maven":  # the run itself repairs that
-            _warn(context, hosts, override)
+            proxy_gate.warn(context, hosts, override)
 
 
 def name_outdated_apps(context: Context) -> None:
@@ -236,18 +186,3 @@ def explain_failures(context: Context, report: Report) -> None:
     if trial := proxy_trial.refused(trials):
         for name, failure in failures.items():
             report.hosts[name].failure = replace(failure, message=f"{trial.message}\n{failure.message}", fix=trial.fix)
-
-
-def grouped(by_host: Mapping[str, Sequence[Finding]]) -> Iterator[tuple[tuple[str, ...], Finding]]:
-    """Each distinct finding after the list of its hosts."""
-    hosts: dict[Finding, list[str]] = {}
-    for name, findings in by_host.items():
-        for finding in findings:
-            hosts.setdefault(finding, []).append(name)
-    return ((tuple(names), finding) for finding, names in hosts.items())
-
-
-def _warn(context: Context, hosts: Sequence[str], finding: ProxyTrial | ProxyOverride) -> None:
-    context.events.warn(
-        f"warning: {host_list(hosts, 60)}: {finding.message}" + (f"\n  → {finding.fix}" if finding.fix else "")
-    )

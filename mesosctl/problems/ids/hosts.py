@@ -85,7 +85,7 @@ IDS = (
     declare(
         IdKind.REFUSAL,
         "proxy-login",
-        meaning="`bootstrap` or `proxy set` would write a login that [the proxy refuses](../proxy.md#the-trial).",
+        meaning="A host would get a login that [the proxy refuses](../proxy.md#the-trial).",
         advice="Correct `proxy.username` and `proxy.password`. Accept it if the proxy will get the new password later.",
         aliases=("proxy",),
     ),

@@ -7,6 +7,7 @@ and apt-transport-http(1); dnf.conf(5); git-config(1) core.gitProxy; socat(1) PR
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import NamedTuple
 from urllib.parse import unquote, urlsplit
 
@@ -19,7 +20,7 @@ from mesosctl.tasks import no_proxy, socat
 from mesosctl.tasks.common import NoInput, User, user_of
 from mesosctl.tasks.docker import containers
 from mesosctl.tasks.docker import restart as docker_restart
-from mesosctl.tasks.proxy import agent, ca
+from mesosctl.tasks.proxy import agent, ca, docker_nodes
 from mesosctl.tasks.proxy import maven as maven_settings
 from mesosctl.tasks.proxy_url import login, password, with_login
 from mesosctl.templates import render
@@ -57,10 +58,17 @@ class Wget2(NamedTuple):
     password: str
 
 
+class DropIn(NamedTuple):
+    variables: Variables
+    nodes: int
+    """How many of the last exceptions are the cluster's nodes."""
+
+
 class EnvironmentFile(NamedTuple):
     """A file of variables for Docker. With `export` a shell reads it."""
 
     variables: Variables
+    nodes: int
     export: bool
 
 
@@ -272,18 +280,36 @@ def _docker(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     # A running Docker must restart for a change of the proxy, also when the proxy is removed.
     fails_tasks = containers.fail_with_engine(cluster, host)
     restart = docker_restart.resources(facts, fails_tasks=fails_tasks) if host.has(Role.AGENT) or engine.running else []
-    return [drop_in, *blocks, *restart]
+    settings = [item for file in (drop_in, *blocks) for item in _sparing_docker(cluster, facts, file)]
+    return [*dict.fromkeys(settings), *restart]
+
+
+def _sparing_docker(cluster: Cluster, facts: Facts, file: Resource) -> list[Resource]:
+    """One of Docker's files. It causes no restart if only the nodes change."""
+    if not (isinstance(file, File | Block) and file.content):
+        return [file]
+    present = facts.proxy_files.docker.get(file.path, "")
+    if not docker_nodes.differs_only_in_nodes(cluster, present, file.content):
+        return [file]
+
+    desired: list[Resource] = [replace(file, notify=(), postponed=file.notify)]
+    if isinstance(file, File) and present != file.content:
+        desired.append(docker_nodes.unit_reload(facts.docker_engine.service))
+    if facts.docker_engine.running and docker_nodes.exceptions_in(present) != docker_nodes.exceptions_in(file.content):
+        desired.append(docker_nodes.announcement())
+    return desired
 
 
 @once_per_cluster
 def _docker_drop_in(cluster: Cluster) -> str:
-    return render(DOCKER_DROP_IN[1:], _variables(cluster, no_proxy.for_docker(cluster)))
+    values = _variables(cluster, no_proxy.for_docker(cluster))
+    return render(DOCKER_DROP_IN[1:], DropIn(values, len(no_proxy.nodes_for_docker(cluster))))
 
 
 @once_per_cluster
 def _docker_environment(cluster: Cluster, export: bool) -> str:
     values = _variables(cluster, no_proxy.for_docker(cluster))
-    return render("etc/sysconfig/docker", EnvironmentFile(values, export))
+    return render("etc/sysconfig/docker", EnvironmentFile(values, len(no_proxy.nodes_for_docker(cluster)), export))
 
 
 def _settings_path(user: User) -> str:
@@ -376,7 +402,8 @@ def _packages(cluster: Cluster, facts: Facts) -> list[Resource]:
         return [FileReverted(path=APT_CONF, notify=("apt-lists",))]
     if facts.package_manager == "apt":
         mode = "0600" if proxy.username else "0644"
-        return [File(path=APT_CONF, content=_apt_conf(cluster), mode=mode, notify=("apt-lists",))]
+        content = _apt_conf(cluster, facts.proxy_files.apt_hosts)
+        return [File(path=APT_CONF, content=content, mode=mode, notify=("apt-lists",))]
     if facts.package_manager not in DNF_CONF:
         return []
     return [Block(path=DNF_CONF[facts.package_manager], name="proxy", content=dnf_conf(cluster))]
@@ -393,9 +420,9 @@ def dnf_conf(cluster: Cluster) -> str:
 
 
 @once_per_cluster
-def _apt_conf(cluster: Cluster) -> str:
+def _apt_conf(cluster: Cluster, sources: tuple[str, ...]) -> str:
     values = _variables(cluster, "")
-    return render(APT_CONF[1:], Apt(values.http, values.https, values.ftp, no_proxy.exact(cluster)))
+    return render(APT_CONF[1:], Apt(values.http, values.https, values.ftp, no_proxy.for_apt(cluster, sources)))
 
 
 def _sudo(cluster: Cluster) -> list[Resource]:

@@ -14,7 +14,10 @@ from urllib.request import proxy_bypass_environment  # type: ignore[attr-defined
 
 import pytest
 
+from mesosctl.engine.scripts import TELL, script
 from mesosctl.facts import Facts, assumed
+from mesosctl.facts import proxy as proxy_facts
+from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.inspection.proxy import proxy_present
 from mesosctl.inventory.load import read
@@ -162,7 +165,7 @@ def test_docker_drop_in_is_read_by_systemd(tmp_path: Path) -> None:
     values = dict(word[1:-1].replace("%%", "%").split("=", 1) for word in words)
     assert all("%" not in word.replace("%%", "") for word in words)
     assert credentials(values["HTTPS_PROXY"]) == ("ann o'hara", PASSWORD)
-    assert values["NO_PROXY"] == "localhost,127.0.0.1,corp.example,10.0.0.0/8,172.16.0.0/12,192.168.7.9"
+    assert values["NO_PROXY"] == "localhost,127.0.0.1,corp.example,10.0.0.0/8,172.16.0.0/12,m1,a1,192.168.7.9"
     unit = tmp_path / "docker.service"
     unit.write_text("[Service]\nExecStart=/bin/true\n" + drop_in.content)
     verify = subprocess.run(
@@ -171,12 +174,31 @@ def test_docker_drop_in_is_read_by_systemd(tmp_path: Path) -> None:
     assert "docker.service" not in verify.stderr
 
 
-def test_a_new_host_within_a_network_does_not_change_dockers_proxy() -> None:
-    before = cluster()
-    newcomer = Host(name="a2", address="10.9.9.9", roles=frozenset({Role.AGENT}))
-    after = replace(before, hosts=(*before.hosts, newcomer))
-    assert no_proxy.for_docker(before) == no_proxy.for_docker(after)
-    assert "10.9.9.9" in no_proxy.for_environment(after)
+def test_apt_goes_directly_to_the_sources_in_a_domain(tmp_path: Path) -> None:
+    folder = tmp_path / "etc/apt"
+    (folder / "sources.list.d").mkdir(parents=True)
+    (folder / "sources.list").write_text(
+        "deb [arch=amd64] http://ann:hush@One.corp.example:81/debian stable main # http://remark.corp.example\n"
+        "# deb http://disabled.corp.example/debian stable main\n"
+        "deb http://deb.debian.org/debian stable main\ndeb http://notcorp.example/debian stable main\n"
+    )
+    (folder / "sources.list.d/a.sources").write_text(
+        f"Types: deb\nURIs: https://two.corp.example/a\n http://corp.example/b mirror+file:{folder}/mirrors\n"
+    )
+    (folder / "sources.list.d/a.list.save").write_text("deb http://ignored.corp.example/debian stable main\n")
+    (folder / "mirrors").write_text("https://three.corp.example/debian\tpriority:1\n")
+
+    program = script("facts/proxy.sh", {"n": "-", "proxy_files": "", "proxy_sources": "1"})
+    printed = subprocess.check_output(["sh", "-c", TELL + program.replace(" /etc/", f" {tmp_path}/etc/")], text=True)
+    answer = PrintedValues("-")
+    for line in printed.splitlines():
+        answer.line(line)
+    facts = replace(assumed("debian"), proxy_files=proxy_facts.read(answer))
+
+    direct = re.findall(r"Acquire::https::Proxy::(\S+)", content(resources(cluster(), facts), f"file {proxy.APT_CONF}"))
+    in_domain = {"One.corp.example", "two.corp.example", "three.corp.example", "corp.example"}
+    assert set(direct) == {*no_proxy.exact(cluster()), *in_domain}
+    assert "hush" not in printed
 
 
 def test_docker_variables_where_the_unit_or_script_reads_them() -> None:
@@ -184,8 +206,8 @@ def test_docker_variables_where_the_unit_or_script_reads_them() -> None:
     block = content(resources(cluster(), facts), "block proxy in /etc/sysconfig/docker")
     assert block.startswith('HTTP_PROXY="http://')
     assert "block proxy in /etc/sysconfig/docker" not in resources(cluster(), replace(facts, docker_unit_files=()))
-    script = resources(cluster(), replace(assumed("debian"), init="script"))
-    assert content(script, "block proxy in /etc/default/docker").startswith("export HTTP_PROXY=")
+    without_systemd = resources(cluster(), replace(assumed("debian"), init="script"))
+    assert content(without_systemd, "block proxy in /etc/default/docker").startswith("export HTTP_PROXY=")
 
 
 def test_settings_xml_of_maven() -> None:
@@ -363,8 +385,6 @@ def test_advice_names_what_tools_cannot_express() -> None:
     text = "\n".join([*proxy.warnings(cluster()), *proxy.login_notes(cluster()), *no_proxy.limitations(cluster())])
     for part in (
         "urllib",
-        "apt does not support domains",
-        "192.168.7.9",
         "every user of the hosts can read",
         "dnf.conf",
         "socat",

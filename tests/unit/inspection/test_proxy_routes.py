@@ -54,6 +54,9 @@ TARGET = "http://m1:8080/"
         ("* Failed to connect to m1 port 8080 after 0 ms: Couldn't connect to server", Way.DIRECT, ""),
         ("* Failed to connect to 10.9.9.9 port 3128 after 0 ms: Couldn't", Way.PROXY, "10.9.9.9:3128"),
         ("* Failed to connect to m1 port 3128 after 0 ms: Couldn't connect to server", Way.PROXY, "m1:3128"),
+        ("* Failed to connect to m1:8080 after 0 ms: Could not connect to server", Way.DIRECT, ""),
+        ("* Failed to connect to m1:8080 over proxy 10.9.9.9 after 0 ms: Could not connect", Way.PROXY, "10.9.9.9"),
+        ("* Failed to connect to fd00::9:3128 over proxy fd00::9 after 0 ms: Could not", Way.PROXY, "fd00::9"),
         ("fatal: unable to access 'http://m1:8080/': Could not resolve proxy: proxy.corp", Way.PROXY, "proxy.corp"),
         ("Resolving m1 (m1)... failed: Temporary failure in name resolution.", Way.UNKNOWN, ""),
         ("wget: unable to resolve host address 'm1'", Way.DIRECT, ""),
@@ -197,7 +200,7 @@ class TestRead:
         assert found["docker", "http://example.com/"].via == "proxy.corp:3128"
         assert found["docker", "http://10.7.7.7/"].way is Way.DIRECT
         assert not found["docker", "http://m1/"].wrong
-        assert "instead of their names" in found["docker", "http://m1/"].excuse
+        assert "at its next restart" in found["docker", "http://m1/"].excuse
 
     def test_a_docker_that_does_not_run_says_nothing(self) -> None:
         assert self.routes("a1", "tool docker")["docker", "http://m1/"].way is Way.UNKNOWN

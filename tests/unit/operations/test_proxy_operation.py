@@ -1,14 +1,18 @@
 """What `proxy set`, `proxy test` and `bootstrap` make of the proxy's answer, on fake hosts."""
 
 import json
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection.proxy import proxy_present, proxy_trial
+from mesosctl.facts.proxy import ProxyFiles
+from mesosctl.inspection.proxy import proxy_trial
+from mesosctl.inventory.load import load_inventory
 from mesosctl.model.report import HostFailure
 from mesosctl.operations import workflow
+from mesosctl.tasks import proxy_url
 from tests.unit.fake_hosts import FakeHosts
 
 
@@ -55,11 +59,56 @@ def test_other_answers_are_warnings(cli, hosts, proxy, answer, warning):
     assert set(proxy.asked_by) == set(hosts.written) == set(hosts)
 
 
+def names():
+    return [host.name for host in load_inventory(Path("inventory.yaml")).hosts]
+
+
+def declared_settings():
+    cluster = load_inventory(Path("inventory.yaml"))
+    return f"export http_proxy={proxy_url.with_login(cluster.proxy, cluster.proxy.http)}"
+
+
+def give_settings(hosts, selected, settings):
+    for name in selected:
+        hosts[name].facts = replace(hosts[name].facts, proxy_files=ProxyFiles(settings=settings))
+
+
 @pytest.fixture
-def previous(monkeypatch):
+def previous(hosts, proxy):
     """The hosts have another proxy."""
-    monkeypatch.setattr(proxy_present, "is_written", lambda facts: True)
-    monkeypatch.setattr(proxy_present, "gather", lambda *_: proxy_present.read("http_proxy=http://previous:3128/"))
+    give_settings(hosts, names(), "http_proxy=http://previous:3128/")
+
+
+@pytest.mark.parametrize("settings", ["export http_proxy=http://anna:newer@proxy:3128/", ""], ids=["other", "none"])
+@pytest.mark.parametrize("position", [0, -1])
+def test_the_proxy_is_tried_if_any_host_has_other_settings(cli, hosts, proxy, position, settings):
+    proxy.answer = "407 Basic"
+    give_settings(hosts, names(), declared_settings())
+    give_settings(hosts, [names()[position]], settings)
+
+    assert "--accept proxy-login" in cli("bootstrap -y", 4).err
+    assert (len(proxy.asked_by), hosts.written) == (1, [])
+
+
+def test_an_unchanged_proxy_is_not_tried(cli, hosts, proxy):
+    give_settings(hosts, names(), declared_settings())
+    cli("bootstrap -y")
+    assert proxy.asked_by == []
+
+
+def test_new_exceptions_are_tried_but_not_refused(cli, hosts, proxy):
+    proxy.answer = "407 Basic"
+    give_settings(hosts, names(), f"{declared_settings()}\nexport no_proxy=localhost")
+    assert "refused the login of anna" in cli("bootstrap -y").err
+
+
+@pytest.mark.parametrize("command", ["proxy set", "proxy unset"])
+def test_a_missed_host_asks_for_a_repetition(cli, hosts, proxy, command):
+    missed = names()[-1]
+    hosts[missed].is_up = False
+    printed = " ".join(cli(f"{command} -y", 1).err.split())
+    assert f"{missed} may still have the previous proxy settings" in printed
+    assert f"repeat this command: mesosctl {command}" in printed
 
 
 @pytest.mark.usefixtures("previous")
@@ -97,11 +146,12 @@ def test_proxy_test_reports_the_trial(cli, proxy, answer, result, code):
 
 
 @pytest.mark.parametrize(("answer", "is_blamed"), [("407 Basic", True), ("503", False)])
-def test_a_failed_download_is_blamed_on_a_refused_login(cli, proxy, monkeypatch, answer, is_blamed):
+def test_a_failed_download_is_blamed_on_a_refused_login(cli, hosts, proxy, monkeypatch, answer, is_blamed):
     def fail(run, *_, **__):
         run.fail(run.hosts[0], "packages", HostFailure(cause="package-download", message="401 Unauthorized"))
 
     monkeypatch.setattr(workflow, "execute", fail)
+    give_settings(hosts, names(), declared_settings())
     proxy.answer = answer
     printed = cli("bootstrap -y", 1)
     assert ("the proxy refused the login" in printed.out + printed.err) is is_blamed

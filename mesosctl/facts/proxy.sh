@@ -1,0 +1,43 @@
+# shellcheck shell=sh disable=SC2154
+# Facts about the proxy settings of a host; read by proxy.py. See host.sh for tell. The head of the program sets
+# proxy_files (ours with the proxy's address), and proxy_sources, which is not empty if no_proxy has domains.
+
+# apt_hosts: tells the servers of apt's sources, in both formats, and in the lists of mirrors that they refer to.
+apt_hosts() {
+	set --
+	for _file in /etc/apt/sources.list /etc/apt/sources.list.d/*.list /etc/apt/sources.list.d/*.sources; do
+		[ ! -f "$_file" ] || set -- "$@" "$_file"
+	done
+	[ $# = 0 ] || awk -v head="$n apt_host" '
+		function scan(line,   words, count, at, server, mirror) {
+			sub(/#.*/, "", line)
+			count = split(line, words)
+			for (at = 1; at <= count; at++) {
+				server = words[at]
+				if (sub(/^(URIs:)?mirror\+file:/, "", server)) {
+					if (!seen[server]++) while ((getline mirror <server) > 0) scan(mirror)
+				} else if (sub(/^[A-Za-z+:]*:\/\//, "", server)) {
+					sub(/\/.*/, "", server)
+					sub(/.*@/, "", server)
+					if (!seen[server]++) print head, server
+				}
+			}
+		}
+		{ scan($0) }' "$@"
+}
+
+for _file in $proxy_files; do
+	[ -f "$_file" ] || continue
+	# shellcheck disable=SC2086 # one word each
+	sed -n -e "/:\/\//s/^/$n proxy_line /p" -e "s/^export no_proxy=/$n proxy_line &/p" $proxy_files 2>/dev/null
+	break
+done
+for _file in /etc/systemd/system/*docker*.service.d/http-proxy.conf; do
+	[ ! -f "$_file" ] || tell docker_proxy "$_file $(base64 -w 0 <"$_file")"
+done
+# Under systemd, mesosctl writes only to the first of these.
+for _file in /etc/sysconfig/docker /etc/default/docker; do
+	[ ! -f $_file ] || tell docker_proxy "$_file $(sed -n '/^# BEGIN mesosctl proxy$/,/^# END mesosctl proxy$/p' $_file | base64 -w 0)"
+	[ ! -d /run/systemd/system ] || break
+done
+[ -z "$proxy_sources" ] || apt_hosts

@@ -1,0 +1,105 @@
+"""Tries the proxy before an operation writes its settings: a wrong password would cut every tool off."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import TypeVar
+
+from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
+from mesosctl.inspection.proxy import proxy_present, proxy_trial
+from mesosctl.model import Host, Proxy
+from mesosctl.operations.context import Context
+from mesosctl.operations.refusals import refuse
+from mesosctl.problems import Problem
+from mesosctl.support.text import host_list
+from mesosctl.tasks.proxy_url import login
+
+REFUSED_LOGIN, UNREACHABLE = "proxy-login", "proxy-unreachable"
+
+Finding = TypeVar("Finding", ProxyTrial, ProxyOverride)
+
+
+def try_changed_settings(context: Context, *, command: str = "", always: bool = False) -> None:
+    """Try the declared proxy if any selected host has other settings, or `always`. Raises RefusedError.
+
+    The runner does this for every operation that writes the settings. A refusal names the `--accept` of `command`.
+    """
+    if not context.cluster.proxy.configured:
+        return
+    reached = reached_hosts(context)
+    previous = previous_proxies(context)
+    settings = {context.facts[host.name].proxy_files.settings for host in reached}
+    changes_exceptions = any(proxy_present.has_other_exceptions(context.cluster, text) for text in settings)
+    if not (always or previous or changes_exceptions):
+        return
+
+    with context.on(*reached).run() as run:
+        trials = proxy_trial.gather(run)
+
+    # New exceptions alone cut no host off, and an expired password must not keep a host from leaving.
+    if always or previous:
+        problems = list(_unusable(trials))
+        is_dead = any(problem.id == UNREACHABLE for problem in problems)
+        if is_dead and not any(_works(context.on(*hosts), proxy) for proxy, hosts in previous.items()):
+            problems = [problem for problem in problems if problem.id != UNREACHABLE]  # nothing would get worse
+        refuse(problems, context.accepted, command=command)
+
+    for hosts, trial in grouped(trials):
+        if trial.result is not TrialResult.ACCEPTED:
+            warn(context, hosts, trial)
+
+
+def reached_hosts(context: Context) -> list[Host]:
+    return [host for host in context.limit.hosts if host.name in context.facts]
+
+
+def previous_proxies(context: Context) -> dict[Proxy, list[Host]]:
+    """The proxies and logins that the run would replace, with their hosts. A new host has an empty one."""
+    declared = _access(context.cluster.proxy)
+    previous: dict[Proxy, list[Host]] = {}
+    for host in reached_hosts(context):
+        present = proxy_present.read(context.facts[host.name].proxy_files.settings)
+        if _access(present) != declared:
+            previous.setdefault(present, []).append(host)
+    return previous
+
+
+def _access(proxy: Proxy) -> tuple[str, ...]:
+    """The addresses and the login, for a comparison. Docker's file has no address for ftp."""
+    return str(proxy.http).lower(), str(proxy.https).lower(), login(proxy)
+
+
+def _unusable(trials: Mapping[str, Sequence[ProxyTrial]]) -> Iterator[Problem]:
+    """The proxies that refuse the login, or that no host reaches."""
+    silent = (TrialResult.UNREACHABLE, TrialResult.UNTRIED)
+    answering = {trial.proxy for of_host in trials.values() for trial in of_host if trial.result not in silent}
+    for hosts, trial in grouped(trials):
+        if trial.result is TrialResult.REFUSED:
+            yield Problem(REFUSED_LOGIN, hosts, trial.message, trial.fix, may_be_accepted=True)
+        elif trial.result is TrialResult.UNREACHABLE and trial.proxy not in answering:
+            text = f"{trial.message}; the present proxy works"
+            yield Problem(UNREACHABLE, hosts, text, trial.fix, may_be_accepted=True)
+
+
+def _works(context: Context, proxy: Proxy) -> bool:
+    """Whether any host can use any of the addresses."""
+    if not proxy.configured:
+        return False
+    with context.run() as run:
+        trials = proxy_trial.gather(run, proxy=proxy)
+    return any(not proxy_trial.has_failed([trial]) for of_host in trials.values() for trial in of_host)
+
+
+def grouped(by_host: Mapping[str, Sequence[Finding]]) -> Iterator[tuple[tuple[str, ...], Finding]]:
+    """Each distinct finding after the list of its hosts."""
+    hosts: dict[Finding, list[str]] = {}
+    for name, findings in by_host.items():
+        for finding in findings:
+            hosts.setdefault(finding, []).append(name)
+    return ((tuple(names), finding) for finding, names in hosts.items())
+
+
+def warn(context: Context, hosts: Sequence[str], finding: ProxyTrial | ProxyOverride) -> None:
+    context.events.warn(
+        f"warning: {host_list(hosts, 60)}: {finding.message}" + (f"\n  → {finding.fix}" if finding.fix else "")
+    )
