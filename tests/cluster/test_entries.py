@@ -84,7 +84,7 @@ def test_a_working_cluster_of_names_keeps_its_tasks_and_follows_a_name_by_itself
         sites.sh(site.lab, host.name, "echo 127.0.0.1 localhost >/etc/hosts")
     earlier = earlier_release(site)
     site.write_inventory(masters=["h1"], slaves=["h2"])
-    site.type(f"{earlier} bootstrap inventory.yaml && {earlier} start-cluster")
+    site.type(f"{earlier} hosts trust --yes && {earlier} bootstrap --yes && {earlier} start-cluster")
     run(site, SLEEPER, earlier)
     before = agent_id(site, "h2"), sleepers(site, "h2")
 
@@ -101,7 +101,7 @@ def test_a_working_cluster_of_names_keeps_its_tasks_and_follows_a_name_by_itself
 def test_a_cluster_of_names_that_advertises_loopback_is_repaired(site: NamedSite) -> None:
     earlier = earlier_release(site)
     site.write_inventory(masters=["h1"], slaves=["h1", "h2"])
-    site.type(f"{earlier} bootstrap inventory.yaml")
+    site.type(f"{earlier} hosts trust --yes && {earlier} bootstrap --yes")
     for host, services in (("h1", "zookeeper mesos-master marathon mesos-agent"), ("h2", "mesos-agent")):
         sites.sh(site.lab, host, f"systemctl start {services}")
     eventually(lambda: "Marathon" in site.type(f"{earlier} status || true") and agent_id_exists(site), timeout=120)
@@ -120,7 +120,7 @@ def agent_id_exists(site: NamedSite) -> bool:
 def test_members_change_their_spelling_and_their_address(site: NamedSite) -> None:
     master, agent, spare = (host.address for host in site.lab.hosts)
     site.write("inventory.yaml", f"masters: [{master}]\nslaves: [{agent}]\n")
-    site.type("mesosctl bootstrap inventory.yaml && mesosctl start-cluster")
+    site.type("mesosctl hosts trust --yes && mesosctl bootstrap --yes && mesosctl start-cluster")
     run(site, DATABASE)
     before = agent_id(site, "h2"), sleepers(site, "h2")
 
