@@ -22,6 +22,7 @@ from mesosctl.facts import Facts
 from mesosctl.inspection import disasters
 from mesosctl.inventory import edit
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.places import PlaceKind
 from mesosctl.operations.backup import server_files, trees
 from mesosctl.operations.backup.recovery_steps import BEFORE_MARATHON, DECISIVE, run_steps, stop
 from mesosctl.operations.backup.server_files import ServerState
@@ -192,7 +193,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         for host in self._lost:
             failure = logins.failures.get(host.name)
             # A forwarded port refuses connections when the machine behind it is off.
-            is_forwarded = failure is not None and failure.cause == "refused" and host.ssh.address is not None
+            is_forwarded = failure is not None and failure.cause == "refused" and _may_be_forwarded(host)
             if not failure or not (failure.cause in NO_ANSWER or is_forwarded):
                 witnesses[host.name].append("this machine")
         with context.on(*(host for host in self.hosts(context) if host.name in context.facts)).run() as run:
@@ -211,6 +212,11 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             what = "its ZooKeeper is part of a quorum, so it still reaches one of the others"
             return [Problem("host-not-lost", tuple(serving), what, "mesosctl status shows the ensemble")]
         return refusals
+
+
+def _may_be_forwarded(host: Host) -> bool:
+    """Whether SSH goes somewhere else than to the address at which the other hosts reach it."""
+    return bool(host.ssh.address or (host.place and host.place.kind in (PlaceKind.FOUND, PlaceKind.GIVEN)))
 
 
 def _knocks(cluster: Cluster, lost: Sequence[Host]) -> str:

@@ -35,7 +35,7 @@ def works_by_name(cluster: Cluster, host: Host, facts: Facts) -> bool:
 
 def agent_listens_on_all(facts: Facts) -> bool:
     agent = facts.mesos.agent
-    return bool(agent and agent.started and "mesos-agent" in facts.mesos.installed and "ip" not in agent.flags)
+    return bool(agent and agent.started and "ip" not in agent.flags)
 
 
 def configured_peers(facts: Facts) -> set[str]:

@@ -12,7 +12,8 @@ from mesosctl.support.text import bracketed, some
 
 def refusals(cluster: Cluster, hosts: Collection[Host], facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """The refusals for a reset of these hosts."""
-    staying = {bracketed(host.address): host.name for host in cluster.with_role(Role.ZOOKEEPER) if host not in hosts}
+    others = [host for host in cluster.with_role(Role.ZOOKEEPER) if host not in hosts]
+    staying = {bracketed(alias): host.name for host in others for alias in (host.entry, host.address)}
     for host_facts in facts.values():
         peers = host_facts.zookeeper.peers if host_facts.zookeeper.ours else {}
         left = [staying[peer.address] for peer in peers.values() if peer.address in staying]

@@ -169,7 +169,7 @@ def _own_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
                 what = f"its ZooKeeper has the id {present}, which belongs to another server of the ensemble"
                 fix = "check its address. If it is a clone of that server, empty its ZooKeeper data directory"
             yield Problem("zookeeper-id", (host.name,), what, fix)
-    ids = {bracketed(host.address): host for host in cluster.with_role(Role.ZOOKEEPER)}
+    ids = {bracketed(alias): host for host in cluster.with_role(Role.ZOOKEEPER) for alias in (host.entry, host.address)}
     told: set[str] = set()
     for ensemble in ensembles(cluster, facts):
         for number, peer in ensemble.items():

@@ -46,7 +46,7 @@ def changes(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[MemberChange,
     # After an interruption servers may differ. The ensemble with more differences from the declared one is the older
     # one.
     peers = max(present, key=lambda ensemble: (len(ensemble.keys() ^ goal.keys()), sorted(ensemble)))
-    names = {bracketed(host.address): host.name for host in cluster.hosts}
+    names = {bracketed(alias): host.name for host in cluster.hosts for alias in (host.entry, host.address)}
     servers = {number: goal.get(number) or names.get(address, address) for number, address in peers.items()}
 
     steps = []
