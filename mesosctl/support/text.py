@@ -167,7 +167,11 @@ def host_ranges(names: Sequence[str]) -> list[str]:
 
 
 def _range(first: str, last: str) -> str:
-    """`h1-h3`, or `10.0.0.1-3` as an inventory writes it."""
+    """`h1-h3`, or `10.0.0.1-3` and `node[1:3].corp` as an inventory writes them."""
+    start, end = (re.fullmatch(r"(.*?)(\d+)(\D+)", name) for name in (first, last))
+    if start and end:
+        return f"{start[1]}[{start[2]}:{end[2]}]{start[3]}"
+
     is_address = last.replace(".", "").isdigit()
     return f"{first}-{last.rpartition('.')[2] if is_address else last}"
 

@@ -114,7 +114,7 @@ class TestSummary:
         (["n9", "n10"], "n9-n10"),
         (["n09", "n010"], "n09, n010"),
         (["a", "b"], "a, b"),
-        (["a1.example", "a2.example", "b3.example"], "a1.example-a2.example, b3.example"),
+        (["a1.example", "a2.example", "b3.example"], "a[1:2].example, b3.example"),
         (["10.0.0.1", "10.0.0.2"], "10.0.0.1-2"),
     ],
 )
