@@ -37,7 +37,7 @@ def exact(cluster: Cluster) -> tuple[str, ...]:
     names = list(cluster.proxy.no_proxy.hosts)
     for host in cluster.hosts:
         if cluster.proxy.no_proxy.nodes:
-            names += [host.name, host.address]
+            names += host.aliases
         elif _covered(cluster, host.address):
             names.append(host.address)
     return tuple(_once(names))

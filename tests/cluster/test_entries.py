@@ -76,7 +76,7 @@ def move(site: NamedSite, host: str, old: str) -> str:
 
 
 def becomes_green(site: NamedSite) -> None:
-    eventually(lambda: "green" in site.type("mesosctl status || true"), timeout=180)
+    eventually(lambda: ": green" in site.type("mesosctl status || true"), 180)
 
 
 def test_a_working_cluster_of_names_keeps_its_tasks_and_follows_a_name_by_itself(site: NamedSite) -> None:
@@ -104,7 +104,7 @@ def test_a_cluster_of_names_that_advertises_loopback_is_repaired(site: NamedSite
     site.type(f"{earlier} hosts trust --yes && {earlier} bootstrap --yes")
     for host, services in (("h1", "zookeeper mesos-master marathon mesos-agent"), ("h2", "mesos-agent")):
         sites.sh(site.lab, host, f"systemctl start {services}")
-    eventually(lambda: "Marathon" in site.type(f"{earlier} status || true") and agent_id_exists(site), timeout=120)
+    eventually(lambda: "Marathon" in site.type(f"{earlier} status || true") and agent_id_exists(site), 120)
     run(site, SLEEPER, earlier)
     before = agent_id(site, "h1"), sleepers(site, "h1")
 
@@ -139,11 +139,11 @@ def test_members_change_their_spelling_and_their_address(site: NamedSite) -> Non
     assert (agent_id(site, "h2"), sleepers(site, "h2")) == before
 
     # The name of the agent with the volume moves.
-    sites.sh(site.lab, "h2", "systemctl stop mesos-agent")
     move(site, "h2", agent)
     assert "wrong address" in site.type("mesosctl doctor", ExitCode.FAILED)
-    site.type("mesosctl bootstrap --yes --accept agent-containers && mesosctl start-cluster")
+    site.type("mesosctl bootstrap --yes")
     assert agent_id(site, "h2") == before[0]
+    eventually(lambda: len(set(sleepers(site, "h2")) - set(before[1])) == len(sleepers(site, "h2")) == 1, 120)
 
     # One machine cannot join twice.
     rewrite(site, "slaves: [", f"slaves: [{master}, ")

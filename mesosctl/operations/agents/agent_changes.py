@@ -91,7 +91,8 @@ def change_of(cluster: Cluster, host: Host, facts: Facts) -> ChangedAgent | None
 def objections(cluster: Cluster, change: ChangedAgent, agents: Sequence[Agent]) -> Iterator[Problem]:
     from mesosctl.clients.master import agent_of  # most runs ask no API
 
-    if (agent := agent_of(change.host, agents)) is None:
+    formerly = (agent for agent in agents if agent.hostname == change.reconfiguration.former_name)
+    if (agent := agent_of(change.host, agents) or next(formerly, None)) is None:
         return
     if change.must_be_drained and agent.connected and not agent.deactivated:  # it could get a task at any moment
         yield not_drained(cluster, change.host, change.reconfiguration)

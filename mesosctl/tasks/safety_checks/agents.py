@@ -161,7 +161,7 @@ def _changes(cluster: Cluster, host: Host, facts: Facts) -> Iterator[AgentChange
         )
         return
     if not agent_identity.reconfiguration(cluster, host, facts, agent_flags(cluster, host, facts)).former_name:
-        yield from _containers(facts.mesos.agent.runtime, before, now)  # otherwise `_identity` has said it
+        yield from _containers(host, facts, now)  # otherwise `_identity` has said it
     if is_on(before, "LIBPROCESS_SSL_ENABLED") != is_on(now, "LIBPROCESS_SSL_ENABLED") and not is_on(now, DOWNGRADE):
         switched = "on" if is_on(now, "LIBPROCESS_SSL_ENABLED") else "off"
         yield AgentChange(
@@ -216,15 +216,20 @@ def _newly(before: Mapping[str, str], now: Mapping[str, str], flag: str) -> bool
     return is_on(now, flag) and not is_on(before, flag)
 
 
-def _containers(kind: str, before: Mapping[str, str], now: Mapping[str, str]) -> Iterator[AgentChange]:
+def _containers(host: Host, facts: Facts, now: Mapping[str, str]) -> Iterator[AgentChange]:
     """Settings without which the agent does not find its containers, or its executors do not find the agent."""
+    assert facts.mesos.agent is not None
+    kind, before = facts.mesos.agent.runtime, facts.mesos.agent.flags
+    # Executors have already lost an agent whose name has moved, and it cannot be drained until it has followed.
+    has_moved = host.place is not None and before.get("ip") not in facts.network.addresses
+
     changed = []
     gone = _names(before, "containerizers") - _names(now, "containerizers")
     if gone:
         changed.append(f"no containerizer {', '.join(sorted(gone))}")
     if now.get("recover") == "cleanup" and before.get("recover") != "cleanup":
         changed.append("recover: cleanup")
-    if before.get("ip") and now.get("ip") and before["ip"] != now["ip"]:
+    if before.get("ip") and now.get("ip") and before["ip"] != now["ip"] and not has_moved:
         changed.append(f"address {before['ip']} -> {now['ip']}")
     for flag, default in APACHE_CONTAINERS.items() if kind == tarball.APACHE else ():
         old, new = before.get(flag, default), now.get(flag, default)

@@ -290,5 +290,12 @@ class TestAgentAtANewAddress:
         assert line == f"{AGENT}={self.NEW}"
         assert self.judged(listing, line, **holdings)[0] is Fate.STAYS
 
+    @pytest.mark.parametrize(("kept", "refused"), [((), []), ((AGENT,), ["agent-containers"])])
+    def test_it_follows_its_name_unless_its_tasks_could_still_be_saved(self, listing, kept, refused):
+        flags = {"hostname": "a.corp", "ip": AGENT}
+        moved = installed(host(self.NEW, *kept), AGENT, agent=flags, registered_as="a.corp", tasks=("web.1",))
+        cluster, facts = surveyed(listing(MASTER, "a.corp"), host(MASTER, resolves={"a.corp": self.NEW}), moved)
+        assert [one.id for one in agents.refusals(cluster, facts) if one.id == "agent-containers"] == refused
+
     def test_it_can_then_take_its_new_name(self, listing):
         assert self.judged(listing, self.NEW, {"hostname": AGENT, "ip": self.NEW}) == (Fate.STAYS, [])
