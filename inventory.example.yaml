@@ -30,7 +30,7 @@ ssh:
 #   password: env:PROXY_PASSWORD
 #   no_proxy: .corp.example.com,10.0.0.0/8
 
-selinux: permissive
+# selinux: enforcing   # by default permissive, unless it is disabled
 
 # ingress:
 #   domains: ["*.apps.example.com"]

@@ -56,7 +56,9 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Clus
     own = [values.pop(role, None) or section.model() for role, section in OWN.items()]
     cluster = Cluster(
         name=name,
-        origins=Origins(has_lists=has_lists, is_unnamed=not reader.given(("name",))),
+        origins=Origins(
+            has_lists=has_lists, is_unnamed=not reader.given(("name",)), omits_selinux="selinux" not in values
+        ),
         own={type(settings): settings for settings in own},
         hosts=hosts,
         path=path.absolute(),

@@ -522,7 +522,12 @@ INVENTORY = Section(
     ),
     Key("proxy", PROXY, PROXY.doc, common=True),
     Key("no_proxy", NO_PROXY, "The same as `proxy.no_proxy`, for a proxy that is one address.", default=None),
-    Key("selinux", Choice({str(mode): mode for mode in model.SelinuxMode}), "SELinux mode.", common=True),
+    Key(
+        "selinux",
+        Choice({str(mode): mode for mode in model.SelinuxMode}),
+        "SELinux mode. Without this key, SELinux stays disabled where it is.",
+        common=True,
+    ),
     Key(
         "firewall",
         Choice({str(mode): mode for mode in model.FirewallMode}),

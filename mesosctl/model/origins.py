@@ -55,6 +55,8 @@ class Origins:
     """The inventory lists its hosts by role. It then has no ZooKeeper ids: the hosts record them."""
     is_unnamed: bool = False
     """The inventory has no name yet. The first command that changes the cluster writes `Cluster.name` into it."""
+    omits_selinux: bool = False
+    """The inventory sets no SELinux mode. The default is then an upper limit, which turns SELinux on nowhere."""
     edition: frozenset[str] = frozenset()
     """The keys, as paths with dots, whose values come from the edition of the defaults."""
     missing_defaults: frozenset[str] = frozenset()

@@ -3,6 +3,8 @@
 setenforce(8) neither persists nor disables. The configuration file counts from the next boot on, and from RHEL 9 on
 only the kernel's `selinux=0` disables (selinux(8)). Hosts without SELinux are left alone.
 
+The default mode only serves to keep SELinux out of the way, so it leaves a disabled SELinux disabled.
+
 Files that are written while SELinux is disabled have no label, and in enforcing mode programs may not read them. If
 such a host boots directly into enforcing mode, nobody can log in. So it takes a step in permissive mode.
 """
@@ -24,8 +26,11 @@ KERNEL_ARGUMENT_SINCE = 9
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     mode = cluster.selinux
-    if mode is SelinuxMode.UNMANAGED or facts.selinux == "absent":
+    if is_left_alone(cluster, facts):
         return []
+    if _stays_disabled(cluster, facts.selinux_config):  # from its next boot on
+        return [_now(mode)]
+
     desired: list[Resource] = []
     if facts.selinux != "disabled":
         desired.append(_now(SelinuxMode.PERMISSIVE if mode is SelinuxMode.DISABLED else mode))
@@ -40,6 +45,23 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
             note += f"; relabel all files during that reboot ({LABEL_ALL}), then run this again to make it {mode.value}"
         desired.append(Command(name="SELinux in the running kernel", check=f"echo {sh(f'note: {note}')}", apply=":"))
     return desired
+
+
+def is_left_alone(cluster: Cluster, facts: Facts) -> bool:
+    is_managed = cluster.selinux is not SelinuxMode.UNMANAGED and facts.selinux != "absent"
+    return not is_managed or _stays_disabled(cluster, facts.selinux)
+
+
+def leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """For `reset`: the configured mode where `resources` no longer sets it. An earlier run may have changed it."""
+    is_still_set = any(isinstance(item, SettingLine) for item in resources(cluster, host, facts))
+    if is_still_set or not facts.selinux_config:
+        return []
+    return [SettingLine(path=CONFIG, key="SELINUX", value=facts.selinux_config)]
+
+
+def _stays_disabled(cluster: Cluster, present: str) -> bool:
+    return cluster.origins.omits_selinux and present == SelinuxMode.DISABLED
 
 
 def _now(mode: SelinuxMode) -> Command:

@@ -19,7 +19,7 @@ from mesosctl.cli.session import Session
 from mesosctl.engine.run import Run
 from mesosctl.errors import ExitCode
 from mesosctl.model import SelinuxMode
-from mesosctl.operations.setup.selinux import set_selinux
+from mesosctl.operations.setup.selinux import declaring, set_selinux
 
 MODES = [mode.value for mode in SelinuxMode if mode is not SelinuxMode.UNMANAGED]
 
@@ -63,7 +63,8 @@ def _show_modes(run: Run) -> None:
         now, later = modes.get(name, ("", ""))
         failure = failures.get(name)
         echo(f"{name:<{width}}" + (f"{failure.cause}: {failure.message}" if failure else f"{now:<12}{later}"))
-    echo(f"\nThe inventory declares: {run.cluster.selinux.value}")
+    exception = " (the default), except where it is disabled" if run.cluster.origins.omits_selinux else ""
+    echo(f"\nThe inventory declares: {run.cluster.selinux.value}{exception}")
 
 
 @selinux.command("set")
@@ -80,8 +81,10 @@ def set_(mode: str | None, inventory: Path, dry_run: bool, diff: bool, yes: bool
     """
     session = Session(inventory, options, uses_proxy=False)
     wanted = SelinuxMode(mode) if mode else session.cluster.selinux
-    if wanted is not session.cluster.selinux:
+    stays_disabled = wanted is SelinuxMode.DISABLED and session.cluster.origins.omits_selinux
+    if wanted is not session.cluster.selinux and not stays_disabled:
         echo(f"the inventory declares {session.cluster.selinux}: the next bootstrap will restore that", err=True)
+    if mode:
         session.catch_up(only_if_behind=True)  # later it would read the inventory again, and lose this mode
-        session.context = replace(session.context, cluster=replace(session.cluster, selinux=wanted))
+        session.context = replace(session.context, cluster=declaring(session.cluster, wanted))
     return session.perform(set_selinux(wanted), ReportView(session, diff=diff), yes=yes, dry_run=dry_run)

@@ -8,10 +8,10 @@ from collections.abc import Iterator
 
 from mesosctl.engine.lock_holder import UNLOCK
 from mesosctl.inspection.check import HostView
-from mesosctl.model import Role, SelinuxMode
+from mesosctl.model import Role
 from mesosctl.model.distribution import Capability
 from mesosctl.problems import Problem
-from mesosctl.tasks import components, java, tools
+from mesosctl.tasks import components, java, selinux, tools
 from mesosctl.tasks.docker import engine as docker
 from mesosctl.tasks.docker import registries
 from mesosctl.tasks.docker import repository as docker_repository
@@ -231,7 +231,7 @@ def cgroups(view: HostView) -> Problem:
 
 def _selinux(view: HostView) -> Problem:
     now, wanted = view.facts.selinux, view.cluster.selinux
-    if now == "absent" or wanted is SelinuxMode.UNMANAGED or now == wanted:
+    if selinux.is_left_alone(view.cluster, view.facts) or now == wanted:
         return view.ok("selinux", now)
     if "disabled" in (now, wanted):
         return view.warning("selinux", f"{now}; {wanted} needs a reboot", "reboot after mesosctl selinux set")

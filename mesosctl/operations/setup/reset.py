@@ -32,7 +32,7 @@ from mesosctl.problems import Problem
 from mesosctl.resources.program import STATE_DIR, Mode, entry_words
 from mesosctl.resources.types import Block, Command, Directory, Packages, Resource, ServiceRemoved
 from mesosctl.support.text import host_list
-from mesosctl.tasks import Stage, identity
+from mesosctl.tasks import Stage, identity, selinux
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.record import cache, revision
@@ -242,6 +242,7 @@ def _earlier(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     packages = tuple(name for name in facts.mesos.packages if name not in named and name not in KEPT)
     resources: list[Resource] = [Packages(names=packages, manager=facts.package_manager)] if packages else []
     resources.append(ServiceRemoved(name="docker", manager=facts.init))
+    resources += selinux.leftovers(cluster, host, facts)
     resources += [
         Directory(path=path, entries=folder.entries) for path, folder in _folders(cluster, host, facts).items()
     ]

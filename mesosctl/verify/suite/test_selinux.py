@@ -10,17 +10,28 @@ from mesosctl.verify.checks import check
 
 TITLE = "SELinux"
 
+CONFIG, ENFORCE = "/etc/selinux/config", "/sys/fs/selinux/enforce"
+
 
 def managed(cluster: Cluster) -> bool:
     return cluster.selinux is not SelinuxMode.UNMANAGED
 
 
+def present_mode(host: Host, cluster: Cluster) -> str:
+    """The kernel's mode. Skips the check on a host that is left alone."""
+    if not host.file(CONFIG).exists:
+        pytest.skip("the host has no SELinux")
+    # getenforce is in a package that a host need not have.
+    mode = {"1": "enforcing", "0": "permissive"}.get(host.run(f"cat {ENFORCE}").stdout.strip(), "disabled")
+    if mode == "disabled" and cluster.origins.omits_selinux:
+        pytest.skip("SELinux is disabled, and the inventory sets no mode")
+    return mode
+
+
 @check(when=managed)
 def test_selinux_now(host: Host, cluster: Cluster) -> None:
     """SELinux is in the declared mode"""
-    if not host.file("/etc/selinux/config").exists:
-        pytest.skip("the host has no SELinux")
-    mode = host.check_output("getenforce").lower()
+    mode = present_mode(host, cluster)
     allowed = {cluster.selinux.value}
     if cluster.selinux is SelinuxMode.DISABLED:
         allowed.add("permissive")  # until the next boot
@@ -30,7 +41,8 @@ def test_selinux_now(host: Host, cluster: Cluster) -> None:
 @check(when=managed)
 def test_selinux_after_a_boot(host: Host, cluster: Cluster) -> None:
     """SELinux will be in the declared mode after a reboot"""
-    if not host.file("/etc/selinux/config").exists:
-        pytest.skip("the host has no SELinux")
-    configured = host.check_output("sed -n 's/^SELINUX=//p' /etc/selinux/config")
-    assert configured == cluster.selinux.value, f"/etc/selinux/config says {configured or 'nothing'}"
+    present_mode(host, cluster)
+    configured = host.check_output(f"sed -n 's/^SELINUX=//p' {CONFIG}")
+    if configured == "disabled" and cluster.origins.omits_selinux:
+        pytest.skip("SELinux will be disabled, and the inventory sets no mode")
+    assert configured == cluster.selinux.value, f"{CONFIG} says {configured or 'nothing'}"
