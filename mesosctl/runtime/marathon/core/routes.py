@@ -148,4 +148,5 @@ def _address(instance: Instance, index: int) -> tuple[str, int] | None:
 
 
 def _digest(value: object) -> str:
-    return hashlib.blake2s(msgspec.json.encode(value), digest_size=6).hexdigest()
+    """The ingress only hands it back, so releases need not agree on the algorithm. FIPS mode must allow it."""
+    return hashlib.sha256(msgspec.json.encode(value)).hexdigest()[:12]
