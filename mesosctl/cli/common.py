@@ -109,6 +109,8 @@ dry_run_option = click.option(
     "-n", "--dry-run", is_flag=True, help="Only show what would change; exits with 2 if anything would."
 )
 yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+needless_yes_option = click.option("-y", "--yes", is_flag=True, expose_value=False, hidden=True)
+"""For a change to a cluster that never asks, so that a script need not know which commands do."""
 no_stop_option = click.option(
     "--no-stop", is_flag=True, help="Read volumes while their tasks run. The copy may be inconsistent."
 )

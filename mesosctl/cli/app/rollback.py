@@ -7,7 +7,7 @@ from collections.abc import Callable
 import click
 
 from mesosctl.cli.app.options import deployment_options, force_option, release_options
-from mesosctl.cli.common import yes_option
+from mesosctl.cli.common import needless_yes_option, yes_option
 from mesosctl.cli.connection import id_argument
 from mesosctl.cli.envelope import documented
 from mesosctl.cli.layout import say
@@ -38,6 +38,7 @@ _EFFECTS_OF_CANCELLING = {
 @accept_mistake_option
 @force_option
 @release_options
+@needless_yes_option
 def rollback(
     id: str,
     to: str | None,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import click
 
 from mesosctl.cli.app.options import force_option, release_options
+from mesosctl.cli.common import needless_yes_option
 from mesosctl.cli.envelope import documented
 from mesosctl.cli.layout import say
 from mesosctl.cli.output.apps import AppsView, will
@@ -35,6 +36,7 @@ from mesosctl.operations.apps.tracking import WaitOptions
 @accept_mistake_option
 @force_option
 @release_options
+@needless_yes_option
 def run(
     files: tuple[str, ...],
     id: str | None,

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 import click
 
 from mesosctl.cli.cluster_view import ClusterView
-from mesosctl.cli.common import RunOptions, dry_run_option, yes_option
+from mesosctl.cli.common import RunOptions, dry_run_option, needless_yes_option, yes_option
 from mesosctl.cli.connection import connection_options, host_session
 from mesosctl.cli.envelope import documented
 from mesosctl.cli.maintain.draining import host_options, moves_document, show_moves, timeout_option
@@ -66,6 +66,7 @@ class DrainView(ClusterView[DrainPlan, Outcome]):
 @dry_run_option
 @host_options
 @connection_options
+@needless_yes_option
 def undrain(host: str, dry_run: bool, options: RunOptions, connection: ClusterConnection) -> ExitCode:
     """Let the agent of HOST run tasks again, also after a drain that was interrupted."""
     session = host_session(connection, options, needs_ssh=False)

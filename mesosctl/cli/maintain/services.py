@@ -14,6 +14,7 @@ from mesosctl.cli.common import (
     dry_run_option,
     inventory_only_option,
     inventory_option,
+    needless_yes_option,
     run_options,
     yes_option,
 )
@@ -33,6 +34,7 @@ from mesosctl.operations.setup.start_cluster import StartCluster
 @inventory_option
 @dry_run_option
 @run_options
+@needless_yes_option
 def start_cluster(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCode:
     """Start the services of the cluster.
 

@@ -8,7 +8,7 @@ import sys
 
 import click
 
-from mesosctl.cli.common import dry_run_option, yes_option
+from mesosctl.cli.common import dry_run_option, needless_yes_option, yes_option
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.envelope import conclude, documented
 from mesosctl.cli.layout import say
@@ -38,6 +38,7 @@ def secret() -> None:
 @click.option("--force", is_flag=True, help="Replace a value that Marathon cannot decrypt.")
 @dry_run_option
 @connection_options
+@needless_yes_option
 def set_(name: str, raw: bool, force: bool, dry_run: bool, connection: ClusterConnection) -> ExitCode:
     """Store a secret from standard input, or from a hidden prompt on a terminal.
 
@@ -84,6 +85,7 @@ def list_(connection: ClusterConnection) -> ExitCode:
 @click.argument("name")
 @dry_run_option
 @connection_options
+@needless_yes_option
 def rollback(name: str, dry_run: bool, connection: ClusterConnection) -> ExitCode:
     """Return a secret to its previous value. The value that it had becomes the previous one."""
     name = checked_name(name)

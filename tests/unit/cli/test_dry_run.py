@@ -40,12 +40,21 @@ def test_every_command_that_changes_something_has_it() -> None:
     assert found - dry == READS | LOGINS
 
 
+def test_every_change_to_a_cluster_accepts_yes() -> None:
+    options = {name: {option for param in command.params for option in param.opts} for name, command in commands(root)}
+    without = {name for name, own in options.items() if "--dry-run" in own and not {"-y", "--yes"} <= own}
+    local = {name for name in without if name.split()[0] in ("dev", "init", "lab", "render")}
+    pass_input_on = {"api", "app exec", "exec"}
+    assert without - local - pass_input_on == {"reset"}, "it wants the cluster's name instead"
+
+
 @pytest.mark.parametrize(
     ("words", "code", "said"),
     [
         (["scale", "web", "3"], ExitCode.CHANGES_PENDING, "/web would be scaled: 1 → 3 instances"),
         (["scale", "web", "1"], ExitCode.OK, "/web already has 1 instance"),
         (["restart", "web"], ExitCode.CHANGES_PENDING, "/web: 1 instance would be replaced"),
+        (["restart", "web", "--yes"], ExitCode.CHANGES_PENDING, "/web: 1 instance would be replaced"),
         (["destroy", "web"], ExitCode.CHANGES_PENDING, "/web would be destroyed"),
     ],
 )
