@@ -19,7 +19,7 @@ from tests.unit.marathon import pods
 from tests.unit.marathon.diagnoses import APP, CHECK, crash, crash_loop, diagnosis, launch, told
 from tests.unit.marathon.residents import Site, database
 from tests.unit.marathon_api import Api, api_test
-from tests.unit.marathon_core import World
+from tests.unit.marathon_core import World, offer
 
 
 def test_an_app_without_trouble_has_no_cause() -> None:
@@ -351,6 +351,18 @@ def test_an_instance_with_a_volume_names_its_agent() -> None:
     site.offer("a1")
     assert told(site) == ("waiting", "volume", "its volume is on a4, which does not offer it")
     assert diagnosis(site).hosts == ("a4",)
+
+
+def test_a_reinstalled_host_is_not_called_unreachable() -> None:
+    site = Site()
+    site.put(database())
+    site.status(launch(site, host="a4"), TaskState.TASK_UNREACHABLE)
+    site.offer("a1")
+    assert told(site)[2] == "its volume is on a4, which is unreachable"
+
+    site.marathon.offers([msgspec.structs.replace(offer("new"), hostname="a4")])
+    site.offer("a1")
+    assert told(site) == ("waiting", "volume", "its volume was on a4, which came back as a new agent without it")
 
 
 def test_an_unhealthy_app_has_the_last_error_also_after_it_was_killed() -> None:

@@ -7,6 +7,8 @@ ingress, but the diagnosis does not count them.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from msgspec.structs import replace
 
 from mesosctl.runtime.clock import Clock, Timer
@@ -14,6 +16,7 @@ from mesosctl.runtime.marathon.core.effects import MarathonEffects
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.structs import Instance, TaskAgent
 from mesosctl.runtime.protocol.cluster import AgentInfo
+from mesosctl.runtime.protocol.offers import Offer
 
 ASK_SECONDS = 4.0
 _PATIENT_ROUNDS = 2
@@ -32,6 +35,8 @@ class AgentWatch:
         self._rounds = 0
         self._timer: Timer | None = None
         self._described: dict[str, AgentInfo] = {}
+        self._succeeded: set[str] = set()
+        """The ids of unreachable agents with volumes whose hosts have made an offer under another id."""
 
     def connected(self) -> None:
         """Marathon has subscribed, and asks about all its tasks."""
@@ -50,6 +55,18 @@ class AgentWatch:
     def is_absent(self, instance: Instance) -> bool:
         """Whether the instance's agent has not registered with the present master."""
         return self._rounds > _PATIENT_ROUNDS and any(task.id in self._unanswered for task in instance.tasks)
+
+    def offered(self, offers: Sequence[Offer]) -> None:
+        """Note the hosts that are back as new agents, as after a reinstallation."""
+        awaited = [instance.agent for instance in self._instances.stranded.values() if instance.agent]
+        ids = {offer.hostname: offer.agent_id.value for offer in offers} if awaited else {}
+        self._succeeded = {
+            agent.id for agent in awaited if agent.id in self._succeeded or ids.get(agent.host, agent.id) != agent.id
+        }
+
+    def has_successor(self, instance: Instance) -> bool:
+        """Whether the host of an unreachable instance with a volume has registered as a new agent."""
+        return instance.agent is not None and instance.agent.id in self._succeeded
 
     def described(self, agent_id: str, info: AgentInfo) -> None:
         """The master has described an agent, which may have changed."""

@@ -264,6 +264,10 @@ class Diagnoser:
             blocked = Obstacle("no-master", "Marathon is not connected to a master")
         elif refusal:
             blocked, hosts = refusal, ()
+        elif emptied := _hosts(list(filter(self._agents.has_successor, bound))):
+            # Unlike an unreachable agent, such a host is not worth waiting for.
+            message = f"its volume was on {_names(emptied)}, which came back as a new agent without it"
+            blocked, hosts = Obstacle("volume", message), emptied
         elif bound:
             blocked = _absent_agents(bound[0], hosts)
         else:

@@ -407,6 +407,7 @@ class Marathon:
         """Accept or decline each of these offers, at once unless there is much to launch."""
         for instance in self._launcher.stranded_on(offers):
             self._lifecycle.kill(instance)
+        self.agents.offered(offers)
         self._launcher.offers(offers)
         self._queue.run_soon()
 
