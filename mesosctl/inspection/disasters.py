@@ -81,6 +81,26 @@ def lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | None:
     return Problem(LOST_DATA, servers, evidence, fix, title="ZooKeeper has lost its data")
 
 
+def lost_with_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | None:
+    """All servers are as new, although agents have worked for the cluster: the servers were reinstalled.
+
+    That is no reason to refuse `bootstrap`, which has to install them before anything can be restored.
+    """
+    servers = tuple(host.name for host in cluster.with_role(Role.ZOOKEEPER))
+    if not servers or not facts.keys() >= set(servers) or serving(cluster, facts):
+        return None
+
+    directories = (server_data(cluster, host) for host in facts.values())  # also of a server that is about to leave
+    agents = (host.mesos.agent for host in facts.values() if host.identity.record)
+    if any(data.commits or data.unread for data in directories) or not any(agent and agent.started for agent in agents):
+        return None
+
+    evidence = f"ZooKeeper has no data on {host_list(list(servers), 60)}, although the cluster has run before"
+    if tasks := marathon_tasks(cluster, facts):
+        evidence += f". The agents are still running {_described(tasks)}"
+    return Problem(LOST_DATA, servers, evidence, RESTORE, title="ZooKeeper has lost its data")
+
+
 def marathon_tasks(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Task]:
     """The tasks of the cluster's Marathon and of its predecessors, from the checkpoints of bundled agents."""
     reports = (report_from_disk(name, host_facts.mesos) for name, host_facts in facts.items())

@@ -127,6 +127,8 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
         if failure := done.outcome.canary_failure:
             tell(f"\n{versions.after_canary_failure(failure, 'bootstrap')}")
             tell("If the inventory has a change that all hosts must make together, add --no-canary.")
+        elif code is ExitCode.OK and (loss := done.plan.lost_data):
+            tell(f"\n{loss.title}. Next: {loss.fix}")
         elif code is ExitCode.OK and done.outcome.report.count(Status.CHANGED):
             # Services that are enabled but not started belong to a cluster that does not run yet.
             is_idle = any(result.actions == {Action.ENABLE} for _, result in done.outcome.report.results())

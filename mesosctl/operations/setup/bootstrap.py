@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from mesosctl.facts import Facts
+from mesosctl.inspection import disasters
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations import hooks, workflow
 from mesosctl.operations.access import agent_logins
@@ -18,6 +19,7 @@ from mesosctl.operations.refusals import refuse
 from mesosctl.operations.setup import proxy
 from mesosctl.operations.upgrade import canary, implicit
 from mesosctl.operations.upgrade import steps as upgrade
+from mesosctl.problems import Problem
 from mesosctl.resources.program import APPLY, Mode
 from mesosctl.support.text import host_list
 from mesosctl.tasks import open_cluster
@@ -32,6 +34,8 @@ class BootstrapPlan(Plan):
     """None if the hosts keep their versions."""
     exposure: str = ""
     """Who will be able to run commands as root, if new hosts are set up without passwords."""
+    lost_data: Problem | None = None
+    """What is left to repair afterwards, if the servers were reinstalled."""
 
 
 @dataclass
@@ -44,7 +48,8 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
     shows_left_out = True
 
     def plan(self, context: Context) -> BootstrapPlan:
-        return BootstrapPlan(**planned(context, workflow.steps_for(context.limit), "Make these changes?").fields())
+        plan = planned(context, workflow.steps_for(context.limit), "Make these changes?")
+        return BootstrapPlan(**plan.fields(), lost_data=_unmentioned_loss(context))
 
     def check(self, plan: BootstrapPlan, context: Context) -> None:
         data_intact(context)
@@ -68,6 +73,8 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
                 f"The masters outside --limit ({names}) will get the new agents' logins, without a restart."
             )
         _warn_of_unknown_names(context)
+        if loss := plan.lost_data:
+            context.events.warn(f"warning: {loss.text}. bootstrap will not bring back the apps' definitions")
         if key_files.is_borrowed(context.cluster):
             context.events.warn("note: this machine's SSH key came with an import. To get its own: mesosctl keys push")
         for problem in (*authority.postponed(context.cluster, context.facts), *state_folder.twins(context.cluster)):
@@ -110,6 +117,12 @@ def _exposure(context: Context) -> str:
     is_taken_over = any(problem.id == "mesos-foreign" for problem in context.accepted.problems)
     is_new = not is_taken_over and not any(of_host.enabled for of_host in facts.values())
     return open_cluster.warning(context.cluster, is_new=is_new)
+
+
+def _unmentioned_loss(context: Context) -> Problem | None:
+    """A loss of ZooKeeper's data other than those that `check` refuses until the operator accepts them."""
+    loss = disasters.lost_with_servers(context.cluster, context.facts)
+    return loss if loss and not disasters.lost_data(context.cluster, context.facts) else None
 
 
 def _masters_to_tell(context: Context) -> list[Host]:

@@ -15,6 +15,7 @@ from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.volumes import AgentReport
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import assumed
+from mesosctl.facts.identity import ClusterRecord, IdentityFacts
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.facts.zookeeper import DataDirectory
 from mesosctl.inspection import disasters
@@ -179,6 +180,31 @@ def test_a_new_cluster_whose_first_start_failed_has_lost_nothing(hosts):
     hosts["a1"].facts = assumed("debian")
     assert diagnosis(hosts) == ()
     assert zookeeper_members.before_start(cluster(), facts_of(hosts)) == []
+
+
+def reinstall_the_servers(hosts):
+    for name in ("m1", "m2", "m3"):
+        hosts[name].facts = assumed("debian")
+    servers = tuple(host.address for host in cluster().hosts if host.is_server)
+    mark = ClusterRecord(name=cluster().name, servers=servers, addresses=(cluster().host("a1").address,))
+    hosts["a1"].facts = replace(hosts["a1"].facts, identity=IdentityFacts(record=mark))
+
+
+def test_bootstrap_installs_reinstalled_servers_and_leads_to_the_restore(mesosctl, hosts):
+    reinstall_the_servers(hosts)
+    done = mesosctl("bootstrap -y", 0)
+    screen = done.out + done.err
+    assert "warning: ZooKeeper has no data on m1-m3, although the cluster has run before" in screen
+    assert "Next: mesosctl restore FILE" in screen
+    assert "mesosctl start-cluster" not in screen
+
+
+def test_new_servers_have_lost_nothing_while_one_has_data_or_no_agent_has_run(hosts):
+    reinstall_the_servers(hosts)
+    assert disasters.lost_with_servers(cluster(), facts_of(hosts))
+    assert not disasters.lost_with_servers(cluster(), facts_of(hosts) | {"m3": server(3, "silent")})
+    unused = replace(hosts["a1"].facts, mesos=MesosFacts(agent=Configured(runtime="bundled")))
+    assert not disasters.lost_with_servers(cluster(), facts_of(hosts) | {"a1": unused})
 
 
 def test_two_emptied_servers_do_not_start_together(mesosctl, hosts):
