@@ -82,6 +82,12 @@ SIGNS: tuple[tuple[str, tuple[str, ...], str], ...] = (
     ),
     (
         "package-unknown",
+        ("No match for argument: kernel-",),
+        "Docker needs this package of the running kernel, and the repositories no longer have it: update the kernel "
+        "(dnf update), reboot, then run this again",
+    ),
+    (
+        "package-unknown",
         ("Unable to locate package", "has no installation candidate", "No match for argument", "No package "),
         "the host's package sources do not contain it: check the repository and proxy settings of the inventory",
     ),

@@ -47,11 +47,19 @@ try_repository() {
 	esac
 }
 
-# look_for NAME: tells if dnf can read its repositories, and none has that package.
+# look_for NAME: tells if dnf can read its repositories, and none has that package. NAME may be a pattern with a version.
 look_for() {
 	! rpm -q --whatprovides "$1" >/dev/null 2>&1 || return 0
 	_offers=$(eval "$manager_proxy"; timeout 120 dnf -q -c "$_folder/dnf.conf" --setopt='*.skip_if_unavailable=0' repoquery "$1" 2>/dev/null </dev/null) || return 0
 	[ -n "$_offers" ] || tell unoffered "$1"
+}
+
+# look_for_kernel_modules KERNEL: from RHEL 10 on, Docker needs a package of exactly the running kernel, and some
+# distributions keep only those of their latest minor release. The pattern covers every flavour of the kernel.
+look_for_kernel_modules() {
+	case $1 in *.el[1-9][0-9]*) ;; *) return 0 ;; esac
+	_release=${1%."$(uname -m)"*}
+	rpm -qa 'kernel*-modules-extra' 2>/dev/null | grep -qF -- "-$_release." || look_for "kernel*-modules-extra-$_release"
 }
 
 # One source for each server that packages come from: an address for apt, otherwise `SERVER|ID` of a repository.
@@ -146,6 +154,7 @@ for _source in $([ "$bundle" = 1 ] || { sources; echo "$repositories"; }); do
 done
 if [ "$bundle" != 1 ] && [ ! -x /usr/lib/apt/apt-helper ]; then
 	for _name in $from_epel; do beside look_for "$_name"; done
+	[ "$docker" != 1 ] || beside look_for_kernel_modules "$(uname -r)"
 fi
 wait
 rm -rf "$_folder"

@@ -121,7 +121,7 @@ class Facts:
     sources: Mapping[str, str] = field(default_factory=dict)
     """Addresses of package sources with their download errors, "" if there is none."""
     unoffered_packages: tuple[str, ...] = ()
-    """Those that the host needs from EPEL, and that none of its repositories has."""
+    """Those that none of the host's repositories has: from EPEL, or a pattern for the modules of its kernel."""
     time_service: str = ""
     """The unit of the time service and its state, e.g. `chronyd active`, "" if none is installed."""
     certificates: tuple[Expiry, ...] = ()

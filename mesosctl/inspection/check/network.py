@@ -10,6 +10,7 @@ from mesosctl.inspection.check import HostView, start_scripts
 from mesosctl.model import Host, Role
 from mesosctl.problems import Problem
 from mesosctl.tasks.common import is_address
+from mesosctl.tasks.docker import engine as docker
 from mesosctl.tasks.firewall import rules
 from mesosctl.tasks.hosts_file import has_line
 from mesosctl.tasks.names import service as names_service
@@ -225,12 +226,8 @@ def _sources(view: HostView) -> Iterator[Problem]:
     if view.facts.offline and (failed or not sources):
         yield view.ok("package-source", "no source can be reached; the host is installed with bundles")
         return
-    for package in view.facts.unoffered_packages:
-        yield view.error(
-            "package-source",
-            f"no enabled repository has the package {package}",
-            "enable EPEL on this host; on Rocky Linux and AlmaLinux: dnf install epel-release",
-        )
+    unoffered = list(_unoffered(view))
+    yield from unoffered
     for address, reason in failed.items():
         yield view.error(
             "package-source",
@@ -242,9 +239,20 @@ def _sources(view: HostView) -> Iterator[Problem]:
         yield view.warning(
             "package-source", "the host has no package sources", "add the distribution's package sources, or a mirror"
         )
-    elif not failed and not view.facts.unoffered_packages:
+    elif not failed and not unoffered:
         servers = sorted({address.split("/")[2] for address in sources})
         yield view.ok("package-source", f"{', '.join(servers)} reached {way}")
+
+
+def _unoffered(view: HostView) -> Iterator[Problem]:
+    for package in view.facts.unoffered_packages:
+        if not package.startswith("kernel"):
+            fix = "enable EPEL on this host; on Rocky Linux and AlmaLinux: dnf install epel-release"
+            yield view.error("package-source", f"no enabled repository has the package {package}", fix)
+            continue
+        for modules in docker.needed_kernel_modules(view.cluster, view.facts):
+            what = f"no enabled repository has the package {modules}, which Docker needs for the running kernel"
+            yield view.error("package-source", what, "update the kernel (dnf update), and reboot")
 
 
 def _several(items: list[str]) -> str:

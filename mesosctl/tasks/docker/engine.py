@@ -61,6 +61,11 @@ def packages(origin: str, facts: Facts) -> tuple[str, ...]:
     return ()
 
 
+def needed_kernel_modules(cluster: Cluster, facts: Facts) -> tuple[str, ...]:
+    """The package of the running kernel that is installed with an agent's engine, if there is one."""
+    return _kernel_modules(facts) if origin(cluster, facts) == "docker" else ()
+
+
 def _client_is_separate(facts: Facts) -> bool:
     release = facts.os_version.partition(".")[0]  # "" in testing and unstable
     return facts.docker_engine.separate_client or (facts.os_id == "debian" and (not release or int(release) >= 13))

@@ -182,6 +182,12 @@ def test_causes_are_recognised_in_what_tools_print(cause: str, sign: str) -> Non
     assert error.fix
 
 
+@pytest.mark.parametrize(("package", "fix"), [("kernel-modules-extra-6.12.0-55.el10", "reboot"), ("socat", "proxy")])
+def test_the_fix_for_an_unknown_package_depends_on_the_package(package: str, fix: str) -> None:
+    result = Result(resource="packages x", status=Status.FAILED, message=f"No match for argument: {package}")
+    assert fix in str(classify_failure("a1", result).fix)
+
+
 class TestHostProgram:
     """A program on one host, whoever brings it there."""
 

@@ -120,6 +120,40 @@ def test_doctor_gets_all_its_findings_without_the_prerequisites() -> None:
     }
 
 
+class TestKernelModules:
+    RELEASE = "6.12.0-55.9.1.el10_0"
+    PATTERN = f"kernel*-modules-extra-{RELEASE}"
+
+    def finding(self, **changes: Any) -> Problem:
+        rocky = {"os_id": "rocky", "family": "redhat", "kernel": f"{self.RELEASE}.x86_64", "architecture": "x86_64"}
+        (result,) = look("a1", **rocky, unoffered_packages=(self.PATTERN,), **changes)["package-source"]
+        return result
+
+    def test_a_kernel_whose_modules_are_gone_must_be_updated(self) -> None:
+        result = self.finding()
+        assert result.severity is Severity.ERROR
+        assert f"kernel-modules-extra-{self.RELEASE}, which Docker needs" in result.text
+        assert result.fix == "update the kernel (dnf update), and reboot"
+
+    def test_they_are_not_needed_for_an_existing_engine(self) -> None:
+        assert self.finding(docker_engine=DockerFacts(path="/usr/bin/dockerd")).severity is Severity.OK
+
+    @pytest.mark.parametrize(
+        ("kernel", "installed", "is_looked_for"),
+        [
+            (f"{RELEASE}.x86_64", "", True),
+            (f"{RELEASE}.x86_64+rt", "kernel-rt-modules-extra-6.12.0-1.el10_0.x86_64", True),
+            (f"{RELEASE}.x86_64", f"kernel-modules-extra-{RELEASE}.x86_64", False),
+            ("5.14.0-611.5.1.el9_7.x86_64", "", False),
+        ],
+    )
+    def test_the_host_looks_for_them(self, kernel: str, installed: str, is_looked_for: bool) -> None:
+        functions = (Path(engine.__path__[0]) / "prerequisites.sh").read_text().partition('\nif [ "$docker" = 1 ]')[0]
+        host = f'uname() {{ echo x86_64; }}; rpm() {{ echo {installed}; }}; look_for() {{ echo "$1"; }}'
+        printed = subprocess.check_output(["sh", "-c", f"{functions}\n{host}\nlook_for_kernel_modules {kernel}"])
+        assert printed.decode().split() == ([self.PATTERN] if is_looked_for else [])
+
+
 class TestAuthentication:
     SECRET = Secret("env:S", "s")
 
