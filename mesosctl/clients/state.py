@@ -9,7 +9,7 @@ import math
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import field, replace
-from datetime import UTC, datetime
+from datetime import datetime
 from typing import TYPE_CHECKING
 
 from mesosctl.clients.answers import DeclinedOffers, DeploymentAnswer, QueueAnswer, ShownSpec, Spec
@@ -26,6 +26,7 @@ from mesosctl.shared.marathon_model.answers.status import (
 )
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import bracketed, plural
+from mesosctl.transport import server_time
 
 if TYPE_CHECKING:
     from mesosctl.clients.master import Agent
@@ -151,7 +152,7 @@ class TaskFailure:
     def age(self) -> float:
         """Seconds since it happened; infinite if its time cannot be read."""
         try:
-            return (datetime.now(UTC) - datetime.fromisoformat(self.at)).total_seconds()
+            return server_time.now() - datetime.fromisoformat(self.at).timestamp()
         except (ValueError, TypeError):
             return float("inf")
 

@@ -26,6 +26,11 @@ IN_JOURNAL = re.compile(r"(\d+\.\d+) \S+ ")
 UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 FOLLOWED_FOR = 365 * 86400.0
 """Seconds that a log is followed, unless someone ends it."""
+LONGEST_AGE = 50 * 365 * 86400
+"""Seconds. That is older than any log, and still after 1970."""
+
+Since = datetime | timedelta
+"""A time, or an age. Each host measures an age on its own clock, which has also dated its log."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -50,15 +55,12 @@ def service_named(name: str) -> Component:
     raise UsageError(f"there is no service {name}", fix=f"known: {known}. For an app, run: mesosctl app logs {name}")
 
 
-def moment(text: str, now: float) -> float:
-    """The seconds since 1970 of `10m`, `2h`, `3d` (before now), or of a local date and time in ISO 8601.
-
-    Raises UsageError.
-    """
+def parse_since(text: str) -> Since:
+    """`10m`, `2h`, `3d`, or a local date and time in ISO 8601. Raises UsageError."""
     if match := re.fullmatch(r"(\d+)([smhd])", text):
-        return now - int(match[1]) * UNITS[match[2]]
+        return timedelta(seconds=min(int(match[1]) * UNITS[match[2]], LONGEST_AGE))
     try:
-        return datetime.fromisoformat(text).timestamp()
+        return datetime.fromisoformat(text)
     except ValueError:
         raise UsageError(
             f"--since: {text} is not a valid time",
@@ -96,14 +98,14 @@ class LogReader(PrintedValues):
         return moment.replace(tzinfo=timezone(offset)).timestamp()
 
 
-def read(run: Run, component: Component, *, count: int, since: float | None) -> list[LogLine]:
-    """The last `count` lines of each host's file and journal, in the order of time. `since` in seconds since 1970."""
+def read(run: Run, component: Component, *, count: int, since: Since | None) -> list[LogLine]:
+    """The last `count` lines of each host's file and journal, in the order of time."""
     entries: list[LogLine] = []
     _on_hosts(run, component, entries.append, count=count, since=since, follow=False)
     return sorted(entries, key=lambda entry: entry.time)
 
 
-def follow(run: Run, component: Component, take: Callable[[LogLine], None], *, count: int, since: float | None) -> None:
+def follow(run: Run, component: Component, take: Callable[[LogLine], None], *, count: int, since: Since | None) -> None:
     """Call `take` with each new entry, one call at a time, until the run is interrupted."""
     told = threading.Lock()
 
@@ -120,7 +122,7 @@ def _on_hosts(
     take: Callable[[LogLine], None],
     *,
     count: int,
-    since: float | None,
+    since: Since | None,
     follow: bool,
 ) -> None:
     body = script(
@@ -129,7 +131,8 @@ def _on_hosts(
             "unit": component.service,
             "file": component.log(run.cluster),
             "count": str(count),
-            "since": "" if since is None else str(int(since)),
+            "since": str(int(since.timestamp())) if isinstance(since, datetime) else "",
+            "age": str(int(since.total_seconds())) if isinstance(since, timedelta) else "",
             "follow": str(int(follow)),
         },
     )

@@ -23,7 +23,7 @@ from urllib.parse import urlencode, urlsplit
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import bracketed
-from mesosctl.transport import TransportError
+from mesosctl.transport import TransportError, server_time
 
 _FIREWALL = "is a firewall in between? Hosts of the inventory can be reached over SSH: --via-ssh"
 
@@ -202,6 +202,7 @@ class HttpServer:
             self._connection = connection
         self._connection.request(method, target, data, {**self._authorization, **headers})
         answer = self._connection.getresponse()
+        server_time.note(self._host, answer.getheader("Date"))
         body = answer.read()
         if answer.will_close:
             self.close()

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import shlex
 import threading
-import time
 from collections.abc import Mapping
 from dataclasses import asdict
 from datetime import datetime
@@ -132,7 +131,7 @@ def logs(service: str, inventory: Path, lines: int, since: str | None, follow: b
     in this machine's time zone.
     """
     wanted = log.service_named(service)
-    start = None if since is None else log.moment(since, time.time())
+    start = None if since is None else log.parse_since(since)
     session = Session(inventory, options, uses_proxy=False)
     prefixes = _prefixes(session)
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Sequence
 from dataclasses import asdict
 
@@ -22,6 +21,7 @@ from mesosctl.inspection.apps.overview import (
     list_tasks,
 )
 from mesosctl.support.text import duration
+from mesosctl.transport import server_time
 
 UNKNOWN = "?"
 
@@ -119,7 +119,7 @@ def _node_row(node: AgentOverview) -> tuple[str, ...]:
 
 def _task_row(task: TaskOverview) -> tuple[str, ...]:
     health = "-" if task.healthy is None else "healthy" if task.healthy else "unhealthy"
-    since = duration(time.time() - task.started) if task.started else "-"
+    since = duration(server_time.now() - task.started) if task.started else "-"
     amounts = {name: getattr(task, name) for name in RESOURCES}
     use = (
         _fraction(name, amount.used, amount.allocated) if amount.allocated or amount.used else "-"

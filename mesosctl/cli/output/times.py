@@ -1,16 +1,17 @@
-"""How long ago something happened."""
+"""How long ago something happened, by the cluster's clock."""
 
 from __future__ import annotations
 
-from datetime import UTC, datetime
+from datetime import datetime
 
 from mesosctl.support.text import duration
+from mesosctl.transport import server_time
 
 
 def age_of(moment: str) -> str:
     """The age of a time in Marathon's format; "" if the text is not a time."""
     try:
-        return duration((datetime.now(UTC) - datetime.fromisoformat(moment)).total_seconds())
+        return duration(server_time.now() - datetime.fromisoformat(moment).timestamp())
     except (ValueError, TypeError):
         return ""
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-import time
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, BinaryIO
 
@@ -44,6 +43,7 @@ from mesosctl.operations.storage.volumes import (
     require_reports,
 )
 from mesosctl.support.text import duration
+from mesosctl.transport import server_time
 
 if TYPE_CHECKING:
     from mesosctl.clients.trash import StoredVolume
@@ -87,7 +87,7 @@ def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection
 
 
 def _row(volume: StoredVolume, spare: Spare | None) -> tuple[str, ...]:
-    now = time.time()
+    now = server_time.now()
     if volume.expires:
         state = f"{'waiting for its app' if volume.claim else 'trashed'}, {duration(volume.expires - now)} left"
     elif spare:

@@ -29,10 +29,13 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.model.report import HostFailure
 from mesosctl.problems import Problem, Severity
-from mesosctl.support.text import either
+from mesosctl.support.text import duration, either
 from mesosctl.tasks import certificate_expiry
 from mesosctl.tasks.components import open_ports
 from mesosctl.tasks.settle import settled
+
+OWN_CLOCK_SECONDS = 60
+"""How far the control machine's clock may be from the hosts'. The cluster itself does not depend on it."""
 
 
 def findings(
@@ -50,6 +53,7 @@ def findings(
     cluster = settled(cluster, all_facts)
     results = list(_of_hosts(cluster, facts, failures, _host_findings))
     results.append(_authentication(cluster))
+    results += _own_clock(facts)
     results += _volume_trash(cluster)
     results += proxy.notes(cluster)
     results += defaults.findings(cluster)
@@ -73,12 +77,31 @@ def _of_hosts(
     failures: Mapping[str, HostFailure],
     check: Callable[[HostView], Iterator[Problem]],
 ) -> Iterator[Problem]:
-    clock = median(host_facts.clock for host_facts in facts.values()) if facts else 0.0
+    clock = _median_clock(facts)
     for host in cluster.hosts:
         if host.name in failures:
             yield from _unreached(host, failures[host.name])
         elif host.name in facts:
             yield from check(HostView(cluster, host, facts, clock))
+
+
+def _median_clock(facts: Mapping[str, Facts]) -> float:
+    return median(host_facts.clock for host_facts in facts.values()) if facts else 0.0
+
+
+def _own_clock(facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """The hosts may agree with each other, and not with the control machine."""
+    hosts_ahead = _median_clock(facts)
+    if abs(hosts_ahead) <= OWN_CLOCK_SECONDS:
+        return
+    yield Problem(
+        "clock-skew",
+        (),
+        f"this machine's clock is {duration(abs(hosts_ahead))} {'behind' if hosts_ahead > 0 else 'ahead of'} the "
+        "hosts'; it dates certificates, backups and the audit log",
+        "set the clock that is wrong, and run a time service there",
+        severity=Severity.WARNING,
+    )
 
 
 def _authentication(cluster: Cluster) -> Problem:

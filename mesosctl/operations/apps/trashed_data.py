@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
@@ -16,6 +15,7 @@ from mesosctl.operations.apps.plans import SpecChange
 from mesosctl.shared.marathon_model.answers.verdict import Finding
 from mesosctl.support.text import duration
 from mesosctl.tasks.common import agent_hostname
+from mesosctl.transport import server_time
 
 WAITING_DATA = "waiting-data"
 
@@ -63,7 +63,7 @@ class TrashedData:
         unrestored = {change.id for change in self.created if not self._waiting_for(change.id)}
         for entry in sorted(self.entries, key=lambda entry: entry.since or 0, reverse=True):
             if entry.app in unrestored and not entry.claim:
-                age = f" (destroyed {duration(max(0, time.time() - entry.since))} ago)" if entry.since else ""
+                age = f" (destroyed {duration(max(0, server_time.now() - entry.since))} ago)" if entry.since else ""
                 yield (
                     f"{entry.app} starts with an empty volume, although a previous one is in the trash of "
                     f"{entry.host}{age}; to get those data back, run: {suggest(f'restore {entry.entry}', 'volume')}"

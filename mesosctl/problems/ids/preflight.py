@@ -59,7 +59,8 @@ IDS = (
         IdKind.PREFLIGHT,
         "clock-skew",
         meaning="The clock is within `time.max_skew` seconds of the median of all hosts.",
-        method="Compares each host's clock with the median of all hosts that answered, accurate to half a round trip.",
+        method="Compares each host's clock with the median of all hosts that answered, accurate to half a round trip. "
+        "Warns if the control machine's clock is more than a minute from that median.",
     ),
     declare(
         IdKind.PREFLIGHT,

@@ -120,6 +120,15 @@ def test_doctor_gets_all_its_findings_without_the_prerequisites() -> None:
     }
 
 
+@pytest.mark.parametrize(("hosts_ahead", "said"), [(-7200.0, "2 h ahead of"), (600.0, "10 min behind"), (30.0, None)])
+def test_the_control_machines_clock_is_compared_with_the_hosts(hosts_ahead: float, said: str | None) -> None:
+    everyone = {host.name: replace(GOOD, clock=hosts_ahead) for host in HOSTS}
+    results = [result for result in findings(cluster(), everyone, {}) if result.id == "clock-skew"]
+    wrong = [(result.severity, result.text.partition(" the hosts")[0]) for result in results if not result.hosts]
+    assert wrong == ([(Severity.WARNING, f"this machine's clock is {said}")] if said else [])
+    assert {result.severity for result in results if result.hosts} == {Severity.OK}
+
+
 class TestKernelModules:
     RELEASE = "6.12.0-55.9.1.el10_0"
     PATTERN = f"kernel*-modules-extra-{RELEASE}"

@@ -5,13 +5,16 @@ from __future__ import annotations
 import subprocess
 from collections.abc import Callable
 from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
 from typing import BinaryIO
 
 import pytest
 
 from mesosctl.engine.command import run_command
+from mesosctl.engine.scripts import script
 from mesosctl.errors import UsageError
-from mesosctl.inspection.logs import LogLine, LogReader, moment, service_named
+from mesosctl.inspection.logs import LogLine, LogReader, Since, parse_since, service_named
 from mesosctl.model import Host
 from mesosctl.transport import Completed, TransportError
 from mesosctl.transport.shell import ends_itself
@@ -107,16 +110,34 @@ def test_a_failing_check_leaves_the_login_to_the_next(shell: str, command: str) 
 
 
 @pytest.mark.parametrize(
-    ("text", "expected"), [("90s", 910.0), ("10m", 400.0), ("1h", -2600.0), ("1970-01-01T00:16:40+00:00", 1000.0)]
+    ("text", "expected"),
+    [
+        ("90s", timedelta(seconds=90)),
+        ("10m", timedelta(minutes=10)),
+        ("1h", timedelta(hours=1)),
+        ("99999999999999d", timedelta(days=50 * 365)),
+        ("1970-01-01T00:16:40+00:00", datetime.fromtimestamp(1000, UTC)),
+    ],
 )
-def test_relative_and_absolute_times_are_parsed(text: str, expected: float) -> None:
-    assert moment(text, 1000.0) == expected
+def test_relative_and_absolute_times_are_parsed(text: str, expected: Since) -> None:
+    assert parse_since(text) == expected
+
+
+def test_the_age_of_log_lines_is_measured_on_the_hosts_clock(tmp_path: Path) -> None:
+    log = tmp_path / "log"
+    log.write_text("2001-02-03 11:50:00,000 older\n2001-02-03 11:58:00,000 newer\n")
+    host = """n=n; tell() { :; }; journalctl() { :; }
+    date() { if [ "$1" = +%s ]; then command date -d '2001-02-03 12:00' +%s; else command date "$@"; fi; }
+    """
+    variables = {"unit": "a", "file": str(log), "count": "9", "since": "", "age": "300", "follow": "0"}
+    printed = subprocess.check_output(["sh", "-c", host + script("inspection/logs.sh", variables)], text=True)
+    assert printed == "n file 2001-02-03 11:58:00,000 newer\n"
 
 
 @pytest.mark.parametrize("text", ["", "10", "yesterday", "5w", "-5m"])
 def test_no_moments(text: str) -> None:
     with pytest.raises(UsageError, match="is not a valid time"):
-        moment(text, 1000.0)
+        parse_since(text)
 
 
 def test_names_are_looked_up_many_to_a_round_trip() -> None:
