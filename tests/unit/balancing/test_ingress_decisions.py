@@ -147,6 +147,7 @@ def test_a_timeout_with_a_unit_is_told_its_seconds() -> None:
     assert "300" in mistake.fix
 
 
+@pytest.mark.needs("openssl")
 def test_an_inventory_with_a_certificate_that_haproxy_refuses_is_invalid(tmp_path) -> None:
     def problems(chain: str) -> str:
         (tmp_path / "own.pem").touch(mode=0o600)

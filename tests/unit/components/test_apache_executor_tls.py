@@ -79,6 +79,7 @@ def handshake(variables: dict[str, str], trusted: str) -> str:
     return ""
 
 
+@pytest.mark.needs("openssl")
 def test_executors_have_a_key_that_only_their_agent_trusts(cluster: Cluster, tmp_path: Path) -> None:
     folder = tmp_path / "etc/mesos"
     assert run(cluster, APPLY, tmp_path / "state").startswith("changed")

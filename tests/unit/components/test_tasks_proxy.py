@@ -130,6 +130,7 @@ def test_urllib_goes_direct_where_it_should() -> None:
     assert not proxy_bypass_environment("notcorp.example", proxies)
 
 
+@pytest.mark.needs("wget")
 def test_wget_accepts_its_file(tmp_path: Path) -> None:
     file = tmp_path / "wgetrc"
     file.write_text(content(resources(cluster()), "block proxy in /etc/wgetrc"))

@@ -101,6 +101,7 @@ def test_operators_take_turns(anna: Machine, bea: Machine) -> None:
     assert bea.take(anna.export()) == []
 
 
+@pytest.mark.needs("git")
 def test_files_that_git_tracks_keep_their_edits(anna: Machine, bea: Machine) -> None:
     untracked = bea.inventory.parent / "secrets" / "proxy"
     untracked.parent.mkdir(parents=True)

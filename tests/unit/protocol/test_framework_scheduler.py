@@ -243,6 +243,7 @@ def test_reconciliation_asks_by_itself() -> None:
     play(scenario)
 
 
+@pytest.mark.needs("openssl")
 def test_credentials_and_tls(tmp_path: Path) -> None:
     async def scenario() -> None:
         await certificate(tmp_path)

@@ -145,6 +145,7 @@ class TestEndpoints:
 
 
 class TestHostKey:
+    @pytest.mark.needs("ssh-keygen")
     def test_fingerprint_is_that_of_ssh_keygen(self, tmp_path: Path) -> None:
         (tmp_path / "k.pub").write_text(ED + "\n")
         shown = subprocess.run(["ssh-keygen", "-l", "-f", tmp_path / "k.pub"], capture_output=True, text=True)
@@ -260,6 +261,7 @@ class TestStore:
 
 
 class TestKeys:
+    @pytest.mark.needs("ssh-keygen")
     def test_made_once(self, tmp_path: Path) -> None:
         one = cluster(tmp_path)
         first = keys.ensure(one)
