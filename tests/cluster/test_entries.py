@@ -80,22 +80,23 @@ def becomes_green(site: NamedSite) -> None:
 
 
 def test_a_working_cluster_of_names_keeps_its_tasks_and_follows_a_name_by_itself(site: NamedSite) -> None:
-    for host in site.lab.hosts:
-        sites.sh(site.lab, host.name, "echo 127.0.0.1 localhost >/etc/hosts")
+    for host in ("h1", "h2"):  # a single agent that advertises loopback runs tasks too
+        sites.sh(site.lab, host, "echo 127.0.0.1 localhost >/etc/hosts")
     earlier = earlier_release(site)
-    site.write_inventory(masters=["h1"], slaves=["h2"])
+    site.write_inventory(masters=["h1"], slaves=["h2", "h3"])
     site.type(f"{earlier} hosts trust --yes && {earlier} bootstrap --yes && {earlier} start-cluster")
-    run(site, SLEEPER, earlier)
-    before = agent_id(site, "h2"), sleepers(site, "h2")
+    run(site, {**SLEEPER, "instances": 2, "constraints": [["hostname", "UNIQUE"]]}, earlier)
+    before = {host: (agent_id(site, host), sleepers(site, host)) for host in ("h2", "h3")}
 
-    site.type("mesosctl upgrade --yes")
-    assert (agent_id(site, "h2"), sleepers(site, "h2")) == before
+    site.type("mesosctl upgrade --yes && mesosctl status && mesosctl volume list && mesosctl app logs /sleeper")
+    site.type("mesosctl bootstrap --yes")
+    assert {host: (agent_id(site, host), sleepers(site, host)) for host in before} == before
     site.type("mesosctl verify && mesosctl plan")
 
     move(site, "h2", site.lab.host("h2").address)
     sites.sh(site.lab, "h2", "systemctl restart mesos-agent")
     becomes_green(site)
-    assert agent_id(site, "h2") == before[0]
+    assert agent_id(site, "h2") == before["h2"][0]
 
 
 def test_a_cluster_of_names_that_advertises_loopback_is_repaired(site: NamedSite) -> None:

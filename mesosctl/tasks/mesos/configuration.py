@@ -279,6 +279,9 @@ def _agent_flags_of_distribution(cluster: Cluster) -> dict[str, str]:
 
 def _agent_security_flags(cluster: Cluster, host: Host) -> dict[str, str]:
     security = mesos_security.agent_flags(cluster, configuration_directory(cluster))
+    if host.place and host.place.agent_listens_on_all:
+        # Its executors may know it as 127.0.1.1, which is in no certificate, so they keep verifying its name.
+        security.pop("LIBPROCESS_SSL_VERIFY_IPADD", None)
     if "jwt_secret_key" in security and not cluster.can(Capability.EXECUTOR_TOKENS):
         security["http_authenticators"] = "basic,jwt"  # Apache's agent refuses the tokens of executors otherwise
     security |= executor_tls.agent_flags(cluster, host, configuration_directory(cluster))

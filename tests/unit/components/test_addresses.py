@@ -256,6 +256,7 @@ class TestClusterOfAnEarlierRelease:
 
         assert addresses(cluster) == [MASTER, AGENT]
         assert (flags["advertise_ip"], "ip" in flags) == (AGENT, False)
+        assert "LIBPROCESS_SSL_VERIFY_IPADD" not in flags
         assert agent_identity.reconfiguration(cluster, cluster.hosts[1], by_name["a.corp"], flags).fate is Fate.STAYS
 
     def test_an_agent_below_masters_with_addresses_gets_its_address_into_its_certificate(self, listing):
