@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from tests.cluster import proxy_site
 from tests.cluster.conftest import Cluster
@@ -232,14 +233,25 @@ def test_apt_goes_directly_to_a_source_in_a_domain(told: Cluster, site: Site) ->
     assert site.way("apt-domain/./Packages") == "direct"
 
 
-def test_a_new_node_waits_for_the_next_restart_of_docker(told: Cluster) -> None:
-    before = start_times(told)
+def test_a_node_joins_and_leaves_without_a_restart_of_docker(told: Cluster) -> None:
+    before, inventory = start_times(told), told.inventory.read_text()
     told.edit(lambda document: document["hosts"].update(newcomer={"address": "192.0.2.77", "roles": ["agent"]}))
     assert "waits for its next restart" in told.mesosctl("proxy", "set", "--yes", "--limit", "h1").stdout
-
-    assert start_times(told) == before
     assert "192.0.2.77" in told.sh("h1", "systemctl show -p Environment docker")
     told.mesosctl("proxy", "show", "--limit", "h1")
+
+    told.inventory.write_text(inventory)
+    told.mesosctl("proxy", "set", "--yes", "--limit", "h1")
+    assert start_times(told) == before
+
+
+def test_our_own_profile_is_no_override_where_ssh_commands_read_it(told: Cluster) -> None:
+    """Red Hat's /etc/bashrc makes them read it."""
+    told.sh("h1", "sed -i '1i . /etc/profile.d/proxy.sh' /etc/bash.bashrc")
+    other = ("proxy", "set", "http://127.0.0.1:9", "--accept", "proxy-unreachable")
+    plan = told.mesosctl(*other, "--dry-run", "--limit", "h1", expect=ExitCode.CHANGES_PENDING)
+    told.sh("h1", "sed -i 1d /etc/bash.bashrc")
+    assert "overrides" not in plan.stderr
 
 
 def test_docker_of_its_vendor_is_left_alone(told: Cluster) -> None:
