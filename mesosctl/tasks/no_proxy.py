@@ -13,6 +13,7 @@ from urllib.parse import urlsplit
 
 from mesosctl.model import Cluster
 from mesosctl.model.cluster_cache import once_per_cluster
+from mesosctl.model.distribution import Clusterd, MesosPackages
 from mesosctl.support.text import bracketed
 from mesosctl.tasks.common import is_address
 
@@ -72,8 +73,8 @@ def for_docker(cluster: Cluster) -> str:
 
 def for_apt(cluster: Cluster, sources: Iterable[str]) -> tuple[str, ...]:
     """The servers that apt reaches directly. Its settings know no domains, so those are applied to the servers of a
-    host's `sources`, and to that of Docker's repository, which the same run may add."""
-    servers = {*sources, urlsplit(cluster.docker.repository).hostname or ""}
+    host's `sources`, and to those of the inventory's repositories, which the same run may add."""
+    servers = {*sources, *_repository_servers(cluster)}
     covered = sorted(server for server in servers if _is_in_a_domain(cluster, server))
     return tuple(_once([*exact(cluster), *covered]))
 
@@ -124,6 +125,14 @@ def limitations(cluster: Cluster) -> list[str]:
     if tools.maven and coarse:
         messages.append(f"Maven cannot express {', '.join(coarse)}: it reaches only the hosts of this cluster directly")
     return messages
+
+
+def _repository_servers(cluster: Cluster) -> list[str]:
+    mesos, repositories = cluster.distribution, [cluster.docker.repository]
+    if isinstance(mesos, MesosPackages):
+        repositories.append((mesos.mirror if isinstance(mesos, Clusterd) else mesos.repository) or "")
+    addresses = (word for repository in repositories for word in repository.split() if "://" in word)
+    return [urlsplit(address).hostname or "" for address in addresses]
 
 
 def _is_in_a_domain(cluster: Cluster, name: str) -> bool:

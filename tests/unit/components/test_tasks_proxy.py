@@ -22,6 +22,7 @@ from mesosctl.facts.docker import DockerFacts
 from mesosctl.inspection.proxy import proxy_present
 from mesosctl.inventory.load import read
 from mesosctl.model import Cluster, Host, NoProxy, Proxy, ProxyTools, ProxyUrl, Role, Secret
+from mesosctl.model.distribution import Clusterd, MesosPackages
 from mesosctl.resources.types import Block, File, FileReverted, Resource, Service
 from mesosctl.runtime.agent import container_proxy
 from mesosctl.runtime.names import records
@@ -200,6 +201,15 @@ def test_apt_goes_directly_to_the_sources_in_a_domain(tmp_path: Path) -> None:
     in_domain = {"One.corp.example", "two.corp.example", "three.corp.example", "corp.example"}
     assert set(direct) == {*no_proxy.exact(cluster()), *in_domain}
     assert "hush" not in printed
+
+
+@pytest.mark.parametrize(
+    "mesos", [MesosPackages(("mesos",), "http://a.corp.example stable main"), Clusterd(mirror="http://a.corp.example")]
+)
+def test_apt_goes_directly_to_the_repositories_that_the_run_adds(mesos: MesosPackages) -> None:
+    docker = replace(cluster().docker, repository="https://b.corp.example/docker")
+    mirrored = replace(cluster(), distribution=mesos, docker=docker)
+    assert no_proxy.for_apt(mirrored, ()) == (*no_proxy.exact(mirrored), "a.corp.example", "b.corp.example")
 
 
 def test_docker_variables_where_the_unit_or_script_reads_them() -> None:
