@@ -242,6 +242,7 @@ def is_trusted(server: Cluster, client: Cluster, folder: Path) -> bool:
     return subprocess.run(command, capture_output=True, check=False).returncode == 0
 
 
+@pytest.mark.needs("openssl")
 def test_no_step_of_a_rotation_locks_anybody_out(inventory: Path, cluster: Cluster, tmp_path: Path) -> None:
     steps = [cluster]
     while len(vault.advance(cluster).generations) > 1:
