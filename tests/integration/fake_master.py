@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-import getpass
+import os
+import pwd
 import queue
 import threading
 import time
@@ -24,7 +25,7 @@ M = TypeVar("M", bound=agent_protocol.Message)
 
 AGENT_ID = AgentID("fake-S0")
 FRAMEWORK = FrameworkInfo(
-    user=getpass.getuser(),
+    user=pwd.getpwuid(os.geteuid()).pw_name,
     name="test",
     id=FrameworkID("fake-0000"),
     roles=("*",),

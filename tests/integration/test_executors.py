@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import getpass
 import json
 import os
 import signal
@@ -23,7 +22,7 @@ from mesosctl.runtime.protocol.resources import Volume
 from mesosctl.runtime.protocol.tasks import CheckInfo, HealthCheck, TaskStatus
 from tests import processes
 from tests.integration.agent import AgentProcess
-from tests.integration.fake_master import FRAMEWORK_ID, FakeMaster
+from tests.integration.fake_master import FRAMEWORK, FRAMEWORK_ID, FakeMaster
 from tests.integration.programs import Programs, Scheduler
 from tests.integration.restarting_agent import CHECKPOINTED, Site
 from tests.integration.task_groups import ends, group, member
@@ -423,7 +422,7 @@ def test_a_task_on_a_terminal(site: tuple[FakeMaster, AgentProcess]) -> None:
     agent.log.parent.chmod(0o755)
     tty = TTYInfo(window_size=TTYInfo.WindowSize(rows=20, columns=30))
     container = ContainerInfo(type=ContainerInfo.Type.MESOS, tty_info=tty)
-    user = "nobody" if os.geteuid() == 0 else getpass.getuser()
+    user = "nobody" if os.geteuid() == 0 else FRAMEWORK.user
     command = CommandInfo(value=ON_A_TERMINAL, user=user)
     master.run("typed", command, container=container)
     master.states_until("RUNNING", "typed")
