@@ -66,6 +66,7 @@ slow-tests:
           - ensemble
           - faults
           - chain
+          - sites
           - ansible
           - rhel
           - systems

@@ -42,6 +42,7 @@ jobs:
           - ensemble
           - faults
           - chain
+          - sites
           - ansible
           - rhel
           - systems

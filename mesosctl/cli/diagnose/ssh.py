@@ -23,7 +23,7 @@ def ssh(host: str, command: tuple[str, ...], inventory: Path) -> None:
     Uses the inventory's user, key and bastions, and accepts only host keys that mesosctl trusts. Exits with the exit
     status of the command. `mesosctl exec` runs a command on several hosts.
 
-    Options of OpenSSH can follow HOST, except for -i. For example, `-N -L 8080:localhost:8080` forwards Marathon's
+    Options of OpenSSH can follow HOST, except for -i. For example, `-N -L 8080:10.0.0.11:8080` forwards Marathon's
     port. If the cluster's pages need that, `mesosctl status` prints the whole command.
     """
     from mesosctl.ansible.inventory import AnsibleInventory
