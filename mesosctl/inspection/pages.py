@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import errno
+import socket
+from collections.abc import Container
 from dataclasses import dataclass
 from urllib.parse import urlsplit
 
@@ -13,6 +16,7 @@ from mesosctl.tasks.mesos.master import Masters
 from mesosctl.transport.route import Routes, Way
 
 FIRST_UNPRIVILEGED_PORT = 1024
+LAST_PORT = 65535
 INSTEAD_OF_PRIVILEGED = 8000
 """Added to a port that only root could listen on: 443 becomes 8443."""
 
@@ -22,10 +26,21 @@ class ForwardedPage:
     title: str
     via: str
     """The name of the host to log in to."""
-    forwarding: str
-    """The value of `ssh -L`."""
-    url: str
-    """Where the page is then. The certificates of servers are valid for localhost."""
+    port: int
+    """On this machine."""
+    scheme: str
+    server: str
+    """The address and port at which `via` reaches it."""
+
+    @property
+    def forwarding(self) -> str:
+        """The value of `ssh -L`."""
+        return f"{self.port}:{self.server}"
+
+    @property
+    def url(self) -> str:
+        """The certificates of servers are valid for localhost."""
+        return f"{self.scheme}://localhost:{self.port}"
 
 
 def forwarded_pages(cluster: Cluster, status: ClusterStatus) -> list[ForwardedPage]:
@@ -35,13 +50,19 @@ def forwarded_pages(cluster: Cluster, status: ClusterStatus) -> list[ForwardedPa
     master = _leader(cluster, status.healths.get("masters"))
     routes = Routes(cluster)
 
-    pages = []
+    pages: list[ForwardedPage] = []
+
+    def forward(title: str, url: str, via: Host) -> None:
+        server = urlsplit(url)
+        port = _local_port(server.port or 0, taken={page.port for page in pages})
+        pages.append(ForwardedPage(title=title, via=via.name, port=port, scheme=server.scheme, server=server.netloc))
+
     if marathon and routes.way(marathon) is not Way.DIRECT:
         # One login is enough if the firewall admits the master's host to Marathon.
         via = master if master and master.has(Role.MARATHON) else marathon
-        pages.append(_page("Marathon", endpoints.url(cluster, marathon, Role.MARATHON), via))
+        forward("Marathon", endpoints.url(cluster, marathon, Role.MARATHON), via)
     if master and routes.way(master) is not Way.DIRECT:
-        pages.append(_page("Mesos", endpoints.url(cluster, master, Role.MASTER), master))
+        forward("Mesos", endpoints.url(cluster, master, Role.MASTER), master)
     return pages
 
 
@@ -49,10 +70,17 @@ def _leader(cluster: Cluster, health: object) -> Host | None:
     return cluster.host(health.leaders[0]) if isinstance(health, Marathons | Masters) and health.leaders else None
 
 
-def _page(title: str, url: str, via: Host) -> ForwardedPage:
-    server = urlsplit(url)
-    assert server.port
-    port = server.port if server.port >= FIRST_UNPRIVILEGED_PORT else server.port + INSTEAD_OF_PRIVILEGED
-    return ForwardedPage(
-        title=title, via=via.name, forwarding=f"{port}:{server.netloc}", url=f"{server.scheme}://localhost:{port}"
-    )
+def _local_port(remote: int, *, taken: Container[int]) -> int:
+    """ssh carries on if a port is in use, as by `mesosctl dev`, and the browser would then send the password there."""
+    usual = remote if remote >= FIRST_UNPRIVILEGED_PORT else remote + INSTEAD_OF_PRIVILEGED
+    candidates = range(usual, LAST_PORT + 1)
+    return next((port for port in candidates if port not in taken and not is_in_use(port)), usual)
+
+
+def is_in_use(port: int) -> bool:
+    """Whether a program of this machine listens there."""
+    try:
+        socket.create_server(("127.0.0.1", port)).close()
+    except OSError as error:
+        return error.errno == errno.EADDRINUSE
+    return False

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 import socket
 from dataclasses import replace
 from pathlib import Path
@@ -11,6 +12,7 @@ import pytest
 
 import mesosctl
 from mesosctl.cli.output import status_table
+from mesosctl.inspection import pages
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster, Host, Role, Ssh
@@ -174,6 +176,7 @@ BASTION = "ssh: {jump: gate}\n"
 
 def test_status_prints_a_tunnel_to_the_pages_of_the_leaders(tmp_path, monkeypatch, capsys) -> None:
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(pages, "is_in_use", lambda port: False)
     monkeypatch.setattr("mesosctl.cli.layout.width", lambda err: 40)
     text = status_text(tmp_path, LISTS + BASTION, capsys, marathon="m3", master="m2")
     command = "mesosctl ssh m2 -N -L 8080:10.0.0.13:8080 -L 5050:10.0.0.12:5050"
@@ -185,8 +188,20 @@ def test_status_prints_a_tunnel_to_the_pages_of_the_leaders(tmp_path, monkeypatc
     assert "localhost" not in status_text(tmp_path, LISTS, capsys, marathon="m3", master="m2")
 
 
-def test_a_marathon_on_other_hosts_gets_its_own_tunnel_with_the_same_inventory(tmp_path, capsys) -> None:
+def test_a_marathon_on_other_hosts_gets_its_own_tunnel_with_the_same_inventory(tmp_path, monkeypatch, capsys) -> None:
+    monkeypatch.setattr(pages, "is_in_use", lambda port: False)
     apart = "marathons: [w1=10.0.0.31]\nmarathon: {port: 443}\n"
     text = status_text(tmp_path, LISTS + BASTION + apart, capsys, marathon="w1", master="m1")
     assert f"mesosctl ssh -i {tmp_path}/inventory.yaml w1 -N -L 8443:10.0.0.31:443\n" in text
     assert f"mesosctl ssh -i {tmp_path}/inventory.yaml m1 -N -L 5050:10.0.0.11:5050\n" in text
+
+
+def test_a_port_that_is_in_use_here_is_not_forwarded(tmp_path, capsys) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        used = listener.getsockname()[1]
+        inventory = f"{LISTS}{BASTION}marathon: {{port: {used}}}\n"
+        text = status_text(tmp_path, inventory, capsys, marathon="m1", master="m1")
+
+    [local] = re.findall(rf"-L (\d+):10.0.0.11:{used} ", text)
+    assert int(local) > used
+    assert f"Marathon at https://localhost:{local} " in text
