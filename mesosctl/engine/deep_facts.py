@@ -6,9 +6,10 @@ from mesosctl.engine.scripts import script
 from mesosctl.facts import assumed, root_login
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import File
+from mesosctl.support.addresses import is_address
 from mesosctl.tasks import certificate_expiry, components, ports, proxy_url
 from mesosctl.tasks.balancers import acme_packages
-from mesosctl.tasks.common import is_address, is_named_after_foreign_address
+from mesosctl.tasks.common import is_named_after_foreign_address
 from mesosctl.tasks.mesos import interpreter
 from mesosctl.tasks.proxy import tools as proxy
 from mesosctl.templates.filters import sh

@@ -13,7 +13,8 @@ from typing import NamedTuple
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.model.places import PlaceKind, is_ip, is_loopback
+from mesosctl.model.places import PlaceKind
+from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.support.frozen import frozen
 
 _RTF_GATEWAY = 0x2
@@ -96,7 +97,7 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
         "end_of_answer": _END_OF_ANSWER,
         "bridged": "1" if bridged else "",
         "has_names": "1" if host.has(Role.NAMES) else "",
-        "proxy_names": " ".join(name for name in cluster.proxy.servers if not is_ip(name)) if bridged else "",
+        "proxy_names": " ".join(name for name in cluster.proxy.servers if not is_address(name)) if bridged else "",
     }
 
 
@@ -114,7 +115,7 @@ def _names(hosts: Iterable[Host]) -> tuple[str, ...]:
     """The entries that a name server may know. It would only take long to deny an alias again."""
     unknown_to_others = (PlaceKind.FOUND, PlaceKind.GIVEN)
     resolvable = (host for host in hosts if not (host.place and host.place.kind in unknown_to_others))
-    return tuple(host.entry for host in resolvable if not is_ip(host.entry))
+    return tuple(host.entry for host in resolvable if not is_address(host.entry))
 
 
 def read(answer: PrintedValues) -> NetworkFacts:

@@ -7,9 +7,9 @@ from collections.abc import Mapping, Sequence
 from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
-from mesosctl.model.places import is_ip
 from mesosctl.model.record import Record, read_cached
 from mesosctl.model.state import ClusterState
+from mesosctl.support.addresses import is_address
 from mesosctl.support.text import some
 from mesosctl.tasks import identity
 from mesosctl.tasks.record import cache, folder, recall
@@ -23,7 +23,7 @@ def is_behind(cluster: Cluster) -> bool:
         return True
     if record := read_cached(state):
         return not {host.entry for host in cluster.hosts} <= {*record.roles, *record.other_addresses}
-    return not all(host.host_keys and is_ip(host.ip) for host in cluster.hosts)
+    return not all(host.host_keys and is_address(host.ip) for host in cluster.hosts)
 
 
 def catch_up(cluster: Cluster) -> Record | None:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from mesosctl.engine.run import Run
 from mesosctl.model import Cluster
-from mesosctl.model.places import is_ip
+from mesosctl.support.addresses import is_address
 from mesosctl.tasks.settle import located
 
 
 def gather_deeply(run: Run, *, prerequisites: bool = True) -> None:
     """Fill the run's facts. Afterwards its cluster has the hosts' present addresses and SSH ports."""
-    if not all(is_ip(host.ip) for host in run.hosts):
+    if not all(is_address(host.ip) for host in run.hosts):
         run.gather()  # an alias would mean nothing to the other hosts
         run.continue_with(located(run.cluster, run.facts))
 

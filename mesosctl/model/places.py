@@ -37,15 +37,3 @@ class Place:
     def address(self) -> str:
         """What the other hosts connect to."""
         return self.entry if self.kind is PlaceKind.NAME else self.ip
-
-
-def is_ip(text: str) -> bool:
-    """Whether a valid address of the inventory is an IP address, not a name."""
-    return ":" in text or text.replace(".", "").isdigit()
-
-
-def is_loopback(text: str) -> bool:
-    """Whether a name or an IP address means a different machine to everyone who uses it."""
-    if is_ip(text):
-        return text.startswith("127.") or text == "::1"
-    return text.lower().partition(".")[0] in ("localhost", "localhost4", "localhost6", "ip6-localhost")

@@ -13,8 +13,9 @@ from mesosctl.model.record import Member, Record
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.context import Context
 from mesosctl.problems import Problem
+from mesosctl.support.addresses import is_address
 from mesosctl.support.text import host_list, some
-from mesosctl.tasks.common import agent_hostname, is_address
+from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.identity import own_addresses
 from mesosctl.tasks.record import members
 from mesosctl.tasks.safety_checks import machines, membership

@@ -18,7 +18,6 @@ from urllib.parse import urlsplit
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
-from mesosctl.model.places import is_loopback
 from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import (
@@ -38,6 +37,7 @@ from mesosctl.model.vault import (
     unrevoked,
 )
 from mesosctl.security import certificates, vault_merge
+from mesosctl.support.addresses import is_loopback
 
 PRINCIPALS = (OPERATOR, AGENT, MARATHON)
 PASSWORD_BYTES = 24

@@ -21,7 +21,8 @@ from ipaddress import ip_address
 from mesosctl.facts import Facts
 from mesosctl.facts.network import Interface
 from mesosctl.model import Cluster, Host, Role, learned
-from mesosctl.model.places import Place, PlaceKind, is_ip, is_loopback
+from mesosctl.model.places import Place, PlaceKind
+from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.tasks.earlier_releases import named_hosts
 from mesosctl.tasks.identity import own_addresses
 
@@ -63,7 +64,7 @@ class Site:
         facts = self._facts.get(host.name)
         if facts is None:
             return host.place or self._by_hearsay(host)
-        if self._is_address(host, facts):
+        if self._needs_no_place(host, facts):
             return None
         if self._keeps_name(host):
             return self._by_name(host, [*self._resolved_by_others(host), *facts.network.lookups.get(host.entry, ())])
@@ -81,9 +82,9 @@ class Site:
         of_family = [address for address in addresses if (":" in address) == self._uses_ipv6]
         return sorted(of_family or addresses, key=lambda address: address != network.login_address)
 
-    def _is_address(self, host: Host, facts: Facts) -> bool:
+    def _needs_no_place(self, host: Host, facts: Facts) -> bool:
         """Whether the entry has to be taken as it is."""
-        if not is_ip(host.entry):
+        if not is_address(host.entry):
             return False
         if is_loopback(host.entry):
             return self._is_alone
@@ -112,7 +113,7 @@ class Site:
 
     def _is_still_named(self, host: Host) -> bool:
         """Whether the surveyed hosts are configured with the name of one that was not surveyed."""
-        return not is_ip(host.address) and host.entry in self._configured
+        return not is_address(host.address) and host.entry in self._configured
 
     def _by_hearsay(self, host: Host) -> Place | None:
         """For a host that has not been reached. Its own facts overrule this."""

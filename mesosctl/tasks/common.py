@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import functools
-import ipaddress
 from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Credentials, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.model.places import PlaceKind, is_loopback
+from mesosctl.model.places import PlaceKind
+from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import bracketed
 
@@ -38,16 +37,6 @@ def user_of(facts: Facts, name: str) -> User:
 
 def root(facts: Facts) -> User:
     return user_of(facts, "root")
-
-
-@functools.lru_cache(maxsize=1024)
-def is_address(text: str) -> bool:
-    """Whether this is an IP address, not a name."""
-    try:
-        ipaddress.ip_address(text)
-    except ValueError:
-        return False
-    return True
 
 
 def endpoint(address: str, port: int | str) -> str:

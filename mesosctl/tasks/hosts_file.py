@@ -12,7 +12,8 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import ANY_SERVICE, Block, Resource
-from mesosctl.tasks.common import is_address, is_in_dns, is_named_after_foreign_address
+from mesosctl.support.addresses import is_address
+from mesosctl.tasks.common import is_in_dns, is_named_after_foreign_address
 from mesosctl.templates import render
 
 TITLE = "Hosts file"

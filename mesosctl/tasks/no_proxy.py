@@ -14,8 +14,8 @@ from urllib.parse import urlsplit
 from mesosctl.model import Cluster
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Clusterd, MesosPackages
+from mesosctl.support.addresses import is_address
 from mesosctl.support.text import bracketed
-from mesosctl.tasks.common import is_address
 
 _MOST_WILDCARDS = 16
 """A network that needs more wildcards than this is left out for Java."""

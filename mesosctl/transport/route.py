@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.places import is_loopback
+from mesosctl.support.addresses import is_loopback
 from mesosctl.transport import NoTunnel
 from mesosctl.transport.endpoint import Endpoints, destination, member
 from mesosctl.transport.http import dial_directly

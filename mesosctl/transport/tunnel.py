@@ -11,7 +11,7 @@ from paramiko.common import OPEN_FAILED_CONNECT_FAILED
 
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.places import is_loopback
+from mesosctl.support.addresses import is_loopback
 from mesosctl.transport import NoTunnel, TransportError
 from mesosctl.transport.endpoint import Endpoints, member
 from mesosctl.transport.prompts import current_prompts

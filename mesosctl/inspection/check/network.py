@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import ipaddress
 from collections.abc import Iterator
 
 from mesosctl.facts import Facts, ListeningPort
 from mesosctl.inspection.check import HostView, start_scripts
 from mesosctl.model import Host, Role
 from mesosctl.problems import Problem
-from mesosctl.tasks.common import is_address
+from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.tasks.docker import engine as docker
 from mesosctl.tasks.firewall import rules
 from mesosctl.tasks.hosts_file import has_line
@@ -207,15 +206,8 @@ def _all(blocked: list[tuple[Host, Port]]) -> str:
 
 
 def _listens(facts: Facts, port: int) -> bool:
-    return any(listener.port == port and not _is_loopback(listener.address) for listener in facts.listeners)
-
-
-def _is_loopback(address: str) -> bool:
-    """Whether only the host itself reaches that address of a listener (`*`, names and scopes are no loopback)."""
-    try:
-        return ipaddress.ip_address(address.partition("%")[0]).is_loopback
-    except ValueError:
-        return False
+    addresses = (listener.address.partition("%")[0] for listener in facts.listeners if listener.port == port)
+    return not all(map(is_loopback, addresses))
 
 
 def _sources(view: HostView) -> Iterator[Problem]:

@@ -10,8 +10,8 @@ from mesosctl.model import Cluster, Hardening, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.model.vault import OPERATOR
 from mesosctl.problems import Problem, Severity
+from mesosctl.support.addresses import is_address
 from mesosctl.support.text import host_list
-from mesosctl.tasks.common import is_address
 from mesosctl.tasks.mesos import logins
 
 _WIDTH = 60

@@ -19,9 +19,9 @@ from mesosctl.engine.scripts import script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.proxy import go_proxy
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.support.addresses import is_address
 from mesosctl.support.text import bracketed
 from mesosctl.tasks import no_proxy
-from mesosctl.tasks.common import is_address
 
 EXTERNAL = ("http://example.com/", "https://example.com/")
 """External addresses; nothing is sent there."""

@@ -33,7 +33,7 @@ from mesosctl.operations.storage.volume_data import Meter, unmetered
 from mesosctl.operations.upgrade import implicit
 from mesosctl.operations.upgrade.implicit import ImplicitUpgrade
 from mesosctl.resources.program import APPLY, PLAN, Mode
-from mesosctl.tasks.common import is_address
+from mesosctl.support.addresses import is_address
 
 AGAIN = "then run this again"
 

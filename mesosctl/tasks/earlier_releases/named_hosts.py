@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.places import is_ip, is_loopback
+from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.tasks.identity import own_addresses
 
 _ADDRESS_FLAGS = frozenset({"ip", "advertise_ip", "ip_discovery_command"})
@@ -48,7 +48,7 @@ def configured_peers(facts: Facts) -> set[str]:
 def _is_configured_by_name(host: Host, facts: Facts) -> bool:
     """Later releases note a host's IP address in its mark. The earliest ones wrote no mark."""
     former = own_addresses(facts)
-    if is_ip(host.entry) or any(map(is_ip, former)):
+    if is_address(host.entry) or any(map(is_address, former)):
         return False
     return host.entry in former if facts.identity.record else bool(facts.enabled)
 

@@ -9,8 +9,8 @@ from mesosctl.facts import Facts
 from mesosctl.facts.firewall import ANY_IPV4, ANY_IPV6, PERMANENT, RUNTIME, UFW, FirewallFacts, FirewallRule, Zone
 from mesosctl.model import Cluster, FirewallMode, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
+from mesosctl.support.addresses import is_address
 from mesosctl.tasks import components, ports
-from mesosctl.tasks.common import is_address
 from mesosctl.tasks.ports import Port
 
 _SHOWN = 4

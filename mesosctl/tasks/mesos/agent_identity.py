@@ -18,8 +18,8 @@ from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
-from mesosctl.model.places import is_ip, is_loopback
 from mesosctl.resources.types import Command, Resource
+from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.support.text import some
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.mesos import logins, offered
@@ -115,7 +115,7 @@ def _refused_name(cluster: Cluster, facts: Facts, flags: Mapping[str, str]) -> s
         return ""
 
     # The flags are ahead of the masters if an earlier run has written them.
-    is_stuck = known_name != before.get("hostname") and is_ip(known_name)
+    is_stuck = known_name != before.get("hostname") and is_address(known_name)
     known_address = known_name if is_stuck else address_in(before)
     has_moved = bool(known_address) and (known_address != address_in(flags) or is_loopback(known_address))
     return known_name if has_moved else ""

@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.resources.types import Command, FileReverted, Resource
-from mesosctl.tasks.common import is_address
+from mesosctl.support.addresses import is_address
 from mesosctl.tasks.mesos.security import CIPHERS
 from mesosctl.templates.filters import sh
 

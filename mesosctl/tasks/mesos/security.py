@@ -15,7 +15,7 @@ from mesosctl.model import Authentication, Cluster, Host, Role, Secret
 from mesosctl.model.distribution import Capability
 from mesosctl.model.vault import AGENT, MARATHON, METRICS, OPERATOR, agent_principal
 from mesosctl.resources.types import Command, FileReverted, Resource
-from mesosctl.tasks.common import is_address
+from mesosctl.support.addresses import is_address
 from mesosctl.tasks.mesos import acls, logins
 from mesosctl.tasks.zookeeper import tls as zookeeper_tls
 from mesosctl.templates.filters import sh

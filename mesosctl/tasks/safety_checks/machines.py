@@ -10,11 +10,11 @@ from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Ssh
-from mesosctl.model.places import is_ip
 from mesosctl.model.record import Member
 from mesosctl.problems import Problem
 from mesosctl.settings import host_entry
 from mesosctl.settings.host_entry import HostEntry
+from mesosctl.support.addresses import is_address
 from mesosctl.tasks.record import members
 
 HOST_TWICE = "host-twice"
@@ -74,7 +74,7 @@ def _is_respelled(cluster: Cluster, member: Member, host: Host) -> bool:
 
     A host that is named after its address has to change its name with it. `agents.py` judges what that costs.
     """
-    has_new_address = all(map(is_ip, (member.name, host.name))) and host.name == host.address
+    has_new_address = all(map(is_address, (member.name, host.name))) and host.name == host.address
     return bool(cluster.vault) and member.name != host.name and not has_new_address
 
 

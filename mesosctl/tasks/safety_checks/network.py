@@ -6,8 +6,8 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.places import is_ip, is_loopback
 from mesosctl.problems import Problem
+from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.support.text import some
 from mesosctl.tasks.addresses import Site, listens_elsewhere
 from mesosctl.tasks.docker import bridge
@@ -26,7 +26,7 @@ def wrong_address(cluster: Cluster, host: Host, facts: Facts) -> str:
         return f"the other hosts cannot reach it at {host.address} (it has {has or 'no other address'})"
     if not own or is_loopback(host.address) or host.address in own or named_hosts.works_by_name(cluster, host, facts):
         return ""
-    if host.address == host.entry and not (host.ssh.address and is_ip(host.entry)):
+    if host.address == host.entry and not (host.ssh.address and is_address(host.entry)):
         return f"it is not clear at which of its addresses the other hosts reach it (it has {has or 'none'})"
     return f"the host does not have the address {host.address} (it has {has or 'no other'})"
 

@@ -12,7 +12,7 @@ from testinfra.host import Host
 from mesosctl.facts import root_login
 from mesosctl.model import NODE_KEY, SCRIPTS_SSH_CONFIG, Cluster, Role
 from mesosctl.model import Host as Node
-from mesosctl.model.places import is_loopback
+from mesosctl.support.addresses import is_loopback
 from mesosctl.support.text import host_list, some
 from mesosctl.tasks.common import is_named_after_foreign_address
 from mesosctl.transport import TransportError

@@ -11,7 +11,7 @@ from testinfra.host import Host
 from mesosctl.inspection.agent_probes import ProbeVerdict, probe_agents
 from mesosctl.model import Cluster, DiskType, Role
 from mesosctl.model import Host as Node
-from mesosctl.model.places import is_ip
+from mesosctl.support.addresses import is_address
 from mesosctl.support.text import bracketed
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.verify.checks import check
@@ -213,7 +213,7 @@ def as_registered(node: Node, cluster: Cluster, ask: Ask) -> Any:
 
 def is_agent_of(node: Node, agent: Any, cluster: Cluster) -> bool:
     """An agent that is configured by name chooses its address itself."""
-    if is_ip(node.address):
+    if is_address(node.address):
         return bool(agent["pid"].rpartition("@")[2] == at_port(node, cluster.mesos.agent.port))
     return bool(agent["hostname"] == agent_hostname(cluster, node))
 
