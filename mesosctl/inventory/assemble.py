@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from mesosctl.errors import MesosctlError, Severity
-from mesosctl.inventory import editions, host_settings, spec_lists
+from mesosctl.inventory import editions, gateways, host_settings, spec_lists
 from mesosctl.inventory.spec import OWN
 from mesosctl.model import Cluster, Host, Keys, Mesos, NoProxy, Proxy, Role, Secret, Ssh, Tls, learned
 from mesosctl.model.distribution import Capability, Clusterd
@@ -41,9 +41,8 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Clus
     folder = _folder(name, path, ssh, declared)
     _check_format(ClusterState(folder), reader)
     stored = _known_hosts(folder, reader)
-    hosts = tuple(
-        _host(key, given, _login(ssh, given, reader), ids.get(key), stored) for key, given in declared.items()
-    )
+    hosts = tuple(_host(key, given, _login(ssh, given, reader), ids.get(key)) for key, given in declared.items())
+    hosts = tuple(_with_stored_keys(host, stored) for host in gateways.told_apart(hosts))
     hosts = host_settings.applied(hosts, declared, values.pop(host_settings.KEY, {}), reader)
     hosts = learned.at_places(hosts, learned.read(ClusterState(folder)).places)  # before certificates are compared
     hosts = _certified(hosts, values.get("mesos", Mesos()).tls, reader)
@@ -161,17 +160,20 @@ def _login(shared: Ssh, given: dict[str, Any], reader: SettingsReader) -> Ssh:
     return replace(ssh, sudo=ssh.user != "root")
 
 
-def _host(name: str, given: dict[str, Any], ssh: Ssh, zookeeper_id: int | None, stored: KnownHosts) -> Host:
-    address = given.get("address", name)
+def _host(name: str, given: dict[str, Any], ssh: Ssh, zookeeper_id: int | None) -> Host:
     return Host(
         name=name,
-        address=address,
+        address=given.get("address", name),
         roles=frozenset(given.get("roles", ())),
         ssh=ssh,
-        host_keys=given.get("host_keys") or stored.lookup((address, name), ssh.port),
+        host_keys=given.get("host_keys") or (),
         has_pinned_keys=bool(given.get("host_keys")),
         zookeeper_id=zookeeper_id,
     )
+
+
+def _with_stored_keys(host: Host, stored: KnownHosts) -> Host:
+    return host if host.host_keys else replace(host, host_keys=stored.lookup((host.entry, host.name), host.ssh.port))
 
 
 def _certified(hosts: tuple[Host, ...], tls: Tls | None, reader: SettingsReader) -> tuple[Host, ...]:

@@ -5,12 +5,12 @@ The order of the lists means nothing: the hosts are sorted, so reordering change
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from ipaddress import ip_address
 from typing import Any, NamedTuple
 
+from mesosctl.inventory.gateways import forwarded_name
 from mesosctl.inventory.spec_lists import LISTS, ON_THE_MASTERS
 from mesosctl.model import MarathonSettings, Mesos, Role, Zookeeper
 from mesosctl.settings import host_entry
@@ -55,15 +55,14 @@ def as_hosts(values: dict[str, Any], reader: SettingsReader) -> dict[str, dict[s
     for listed in sorted(_merged(mentions, gateways, reader), key=_order):
         entry = listed.entry
         is_forwarded = entry.address.lower() in gateways
-        address = forwarded_name(entry) if is_forwarded else entry.address
-        name = entry.name or name_of(address)
+        name = entry.name or (forwarded_name(entry.address, entry.port) if is_forwarded else name_of(entry.address))
         if name in hosts:
             message = f"`{name}` is the name of two hosts, {hosts[name]['address']} and {entry.address}"
             reader.error(listed.mark, message, expected="a different name for each host")
             reader.invalidate(("hosts", ANY))
             continue
-        ssh = _ssh(entry, is_forwarded=is_forwarded)
-        hosts[name] = {"address": address, "roles": tuple(listed.roles), "ssh": ssh}
+        ssh = _ssh(entry)
+        hosts[name] = {"address": entry.address, "roles": tuple(listed.roles), "ssh": ssh}
         reader.place(("hosts", name), listed.mark)
         for key in ssh:
             reader.place(("hosts", name, "ssh", key), listed.mark)
@@ -76,12 +75,6 @@ def name_of(address: str) -> str:
         return address
     name = "ip-" + address.replace(":", "-")
     return f"{name}0" if name.endswith("-") else name
-
-
-def forwarded_name(entry: HostEntry) -> str:
-    """What stands for one of several hosts behind an address: 127.0.0.1:2201 becomes ip-127-0-0-1-2201."""
-    words = re.sub(r"[.:]", "-", entry.address)
-    return f"ip-{words}-{entry.port}" if entry.has_ip_address else f"{words}-{entry.port}"
 
 
 def _gateways(mentions: Sequence[_Mention]) -> set[str]:
@@ -180,12 +173,10 @@ def _order(listed: _Listed) -> tuple[bool, int, int, str, int]:
     return not is_server, address.version, int(address), "", port
 
 
-def _ssh(entry: HostEntry, *, is_forwarded: bool) -> dict[str, Any]:
+def _ssh(entry: HostEntry) -> dict[str, Any]:
     ssh: dict[str, Any] = {}
     if entry.user:
         ssh["user"] = entry.user
-    if is_forwarded:
-        ssh["address"] = entry.destination
-    elif entry.port:
+    if entry.port:
         ssh["port"] = entry.port
     return ssh

@@ -23,6 +23,7 @@ from mesosctl.facts.network import Interface
 from mesosctl.model import Cluster, Host, Role, learned
 from mesosctl.model.places import Place, PlaceKind
 from mesosctl.support.addresses import is_address, is_loopback
+from mesosctl.tasks.common import is_in_dns
 from mesosctl.tasks.earlier_releases import named_hosts
 from mesosctl.tasks.identity import own_addresses
 
@@ -143,23 +144,25 @@ class Site:
 
         chosen = min(matches, key=lambda ip: (ip != host.ip, (":" in ip) != self._uses_ipv6, ip))
         is_known_to_all = all(chosen in answer for answer in self._answers_of_others(host))
-        return Place(entry=host.entry, ip=chosen, kind=PlaceKind.RESOLVED if is_known_to_all else self._kind_of(host))
+        return Place(
+            entry=host.entry, ip=chosen, kind=PlaceKind.RESOLVED if is_known_to_all else self._kind_of(host, facts)
+        )
 
     def _as_before(self, host: Host, facts: Facts) -> Place | None:
         """A second network card, or a name server that is down, must not move a host."""
         usable = {ip for ip in facts.network.addresses if not is_loopback(ip)}
         in_use = {host.ip} & usable or own_addresses(facts) & usable
-        return Place(entry=host.entry, ip=min(in_use), kind=self._kind_of(host)) if len(in_use) == 1 else None
+        return Place(entry=host.entry, ip=min(in_use), kind=self._kind_of(host, facts)) if len(in_use) == 1 else None
 
     def _without_choice(self, host: Host, facts: Facts) -> Place | None:
         choices = self.choices(host)
         is_evident = len(choices) == 1 or (self._is_alone and facts.network.login_address in choices)
-        return Place(entry=host.entry, ip=choices[0], kind=self._kind_of(host)) if is_evident else None
+        return Place(entry=host.entry, ip=choices[0], kind=self._kind_of(host, facts)) if is_evident else None
 
-    def _kind_of(self, host: Host) -> PlaceKind:
-        """A name that the name server has had is never pinned in /etc/hosts, where it would outlive a change."""
-        was_resolved = host.place and host.place.kind is PlaceKind.RESOLVED and not is_loopback(host.ip)
-        return PlaceKind.RESOLVED if was_resolved else PlaceKind.FOUND
+    def _kind_of(self, host: Host, facts: Facts) -> PlaceKind:
+        """A name that has once led to the host is never pinned in /etc/hosts, where it would outlive a change."""
+        was_own = not is_loopback(host.ip) and host.ip in (*facts.network.addresses, *own_addresses(facts))
+        return PlaceKind.RESOLVED if was_own and is_in_dns(host) else PlaceKind.FOUND
 
     def _as_its_agent_listens(self, host: Host, place: Place) -> Place:
         facts = self._facts.get(host.name)

@@ -18,6 +18,7 @@ from mesosctl.operations.hosts import remove
 from mesosctl.operations.preconditions import quorum_without
 from mesosctl.operations.storage import volume_moves
 from mesosctl.resources.program import APPLY
+from mesosctl.support.addresses import is_address
 from mesosctl.transport.host_key_scan import HostKeyScan, State, scan, store
 
 
@@ -57,7 +58,7 @@ class Replace(Operation[Succession, Outcome]):
         new = joined.cluster.host(self._name)
         host_keys = _unknown_keys(joined.cluster, new)
         if not host_keys:
-            joined.survey([], [new])
+            joined.survey([], [new, *self._witnesses(joined)])
             joined = joined.completed()
         joining = remove.dry_run_of(joined)
         upgrade = remove.upgrade_of(joined, joining)
@@ -84,7 +85,7 @@ class Replace(Operation[Succession, Outcome]):
         old, joined = plan.departure.host, context.with_inventory(plan.inventory)
         store(joined.cluster, plan.host_keys)
         # Only a trusted host can be asked, so this is the first time that the safety checks see the new one.
-        joined.survey([plan.new])
+        joined.survey([plan.new], self._witnesses(joined))
         joined = joined.completed()
         if plan.host_keys:
             joined.check(workflow.steps_for(joined.limit))
@@ -102,6 +103,12 @@ class Replace(Operation[Succession, Outcome]):
             change.check()
         remove.depart(joined, departure, self._removal.timeout, self._removal.meter)
         return Outcome()
+
+    def _witnesses(self, joined: Context) -> list[Host]:
+        """The servers have not looked up the new host's name yet."""
+        if is_address(self._address):
+            return []
+        return [host for host in joined.cluster.hosts if host.is_server and host.name in joined.facts]
 
     def _departure(self, context: Context, new: Host, inventory: bytes | None = None) -> remove.Departure:
         old, delete_volumes = context.cluster.host(self._removal.host.name), self._removal.delete_volumes

@@ -58,6 +58,11 @@ def of_addresses(
         elif host.is_server and is_loopback(host.address) and len(cluster.hosts) > 1:
             reasons[host.name] = f"the other hosts cannot reach it at {host.address}"
 
+    for host in cluster.hosts:
+        if host.ip in cluster.lost_hosts:  # the inventory refuses only an entry that is listed there
+            what = f"its address {host.ip} is in lost_hosts, so the other hosts would not answer it"
+            yield Problem(HOST_ADDRESS, (host.name,), what, "if the lost machine is gone for good, delete it there")
+
     hosts = [cluster.host(name) for name, reason in reasons.items() if reason]
     if hosts:
         what = (

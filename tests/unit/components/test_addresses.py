@@ -25,6 +25,7 @@ from mesosctl.tasks.safety_checks.network import of_addresses
 from mesosctl.transport.endpoint import Endpoints
 
 MASTER, AGENT = "10.0.0.11", "10.0.0.21"
+FORWARDED = (("master", 2201), ("agent", 2202))
 DNS = {"m.corp": MASTER, "a.corp": AGENT}
 
 
@@ -140,6 +141,27 @@ def test_the_nat_adapter_that_all_virtual_machines_have_is_no_choice(listing):
         ("ip-127-0-0-1-2202", AGENT),
     ]
     assert [Endpoints(cluster).of(one).port for one in cluster.hosts] == [2201, 2202]
+
+
+def test_forwarded_ports_work_with_hosts_too(tmp_path):
+    hosts = (f"  {name}: {{address: localhost, ssh: {{port: {port}}}, roles: [{name}]}}" for name, port in FORWARDED)
+    (tmp_path / "inventory.yaml").write_text("\n".join(("name: shop", "hosts:", *hosts)))
+    cluster, _ = surveyed(load_inventory(tmp_path / "inventory.yaml"), host(MASTER), host(AGENT))
+
+    assert addresses(cluster) == [MASTER, AGENT]
+    assert [(Endpoints(cluster).of(one).port) for one in cluster.hosts] == [2201, 2202]
+
+
+def test_a_public_name_of_a_host_that_was_not_reached_at_first_is_pinned_later(listing):
+    master = host(MASTER, resolves={"a.corp": "203.0.113.5"})
+    cluster, _ = surveyed(listing(MASTER, "a.corp"), master, None)
+    assert lines_of_hosts_file(surveyed(cluster, master, host(AGENT))[0]) == [[AGENT, "a.corp"]]
+
+
+def test_a_name_that_leads_to_a_lost_address_is_refused(listing):
+    cluster = listing(MASTER, "a.corp", f"lost_hosts: [{AGENT}]\n")
+    [refusal] = of_addresses(*surveyed(cluster, host(MASTER, resolves=DNS), host(AGENT)))
+    assert refusal.hosts == ("a.corp",)
 
 
 def test_a_network_that_no_other_host_is_on_is_no_choice(listing):
