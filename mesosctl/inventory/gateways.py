@@ -15,8 +15,14 @@ from mesosctl.support.text import bracketed
 def told_apart(hosts: Sequence[Host]) -> tuple[Host, ...]:
     """The record knows a host by its entry, so each of these gets one of its own. The gateway is only for SSH."""
     direct = [host for host in hosts if not host.ssh.address]
-    ports = Counter(address for address, _ in {(host.entry.lower(), host.ssh.port) for host in direct})
-    behind = {host.name for host in direct if ports[host.entry.lower()] > 1}
+    ways_in = Counter((host.entry.lower(), host.ssh.port) for host in direct)
+    ports = Counter(address for address, _ in ways_in)
+    # Two hosts at the same port are a mistake, which the checks report with the address as it was written.
+    behind = {
+        host.name
+        for host in direct
+        if ports[host.entry.lower()] > 1 and ways_in[host.entry.lower(), host.ssh.port] == 1
+    }
 
     def with_own_entry(host: Host) -> Host:
         ssh = replace(host.ssh, address=f"{bracketed(host.entry)}:{host.ssh.port}", port=Ssh().port)

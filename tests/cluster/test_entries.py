@@ -103,8 +103,8 @@ def test_a_cluster_of_names_that_advertises_loopback_is_repaired(site: NamedSite
     earlier = earlier_release(site)
     site.write_inventory(masters=["h1"], slaves=["h1", "h2"])
     site.type(f"{earlier} hosts trust --yes && {earlier} bootstrap --yes")
-    for host, services in (("h1", "zookeeper mesos-master marathon mesos-agent"), ("h2", "mesos-agent")):
-        sites.sh(site.lab, host, f"systemctl start {services}")
+    # Only the master's own agent can register. Two that advertise the same address would evict each other.
+    sites.sh(site.lab, "h1", "systemctl start zookeeper mesos-master marathon mesos-agent")
     eventually(lambda: "Marathon" in site.type(f"{earlier} status || true") and agent_id_exists(site), 120)
     run(site, SLEEPER, earlier)
     before = agent_id(site, "h1"), sleepers(site, "h1")

@@ -15,6 +15,7 @@ from mesosctl.model.record import Record, format_record, parse_record
 from mesosctl.tasks.earlier_releases import without_record
 from mesosctl.tasks.record import members, revision
 
+PLACE = {"entry": "a3", "ip": "192.0.2.23", "kind": "found", "further_ips": [], "agent_listens_on_all": False}
 STORED = {
     "id": "3f9c",
     "name": "shop",
@@ -30,10 +31,16 @@ STORED = {
             "author": {"user": "anna@office", "machine": "71ea", "time": "2026-12-27 21:00 UTC"},
         }
     ],
-    "learned": {"zookeeper": {"servers": [[2, "192.0.2.11"]], "retired": [1]}, "unsupported": []},
+    "learned": {
+        "zookeeper": {"servers": [[2, "192.0.2.11"]], "retired": [1]},
+        "unsupported": [],
+        "places": [PLACE],
+        "ssh_ports": [],
+    },
     "issued": [["agent@a1", "aa", "ca"]],
     "revoked": [["a2", ["bb"], 0]],
     "revoked_keys": ["ssh-ed25519 AAAA"],
+    "other_addresses": ["192.0.2.23"],
 }
 RECORD = parse_record(json.dumps(STORED))
 OWN = "work_dir: /srv/mesos, attributes: {rack: r1}, disks: [{path: /mnt/db, type: path, size: 2GB}]"
@@ -77,7 +84,8 @@ def test_a_server_keeps_the_revision_of_a_run_that_came_in_between(tmp_path):
 @pytest.mark.parametrize("text", [HOSTS, LISTS, f"{LISTS}host_settings:\n  a2: {{{OWN}}}\n"])
 def test_a_deleted_host_is_listed_again_with_its_settings(text, tmp_path):
     def declared(data):
-        return members.declared(read_bytes(data, path).cluster, Record(id="3f9c", name="shop"), {})
+        cluster = read_bytes(data, path).cluster
+        return members.declared(cluster, Record(id="3f9c", name="shop"), {}, [host.name for host in cluster.hosts])
 
     path = tmp_path / "inventory.yaml"
     before, deleted = declared(text.encode()), edit.without_host(path, "a2", text.encode())

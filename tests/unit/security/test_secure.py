@@ -335,7 +335,11 @@ def running(cluster: Cluster) -> dict[str, Facts]:
     principal = marathon.marathon_flags(cluster, cluster.host("m1")).get("mesos_authentication_principal")
     flags = {"mesos_authentication_principal": principal} if principal else {}
     framework = Configured(
-        runtime="bundled", started=True, flags=flags, zk_path="/marathon", zookeeper=("127.0.0.1:2181",)
+        runtime="bundled",
+        started=True,
+        flags=flags,
+        zk_path="/marathon",
+        zookeeper=(f"{cluster.host('m1').address}:2181",),
     )
     facts = assumed("debian")
     return {
@@ -347,7 +351,7 @@ def running(cluster: Cluster) -> dict[str, Facts]:
 def test_a_running_cluster_is_secured_in_two_steps_only(inventory: Path) -> None:
     clusters = {}
     for value in ("false", "moving", "true"):
-        inventory.write_text(INVENTORY.replace("secure: true", f"secure: {value}"))
+        inventory.write_text(INVENTORY.replace("secure: true", f"secure: {value}").replace("127.0.0.1", "192.0.2.1"))
         clusters[value] = load_inventory(inventory)
     refused = {
         (before, after): {each.id for each in refusals(clusters[after], running(clusters[before]))}

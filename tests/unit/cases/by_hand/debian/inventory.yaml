@@ -27,7 +27,7 @@ hosts:
     roles: [zookeeper]
     zookeeper_id: 3
 
-# SELinux mode.
+# SELinux mode. Without this key, SELinux stays disabled where it is.
 selinux: unmanaged
 
 # Write the names of all hosts into /etc/hosts.

@@ -40,7 +40,7 @@ proxy:
     packages: false
     sudo: false
 
-# SELinux mode.
+# SELinux mode. Without this key, SELinux stays disabled where it is.
 selinux: unmanaged
 
 # The ZooKeeper ensemble: the hosts with the role zookeeper.

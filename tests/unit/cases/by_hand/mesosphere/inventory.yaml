@@ -40,7 +40,7 @@ proxy:
     git: false
     sudo: false
 
-# SELinux mode.
+# SELinux mode. Without this key, SELinux stays disabled where it is.
 selinux: permissive
 
 # The ZooKeeper ensemble: the hosts with the role zookeeper.
