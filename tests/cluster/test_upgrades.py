@@ -17,7 +17,7 @@ from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
 from mesosctl.lab import ImageKind
 from mesosctl.model.state import ClusterState
-from tests.cluster.conftest import Cluster
+from tests.cluster.conftest import Cluster, with_status
 from tests.cluster.labs import initialize, released
 from tests.cluster.workload import DATABASE, VOLUMES, WEB, Workload
 from tests.waiting import eventually
@@ -57,6 +57,12 @@ def installed(cluster):
     return [cluster.sh(host, INSTALLED) for host in ("h1", "h2")]
 
 
+def assert_finds_its_own_state(previous):
+    """A rollback restores everything but the block with which 0.5.0 hid root's own SSH keys."""
+    plan = previous.report("plan", expect=ExitCode.CHANGES_PENDING)
+    assert with_status(plan, "pending") == ["h1 block nodes in /root/.ssh/config"]
+
+
 def interrupt(cluster, *arguments, after):
     """Run a command, and press Ctrl-C once it has printed a text."""
     command = [sys.executable, "-m", "mesosctl", *arguments, "--yes", "--verbose"]
@@ -80,7 +86,7 @@ def test_a_failed_canary_is_rolled_back_and_the_others_are_left_alone(cluster, p
         assert failures == {"h1": "keeps-ending"}
     assert installed(cluster) == before
     assert cluster.sh("h2", "systemctl show -p MainPID mesos-agent") == agent
-    previous.mesosctl("plan")
+    assert_finds_its_own_state(previous)
 
 
 def test_the_last_release_takes_over_again_after_a_rollback(cluster, previous, workload):
@@ -103,7 +109,7 @@ def test_the_last_release_takes_over_again_after_a_rollback(cluster, previous, w
         cluster.mesosctl("rollback", "--yes", expect=ExitCode.REFUSED)
     assert installed(cluster) == before
     assert workload.tasks("/later") == later, "the last release reads what this one has stored"
-    previous.mesosctl("plan")
+    assert_finds_its_own_state(previous)
 
 
 def test_bootstrap_upgrades_with_a_canary_and_can_be_finalized(cluster, workload):
