@@ -4,7 +4,7 @@
         site.write_inventory(masters=["h1"], zookeepers=["h1"], slaves=["h2"], proxy=proxy.url)
         site.type("mesosctl bootstrap inventory.yaml")
 
-Nothing changes this machine's own files: a control machine that needs other ones has a mount namespace.
+This machine's own files stay as they are: a control machine that needs other ones has a mount namespace.
 """
 
 from __future__ import annotations
@@ -79,15 +79,14 @@ def local_desk(lab: Lab, folder: Path, files: Mapping[str, str] | None = None) -
     shutil.copy(lab.key, home / ".ssh/id_ed25519")
 
     # OpenSSH takes the home from the account, not from the environment.
-    account = pwd.getpwuid(os.getuid())
-    own_line = f"{account.pw_name}:x:{account.pw_uid}:{account.pw_gid}::{home}:/bin/bash\n"
-    files = {"/etc/passwd": own_line + Path("/etc/passwd").read_text(), **(files or {})}
-
-    mounts = []
-    for path, text in files.items():
-        replacement = folder / Path(path).name
+    real_ssh_folder = Path(pwd.getpwuid(os.getuid()).pw_dir, ".ssh")
+    real_ssh_folder.mkdir(mode=0o700, exist_ok=True)
+    replacements = {real_ssh_folder: home / ".ssh"}
+    for path, text in (files or {}).items():
+        replacements[Path(path)] = replacement = folder / Path(path).name
         replacement.write_text(text)
-        mounts.append(shlex.join(["mount", "--bind", str(replacement), path]))
+
+    mounts = [shlex.join(["mount", "--bind", str(source), str(target)]) for target, source in replacements.items()]
     enter = " && ".join([*mounts, 'exec bash -c "$0"'])
 
     not_inherited = ("MESOSCTL_", "XDG_", "SSH_")

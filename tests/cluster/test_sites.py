@@ -81,6 +81,7 @@ def test_hosts_are_aliases_behind_a_bastion_without_root_logins(tmp_path: Path) 
     with running_cluster(sites.behind_bastion, tmp_path, hosts=3, masters=["h1", "h2"]) as site:
         assert "from inside" in site.type("mesosctl app exec /hello -- echo from inside </dev/null")
         site.type("mesosctl doctor")
+        site.type("PHRASE=only-for-this-test mesosctl backup cluster.backup --passphrase env:PHRASE")
         for command in ("nodes", "tasks", "volume list", "secret list", "job list", "api /v2/apps"):
             site.type(f"mesosctl {command}")
 
