@@ -30,4 +30,8 @@ def out_of_date(cluster: Cluster, answers: Mapping[str, PrintedValues]) -> Probl
 def misleads(refusal: Problem | None) -> bool:
     """Whether the hosts' answers mean nothing. They ask their services with their own passwords, so only a wrong
     inventory matters."""
-    return refusal is not None and refusal.id in (authority.CLUSTER_SECURED, identity.OTHER_CLUSTER)
+    return refusal is not None and refusal.id in (
+        authority.CLUSTER_SECURED,
+        identity.OTHER_CLUSTER,
+        identity.OTHER_MEMBER,
+    )

@@ -62,6 +62,12 @@ IDS = (
     ),
     declare(
         IdKind.REFUSAL,
+        "other-member",
+        meaning="The entry of one member leads to the machine of another, or to a copy of it.",
+        advice="Correct the address, the name server, the alias or the forwarded port.",
+    ),
+    declare(
+        IdKind.REFUSAL,
         "package-removal",
         meaning="Installing packages would remove others.",
         advice="Choose other software in the inventory, or accept it.",

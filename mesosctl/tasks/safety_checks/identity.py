@@ -23,6 +23,7 @@ from mesosctl.tasks.record import recall
 from mesosctl.tasks.safety_checks import authority, state_folder
 
 OTHER_CLUSTER = "other-cluster"
+OTHER_MEMBER = "other-member"
 CLUSTER_NAME = "cluster-name"
 MOVE = "check the inventory and the addresses in it. To move a host, first remove it from its cluster (mesosctl remove)"
 
@@ -51,11 +52,14 @@ def refusals(
     accepted = accepted or Accepted()
     if "zookeeper-login" in accepted.ids:  # it has always been the way to open a secured cluster
         accepted = accepted.waiving(authority.CLUSTER_SECURED)
+    if "agent-identity" in accepted.ids:  # it has always been the way to install a copy of an agent
+        accepted = accepted.waiving(OTHER_MEMBER)
     for kind in (
         (_refuse_group(cluster, group, facts) for group in foreign),
         _other_ids(cluster, members),
         _other_members(cluster, members, names, may_shrink=may_shrink),
         _other_names(cluster, members),
+        _mixed_up(cluster, members),
         state_folder.refusals(cluster, members),
         authority.refusals(cluster, {name: host_facts.identity.authorities for name, host_facts in members.items()}),
     ):
@@ -165,6 +169,26 @@ def _other_members(
             what = f"is a server of a cluster with {some(sorted(others), 'hosts')}, and the inventory has none of these"
             fix = "check the inventory and the addresses in it. If those hosts are gone, it is the same cluster"
             yield Problem(OTHER_CLUSTER, (name,), what, fix, may_be_accepted=True)
+
+
+def _mixed_up(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Swapped forwarded ports, aliases or DNS records lead to the machine of another member."""
+    record = cluster.record or next(iter(recall.on_servers(cluster, facts)), None)
+    entries = {member.name: member.address for member in record.members} if record else {}
+    names = {entry: name for name, entry in entries.items()}
+
+    for name, host_facts in facts.items():
+        marked = host_facts.identity.record.addresses if host_facts.identity.record else ()
+        installed_as = [names[entry] for entry in marked if entry in names]
+        if name in entries and installed_as and name not in installed_as:
+            yield Problem(
+                OTHER_MEMBER,
+                (name,),
+                f"SSH leads to the machine that was installed as {installed_as[0]}",
+                f"correct the address, name server, alias or forwarded port that should lead to {name}. If {name} "
+                "was rebuilt as a copy of that machine, accept this",
+                may_be_accepted=True,
+            )
 
 
 def _other_names(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:

@@ -114,3 +114,9 @@ def test_the_original_of_a_clone_is_not_dropped_silently(team):
 
     team.anna.check_out(inventory(("a2",)))
     assert "The inventory no longer has a1" in team.anna.run("bootstrap -y").text
+
+
+@pytest.mark.parametrize("line", ["remove a1 -y", "reset --limit a1 --data --yes-really shop", "bootstrap -y"])
+def test_nothing_is_done_to_the_machine_of_another_member(team, line):
+    team.hosts["a1"], team.hosts["s1"] = team.hosts["s1"], team.hosts["a1"]
+    assert "a1: SSH leads to the machine that was installed as s1 [other-member]" in refusal(team, line)
