@@ -42,7 +42,8 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Clus
     _check_format(ClusterState(folder), reader)
     stored = _known_hosts(folder, reader)
     hosts = tuple(_host(key, given, _login(ssh, given, reader), ids.get(key)) for key, given in declared.items())
-    hosts = tuple(_with_stored_keys(host, stored) for host in gateways.told_apart(hosts))
+    hosts = _with_stored_keys(hosts, stored)
+    hosts = _with_stored_keys(gateways.told_apart(hosts), stored)  # the record's keys are stored under the new entries
     hosts = host_settings.applied(hosts, declared, values.pop(host_settings.KEY, {}), reader)
     hosts = learned.at_places(hosts, learned.read(ClusterState(folder)).places)  # before certificates are compared
     hosts = _certified(hosts, values.get("mesos", Mesos()).tls, reader)
@@ -172,8 +173,12 @@ def _host(name: str, given: dict[str, Any], ssh: Ssh, zookeeper_id: int | None) 
     )
 
 
-def _with_stored_keys(host: Host, stored: KnownHosts) -> Host:
-    return host if host.host_keys else replace(host, host_keys=stored.lookup((host.entry, host.name), host.ssh.port))
+def _with_stored_keys(hosts: tuple[Host, ...], stored: KnownHosts) -> tuple[Host, ...]:
+    def with_keys(host: Host) -> Host:
+        keys = () if host.host_keys else stored.lookup((host.entry, host.name), host.ssh.port)
+        return replace(host, host_keys=keys) if keys else host
+
+    return tuple(map(with_keys, hosts))
 
 
 def _certified(hosts: tuple[Host, ...], tls: Tls | None, reader: SettingsReader) -> tuple[Host, ...]:

@@ -50,18 +50,26 @@ def without_host(path: Path, name: str, data: bytes | None = None) -> bytes:
             document = document.without_key(own)
         if not cluster.origins.has_lists:
             document = document.without_key(("hosts", name))
-        elif host.ssh.address:
-            document = _with_name_of_last_neighbour(document, cluster, host)
+        document = _keeping_names(document, cluster, leaving=name)
     return _checked(cluster, document.data)
 
 
 def with_successor(
-    path: Path, old: str, new: str, address: str, *, keep: bool, zookeeper_id: int, data: bytes | None = None
+    path: Path,
+    old: str,
+    new: str,
+    address: str,
+    *,
+    keep: bool,
+    zookeeper_id: int,
+    data: bytes | None = None,
+    user: str | None = None,
+    port: int | None = None,
 ) -> bytes:
     """The inventory with a new host that has the roles and settings of an old one.
 
     The new host comes in the place of the old one, or after it with `keep`. It gets the `zookeeper_id` if the old one
-    has that key.
+    has that key. In lists, `user` and `port` replace those of the old host.
     """
     data = read(path) if data is None else data
     cluster = _cluster(path, data)
@@ -69,7 +77,9 @@ def with_successor(
 
     def in_list(item: str) -> str:
         entry = host_entry.parse(item)
-        return host_entry.text(entry._replace(address=address, name=None if new == name_of(address) else new))
+        inherited_port = None if host.ssh.address else entry.port  # a forwarded one leads only to the old host
+        login = entry._replace(user=user or entry.user, port=port or inherited_port)
+        return host_entry.text(login._replace(address=address, name=None if new == name_of(address) else new))
 
     def in_set(item: str) -> str:
         return new if item == host.name else address
@@ -87,6 +97,7 @@ def with_successor(
             document = _with_copy_of_settings(document, own, in_set(own[-1]), keep=keep)
         if not cluster.origins.has_lists:
             document = _with_copy_of_host(document, old, HostEntry(address, new), zookeeper_id, keep=keep)
+        document = _keeping_names(document, cluster, leaving="" if keep else old)
     return _checked(cluster, document.data)
 
 
@@ -290,19 +301,20 @@ def _means(item: str, host: Host) -> bool:
     return entry.address.lower() in (host.entry.lower(), host.name.lower()) or entry.destination == host.ssh.address
 
 
-def _with_name_of_last_neighbour(document: Document, cluster: Cluster, leaving: Host) -> Document:
-    """The only host that remains behind an address would be named after that address, without its port."""
-    gateway = (leaving.ssh.address or "").rpartition(":")[0]
-    behind = [host for host in cluster.hosts if (host.ssh.address or "").rpartition(":")[0] == gateway]
-    neighbours = [host for host in behind if host is not leaving]
-    if len(neighbours) != 1:
+def _keeping_names(document: Document, before: Cluster, *, leaving: str) -> Document:
+    """Writes out the names that an edit would change. They depend on how many hosts are behind one address."""
+    after = read_bytes(document.data, before.path, require_secrets=False).cluster
+    if not (after and before.origins.has_lists):
         return document
+    renamed = (host for host in before.hosts if host.name != leaving and not after.has_host(host.name))
+    names = {host.ssh.address or HostEntry(host.entry, port=host.ssh.port).destination: host.name for host in renamed}
 
     def with_name(item: str) -> list[str]:
         entry = host_entry.parse(item)
-        return [host_entry.text(entry._replace(name=neighbours[0].name)) if entry.port else item]
+        name = names.get(entry.destination)
+        return [host_entry.text(entry._replace(name=name)) if name else item]
 
-    return document.with_items(dict.fromkeys(_lists(document), _replacing(neighbours[0], with_name)))
+    return document.with_items(dict.fromkeys(_lists(document), lambda item: host_range.changed(item, with_name)))
 
 
 def _with_copy_of_host(document: Document, old: str, new: HostEntry, zookeeper_id: int, *, keep: bool) -> Document:

@@ -24,6 +24,9 @@ def told_apart(hosts: Sequence[Host]) -> tuple[Host, ...]:
         if ports[host.entry.lower()] > 1 and ways_in[host.entry.lower(), host.ssh.port] == 1
     }
 
+    # The only one that remains is still named after its port.
+    behind |= {host.name for host in direct if host.name == forwarded_name(host.entry, host.ssh.port)}
+
     def with_own_entry(host: Host) -> Host:
         ssh = replace(host.ssh, address=f"{bracketed(host.entry)}:{host.ssh.port}", port=Ssh().port)
         return replace(host, address=forwarded_name(host.entry, host.ssh.port), ssh=ssh)

@@ -18,6 +18,7 @@ from mesosctl.settings.host_entry import HostEntry
 from mesosctl.settings.kinds import Wrong
 from mesosctl.settings.nodes import Mark
 from mesosctl.settings.reader import ANY, SettingsReader
+from mesosctl.support.addresses import is_loopback
 
 
 class _Mention(NamedTuple):
@@ -78,12 +79,17 @@ def name_of(address: str) -> str:
 
 
 def _gateways(mentions: Sequence[_Mention]) -> set[str]:
-    """The addresses that are listed with several SSH ports, each of which leads to another host."""
+    """The addresses whose SSH ports each lead to another host: those with several, and loopback beside other hosts."""
     ports: dict[str, set[int]] = {}
     for mention in mentions:
         if mention.entry.port:
             ports.setdefault(mention.entry.address.lower(), set()).add(mention.entry.port)
-    return {address for address, of_address in ports.items() if len(of_address) > 1}
+
+    names = {mention.entry.name.lower() for mention in mentions if mention.entry.name}
+    addresses = {mention.entry.address.lower() for mention in mentions} - names
+    without_port = {mention.entry.address.lower() for mention in mentions if not mention.entry.port}
+    forwarding = {address for address in ports if is_loopback(address) and len(addresses) > 1} - without_port
+    return forwarding | {address for address, of_address in ports.items() if len(of_address) > 1}
 
 
 def _take_zookeeper_parts(mention: _Mention, values: dict[str, Any], reader: SettingsReader) -> None:

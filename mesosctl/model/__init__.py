@@ -27,7 +27,7 @@ from mesosctl.model.distribution import (
     mesos_kind_of,
 )
 from mesosctl.model.origins import Origins
-from mesosctl.model.places import Place
+from mesosctl.model.places import Place, PlaceKind
 from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.users import Users
 from mesosctl.model.vault import Vault
@@ -200,6 +200,12 @@ class Host:
     def aliases(self) -> tuple[str, ...]:
         """Everything by which people and programs may refer to it."""
         return tuple(dict.fromkeys((self.name, self.address, self.entry)))
+
+    @property
+    def names_in_cluster(self) -> tuple[str, ...]:
+        """Those of its `aliases` that the other hosts may use. Another way in for SSH changes nothing for them."""
+        is_resolved = self.place is not None and self.place.kind is PlaceKind.RESOLVED
+        return self.aliases if is_resolved else tuple(dict.fromkeys((self.name, self.address)))
 
     def has(self, role: Role) -> bool:
         if role is Role.NAMES:

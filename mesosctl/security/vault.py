@@ -37,7 +37,6 @@ from mesosctl.model.vault import (
     unrevoked,
 )
 from mesosctl.security import certificates, vault_merge
-from mesosctl.support.addresses import is_loopback
 
 PRINCIPALS = (OPERATOR, AGENT, MARATHON)
 PASSWORD_BYTES = 24
@@ -138,9 +137,7 @@ def needed(cluster: Cluster, domains: tuple[str, ...]) -> Iterator[Needed]:
     pages = [urlsplit(f"//{name}").hostname or name for name in cluster.browser_hosts]
 
     def for_names(host: Host, holder: str, *more: str) -> Needed:
-        # `localhost` is for the servers, whose pages may be opened through a tunnel.
-        further = (alias for alias in host.aliases if alias == host.address or not is_loopback(alias))
-        return Needed(host, holder, tuple(dict.fromkeys((host.name, *further, *more))))
+        return Needed(host, holder, tuple(dict.fromkeys((*host.names_in_cluster, *more))))
 
     for host in cluster.hosts:
         if _is_agent_only(cluster, host):  # it gets no name that a server has

@@ -38,7 +38,7 @@ def exact(cluster: Cluster) -> tuple[str, ...]:
     names = list(cluster.proxy.no_proxy.hosts)
     for host in cluster.hosts:
         if cluster.proxy.no_proxy.nodes:
-            names += host.aliases
+            names += host.names_in_cluster
         elif _covered(cluster, host.address):
             names.append(host.address)
     return tuple(_once(names))

@@ -64,12 +64,17 @@ def call(inventory: Path) -> Call:
     return run
 
 
+def known_as(server: Sshd) -> str:
+    """Both hosts are behind one address, so each has an entry of its own."""
+    return f"[127.0.0.1]:{server.port},ip-127-0-0-1-{server.port} {server.public_key}"
+
+
 def states(result: Result) -> dict[str, str]:
     return {document["host"]: document["state"] for document in json.loads(result.stdout)}
 
 
 def test_scan_agree_connect(call: Call, inventory: Path, servers: list[Sshd], tmp_path: Path) -> None:
-    _bastion, behind, direct = servers
+    bastion, behind, direct = servers
     result = call("trust", "--yes")
     assert result.exception is None
     assert result.return_value == ExitCode.OK
@@ -78,7 +83,7 @@ def test_scan_agree_connect(call: Call, inventory: Path, servers: list[Sshd], tm
     assert "Accepted" not in behind.log + direct.log, "a scan logs in to bastions only"
     known = tmp_path / "state/demo/known_hosts"
     assert sorted(known.read_text().splitlines()) == sorted(
-        f"[127.0.0.1]:{server.port} {server.public_key}" for server in servers
+        [f"[127.0.0.1]:{bastion.port} {bastion.public_key}", known_as(behind), known_as(direct)]
     )
     cluster = load_inventory(inventory)
     assert [host.host_keys for host in cluster.hosts] == [(behind.public_key,), (direct.public_key,)]
@@ -129,7 +134,7 @@ def test_changed_key(call: Call, inventory: Path, servers: list[Sshd], tmp_path:
     assert result.return_value == ExitCode.OK
     lines = (tmp_path / "state/demo/known_hosts").read_text().splitlines()
     assert len(lines) == 3
-    assert f"[127.0.0.1]:{direct.port} {direct.public_key}" in lines
+    assert known_as(direct) in lines
 
 
 def test_rebuilt_hosts_get_one_command(call: Call, inventory: Path, servers: list[Sshd], key: Path) -> None:
@@ -182,7 +187,7 @@ def test_expected_key_replaces_another(call: Call, servers: list[Sshd], tmp_path
     known.write_text(f"[127.0.0.1]:{direct.port} {servers[1].public_key}\n")
     result = call("trust", "--limit", "direct", "--expect", f"direct={fingerprint(direct)}")
     assert result.return_value == ExitCode.OK
-    assert known.read_text() == f"[127.0.0.1]:{direct.port} {direct.public_key}\n"
+    assert known.read_text() == f"{known_as(direct)}\n"
 
 
 def test_unreachable(call: Call, servers: list[Sshd]) -> None:

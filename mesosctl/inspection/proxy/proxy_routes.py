@@ -77,7 +77,7 @@ def addresses(cluster: Cluster) -> list[str]:
     names += [f"www.{domain}" for domain in exceptions.domains]
     networks = (ipaddress.ip_network(cidr, strict=False) for cidr in exceptions.cidrs)
     names += [str(next(network.hosts(), network.network_address)) for network in networks]
-    names += [name for host in cluster.hosts for name in host.aliases]
+    names += [name for host in cluster.hosts for name in host.names_in_cluster]
     return [*EXTERNAL, *dict.fromkeys(f"http://{bracketed(name)}/" for name in names)]
 
 

@@ -8,8 +8,10 @@ from dataclasses import dataclass, replace
 
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inventory import edit
-from mesosctl.inventory.initial import targets
-from mesosctl.model import Cluster, Host, Role, learned
+from mesosctl.inventory.gateways import forwarded_name
+from mesosctl.inventory.initial import GivenHost, targets
+from mesosctl.inventory.lists import name_of
+from mesosctl.model import Cluster, Host, Role, Ssh, learned
 from mesosctl.model.known_hosts import known_name
 from mesosctl.operations import workflow
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun, Precondition
@@ -18,7 +20,8 @@ from mesosctl.operations.hosts import remove
 from mesosctl.operations.preconditions import quorum_without
 from mesosctl.operations.storage import volume_moves
 from mesosctl.resources.program import APPLY
-from mesosctl.support.addresses import is_address
+from mesosctl.support.addresses import is_address, is_loopback
+from mesosctl.transport.endpoint import destination
 from mesosctl.transport.host_key_scan import HostKeyScan, State, scan, store
 
 
@@ -38,9 +41,9 @@ class Replace(Operation[Succession, Outcome]):
     action = "replace"
 
     def __init__(self, cluster: Cluster, removal: remove.Remove, new: str) -> None:
-        """`new` is NAME=ADDRESS. Raises UsageError."""
+        """`new` is an entry of a list. Raises UsageError."""
         self._removal = removal
-        self._name, self._address = _new_host(new, cluster, removal.host.name, was_swapped=bool(removal.inventory))
+        self._new = _new_host(new, cluster, removal.host.name, was_swapped=bool(removal.inventory))
 
     def hosts(self, context: Context) -> Sequence[Host]:
         return self._removal.hosts(context)
@@ -55,7 +58,7 @@ class Replace(Operation[Succession, Outcome]):
         old, force = self._removal.host, self._removal.force
         text = self._inventory(context.cluster)
         joined = context.with_inventory(text)
-        new = joined.cluster.host(self._name)
+        new = joined.cluster.host(self._new.name)
         host_keys = _unknown_keys(joined.cluster, new)
         if not host_keys:
             joined.survey([], [new, *self._witnesses(joined)])
@@ -106,7 +109,7 @@ class Replace(Operation[Succession, Outcome]):
 
     def _witnesses(self, joined: Context) -> list[Host]:
         """The servers have not looked up the new host's name yet."""
-        if is_address(self._address):
+        if is_address(self._new.address):
             return []
         return [host for host in joined.cluster.hosts if host.is_server and host.name in joined.facts]
 
@@ -117,35 +120,53 @@ class Replace(Operation[Succession, Outcome]):
     def _inventory(self, cluster: Cluster) -> bytes:
         old, force = self._removal.host, self._removal.force
         text = self._removal.inventory or edit.read(cluster.path)
-        if not cluster.has_host(self._name):
-            free_id = learned.next_zookeeper_id(cluster)
+        if not cluster.has_host(self._new.name):
+            new, usual = self._new, Ssh()
             text = edit.with_successor(
-                cluster.path, old.name, self._name, self._address, keep=not force, zookeeper_id=free_id, data=text
+                cluster.path,
+                old.name,
+                new.name,
+                new.address,
+                keep=not force,
+                zookeeper_id=learned.next_zookeeper_id(cluster),
+                data=text,
+                user=None if new.user == usual.user else new.user,
+                port=None if new.port == usual.port else new.port,
             )
         elif force:  # the operator or an interrupted run has added it
             text = edit.without_host(cluster.path, old.name, text)
         return edit.with_lost_host(cluster.path, text, remove.address_of(old)) if force else text
 
 
-def _new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool) -> tuple[str, str]:
-    """Name and address. `was_swapped`: the file no longer lists the old host. Raises UsageError."""
+def _new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool) -> GivenHost:
+    """`was_swapped`: the file no longer lists the old host. Raises UsageError."""
     [target] = targets([text], are_named_after_address=cluster.origins.has_lists)
-    if (target.user, target.port) != ("root", 22):
-        raise UsageError("the new host uses the SSH login of the old one", fix="specify only NAME=ADDRESS")
-    taken = [
-        (host.name, host.entry)
-        for host in cluster.hosts
-        if target.name == host.name or target.address in (host.entry, host.address)
-    ]
+    if (target.user, target.port) != (Ssh().user, Ssh().port) and not cluster.origins.has_lists:
+        raise UsageError(
+            "the new host uses the SSH login of the old one",
+            fix=f"specify only NAME=ADDRESS; or add the host to the inventory, bootstrap, and then remove {old}",
+        )
+
+    ways_in = {host.name: destination(host) for host in cluster.hosts}
+    at_address = {name: ssh.port for name, (address, ssh) in ways_in.items() if address == target.address}
+    is_forwarded = target.port != Ssh().port and bool(at_address or is_loopback(target.address))
+    if is_forwarded and target.name == name_of(target.address):
+        target = target._replace(name=forwarded_name(target.address, target.port))
+
+    if is_forwarded:
+        same = {name for name, port in at_address.items() if port == target.port}
+    else:
+        same = {host.name for host in cluster.hosts if target.address in (host.entry, host.address)}
+    taken = same | ({target.name} & ways_in.keys())
     was_added = (
-        taken == [(target.name, target.address)]
+        taken == same == {target.name}
         and target.name != old
         and (was_swapped or remove.departure_marker(cluster, old).exists())
     )
     if taken and not was_added:
         fix = f"specify a new host; to remove the old one without a replacement: mesosctl remove {old}"
         raise UsageError(f"{target.name} or its address is already in the inventory", fix=fix)
-    return target.name, target.address
+    return target
 
 
 def _unknown_keys(cluster: Cluster, host: Host) -> list[HostKeyScan]:

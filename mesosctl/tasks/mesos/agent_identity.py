@@ -131,7 +131,7 @@ def _lost_by_executors(host: Host, before: Mapping[str, str], now: Mapping[str, 
     if before.get("port") != now["port"]:
         return f"port: {before.get('port')} -> {now['port']}"
     verifies_name = "LIBPROCESS_SSL_CA_FILE" in now and "LIBPROCESS_SSL_VERIFY_IPADD" not in now
-    if verifies_name and before.get("hostname") not in (now["hostname"], *host.aliases):
+    if verifies_name and before.get("hostname") not in (now["hostname"], *host.names_in_cluster):
         return f"the name in its certificate: {before.get('hostname')} -> {now['hostname']}"
     return ""
 

@@ -366,7 +366,7 @@ def _browser_hosts(cluster: Cluster) -> ConfigurationFile:
         for host in cluster.hosts
         for role, port in ports.items()
         if host.has(role)
-        for name in host.aliases
+        for name in host.names_in_cluster
     ]
     return _text("browser-hosts", BrowserHosts(tuple(dict.fromkeys([*own, *cluster.browser_hosts]))))
 

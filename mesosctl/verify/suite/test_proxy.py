@@ -60,7 +60,7 @@ def expected(cluster: Cluster) -> dict[str, str]:
 
 def direct(cluster: Cluster) -> set[str]:
     """The names and addresses that are reached without the proxy."""
-    nodes = {name for node in cluster.hosts for name in node.aliases}
+    nodes = {name for node in cluster.hosts for name in node.names_in_cluster}
     return set(cluster.proxy.no_proxy.hosts) | (nodes if cluster.proxy.no_proxy.nodes else set())
 
 

@@ -110,7 +110,7 @@ def test_hosts_with_names_advertise_the_addresses_that_the_others_resolve(listin
         ("203.0.113.5", AGENT, []),
         ("a1=203.0.113.5", "a1", [[AGENT, "a1"]]),
         ("localhost", AGENT, []),
-        ("127.0.0.1:2201", AGENT, []),
+        ("127.0.0.1:2201", "ip-127-0-0-1-2201", [[AGENT, "ip-127-0-0-1-2201"]]),
     ],
 )
 def test_an_entry_that_the_others_cannot_reach_gets_the_hosts_only_address(listing, entry, hostname, lines):
@@ -203,8 +203,8 @@ def test_only_a_cluster_of_one_host_uses_loopback(listing):
 
 
 def test_loopback_of_a_silent_master_is_not_given_to_an_agent(listing):
-    [refusal] = of_addresses(*surveyed(listing("127.0.0.1:2201", AGENT), None, host(AGENT)))
-    assert (refusal.id, refusal.hosts) == ("host-address", ("127.0.0.1",))
+    [refusal] = of_addresses(*surveyed(listing("localhost", AGENT), None, host(AGENT)))
+    assert (refusal.id, refusal.hosts) == ("host-address", ("localhost",))
 
 
 def test_a_host_follows_its_name_but_stays_while_the_name_server_is_down(listing):
@@ -236,6 +236,27 @@ def test_the_last_host_behind_a_gateway_keeps_its_name(listing):
     cluster = listing("127.0.0.1:2201", "127.0.0.1:2202")
     cluster.path.write_bytes(edit.without_host(cluster.path, "ip-127-0-0-1-2202"))
     assert [one.name for one in load_inventory(cluster.path).hosts] == ["ip-127-0-0-1-2201"]
+
+
+def test_a_further_port_of_loopback_renames_no_host(listing):
+    before = listing("127.0.0.1:2201", "prod-a").hosts[0]
+    assert listing("127.0.0.1:2201", "prod-a, 127.0.0.1:2202").hosts[0].name == before.name
+
+
+def test_a_successor_at_a_forwarded_port_renames_no_host(listing):
+    cluster = listing("admin@203.0.113.5:2201", "prod-a")
+    text = edit.with_successor(cluster.path, "prod-a", "a2", "203.0.113.5", keep=False, zookeeper_id=2, port=2202)
+    cluster.path.write_bytes(text)
+
+    after = load_inventory(cluster.path)
+    assert [(one.name, Endpoints(after).of(one).port) for one in after.hosts] == [("203.0.113.5", 2201), ("a2", 2202)]
+
+
+def test_another_way_in_does_not_change_a_certificate(listing):
+    def names(entry):
+        return surveyed(listing(MASTER, entry), host(MASTER), host(AGENT))[0].vault.certified("a1").names
+
+    assert names("a1=203.0.113.5") == names("a1=prod-a")
 
 
 def test_a_successor_does_not_get_the_address_of_the_host_that_it_replaces(listing):

@@ -120,3 +120,10 @@ def test_the_original_of_a_clone_is_not_dropped_silently(team):
 def test_nothing_is_done_to_the_machine_of_another_member(team, line):
     team.hosts["a1"], team.hosts["s1"] = team.hosts["s1"], team.hosts["a1"]
     assert "a1: SSH leads to the machine that was installed as s1 [other-member]" in refusal(team, line)
+
+
+def test_a_host_is_replaced_by_one_at_a_forwarded_port(team):
+    at(team.hosts["ip-127-0-0-1-2204"], "192.0.2.24", "boot 4")
+    team.hosts["a1"].is_up = False
+    team.anna.run("replace a1 admin@127.0.0.1:2204 --force -y")
+    assert "ip-127-0-0-1-2204" in members(team)
