@@ -182,9 +182,20 @@ class Session(Events):
             status = with_disasters(run, gather(run))
         if run.report.interrupted:
             raise KeyboardInterrupt
-        if status.out_of_date and not self._has_caught_up and self.catch_up():
+        if not self._has_caught_up and self._has_learned_more(status):
             return self.status()
         return status
+
+    def _has_learned_more(self, status: ClusterStatus) -> bool:
+        """A colleague may have rotated the secrets, or followed a host to a new address."""
+        if status.out_of_date:
+            return self.catch_up() is not None
+        if status.green or not any(host.place for host in self.cluster.hosts):
+            return False
+
+        asked_at = [host.address for host in self.cluster.hosts]
+        self.catch_up()
+        return asked_at != [host.address for host in self.cluster.hosts]
 
     def watch(
         self, title: str, hosts: Sequence[str], stages: Sequence[Stage], *, quiet: bool

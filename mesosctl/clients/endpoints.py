@@ -54,6 +54,12 @@ def require_vault(cluster: Cluster) -> None:
 
 def advice(cluster: Cluster) -> dict[str, str]:
     """What to do, by the cause of a failed connection, if the reason may be that this machine is out of date."""
+    moved = "is it running on that host? If the host has a new address, `mesosctl status` updates this machine"
+    of_addresses = {"refused": moved} if any(host.place for host in cluster.hosts) else {}
+    return of_addresses | _advice_on_security(cluster)
+
+
+def _advice_on_security(cluster: Cluster) -> dict[str, str]:
     if cluster.secure is True:
         return {
             "certificate": "if the cluster's secrets were rotated, this machine is out of date; run: mesosctl status"

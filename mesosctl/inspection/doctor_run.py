@@ -60,7 +60,9 @@ def examine(run: Run, *, probe: bool) -> Examination:
     probes = _probes(run, status, causes) if may_probe else []
     ways = client_ways.go(run, {host for cause in causes for host in cause.hosts}) if may_probe else ClientWays()
     causes = [cause for cause in causes if not work_causes.repeats_probes(cause, cluster, run.facts, probes)]
-    causes = [*map(_cause, own_faults), *status.unlisted, *work_causes.of_authority(cluster, status), *causes]
+    # A host that has moved is still registered at its former address.
+    unlisted = () if any(cause.id == "address" for cause in causes) else status.unlisted
+    causes = [*map(_cause, own_faults), *unlisted, *work_causes.of_authority(cluster, status), *causes]
     agents = proxy_processes.gather(run, with_tasks=True)
     causes += proxy_causes.find(run, agents)
     causes += [*work_causes.of_probes(probes), *work_causes.of_apps(cluster, status), *work_causes.of_acme(status)]

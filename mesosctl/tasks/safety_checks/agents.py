@@ -91,12 +91,13 @@ def _identity(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
 
 
 def _under_former_name(cluster: Cluster, host: Host, facts: Facts, change: Reconfiguration) -> Problem:
-    lost = "persistent volumes" if agent_identity.holds_volumes(facts) else "tasks"
+    holds = "persistent volumes" if agent_identity.holds_volumes(facts) else "tasks"
+    line = line_for(cluster, host, change.former_name)
     return Problem(
         IDENTITY,
         (host.name,),
-        f"{change.reason}, and a new agent would not have its {lost}",
-        f"keep its name for one run, and change it in the next. Write: {line_for(cluster, host, change.former_name)}",
+        f"{change.reason}, and it still has {holds}",
+        f"its tasks cannot survive a new address, but it keeps its id and volumes if it keeps that name for one run. Write: {line}",
     )
 
 

@@ -95,7 +95,7 @@ def _renamed(cluster: Cluster, lines: Mapping[str, str]) -> Problem:
         HOST_RENAMED,
         tuple(lines),
         "the cluster knows this machine by another name, to which its certificate and logins belong",
-        f"keep that name, which `bootstrap` can change in a later run. Write {where}:\n    "
-        + "\n    ".join(lines.values()),
+        "if this inventory is out of date, get the current one. Otherwise keep that name, which a later run can "
+        f"change. Write {where}:\n    " + "\n    ".join(lines.values()),
         may_be_accepted=True,
     )

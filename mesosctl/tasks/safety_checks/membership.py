@@ -40,7 +40,9 @@ def refusals(
             is_lost = member.name not in of_unlisted
             yield replace(removed(cluster, member, reasons, is_lost=is_lost), may_be_accepted=may_be_accepted)
     for change in by_others.values():
-        what = f"{change}, and this inventory would undo that"
+        has_moved = not change.after and any(member.name == change.name for member in cluster.record.members)
+        deed = f"{change.author.user} gave it another entry" if has_moved else str(change)
+        what = f"{deed}, and this inventory would undo that"
         fix = "get the current inventory, for example with `git pull`"
         yield Problem(OLD_INVENTORY, (change.name,), what, fix, may_be_accepted=True)
 
