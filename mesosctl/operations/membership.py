@@ -21,10 +21,10 @@ from mesosctl.tasks.record import members
 from mesosctl.tasks.safety_checks import machines, membership
 
 
-def refusals(context: Context, leaving: Collection[str]) -> list[Problem]:
-    """`leaving` are the hosts that the operation itself gives up."""
+def refusals(context: Context, leaving: Collection[str], *, configures: bool) -> list[Problem]:
+    """`leaving` are the hosts that the operation itself gives up. Only one that `configures` gives hosts their roles."""
     cluster = context.cluster
-    if mistaken := _mistaken_machines(context):
+    if configures and (mistaken := _mistaken_machines(context)):
         return mistaken  # the advice for a missing member would be wrong
 
     unlisted = members.unlisted(cluster, context.facts)

@@ -17,7 +17,7 @@ from mesosctl.model import Host, origins
 from mesosctl.model.report import HostReport, Report, new_run_id
 from mesosctl.operations import hooks, membership, proxy_gate
 from mesosctl.operations.agents import agent_changes
-from mesosctl.operations.base import Operation, Outcome, P, Plan, R
+from mesosctl.operations.base import Operation, Outcome, P, Plan, PlannedRun, R
 from mesosctl.operations.context import Context, Ledger
 from mesosctl.operations.dependents.rule import Dependents
 from mesosctl.operations.refusals import SafetyRefusal, refuse
@@ -103,11 +103,14 @@ def _check(operation: Operation[P, R], plan: P, context: Context) -> Dependents:
     dependents = Dependents(context, operation.impact(plan, context), operation.lost())
     if plan.pending:
         if any(change.installs for change in plan.changes):
-            refuse(membership.refusals(context, operation.lost()), context.accepted)
+            refuse(
+                membership.refusals(context, operation.lost(), configures=any(map(_configures, plan.changes))),
+                context.accepted,
+            )
         operation.check(plan, context)
         for change in plan.changes:
             change.check()
-            if change.installs and any(step.stage.name == hooks.CONFIGURE for step in change.steps):
+            if _configures(change):
                 refuse(agent_changes.refusals(change.context), context.accepted)
         dependents.check()
         if not operation.tries_proxy:
@@ -121,12 +124,16 @@ def _try_proxy(plan: Plan) -> None:
         proxy_gate.try_changed_settings(change.context)
 
 
+def _configures(change: PlannedRun) -> bool:
+    return change.installs and any(step.stage.name == hooks.CONFIGURE for step in change.steps)
+
+
 def _present(
     operation: Operation[P, R], plan: P, context: Context, dependents: Dependents, show: Callable[[P], None]
 ) -> P:
     """Show the plan with its dry run, and everything that it gives up."""
     if plan.pending:
-        if any(change.installs for change in plan.changes):
+        if any(map(_configures, plan.changes)):
             membership.announce(context, operation.lost())
         plan = operation.preview(plan, context)
     show(plan)
