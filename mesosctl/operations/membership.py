@@ -13,7 +13,7 @@ from mesosctl.model.record import Member, Record
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.context import Context
 from mesosctl.problems import Problem
-from mesosctl.support.addresses import is_address
+from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.support.text import host_list, some
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.identity import own_addresses
@@ -22,7 +22,7 @@ from mesosctl.tasks.safety_checks import machines, membership
 
 
 def refusals(context: Context, leaving: Collection[str], *, configures: bool) -> list[Problem]:
-    """`leaving` are the hosts that the operation itself gives up. Only one that `configures` gives hosts their roles."""
+    """`leaving` are the hosts that the operation itself gives up. `configures`: it gives hosts their roles."""
     cluster = context.cluster
     if configures and (mistaken := _mistaken_machines(context)):
         return mistaken  # the advice for a missing member would be wrong
@@ -34,7 +34,10 @@ def refusals(context: Context, leaving: Collection[str], *, configures: bool) ->
     problems = list(membership.refusals(cluster, context.facts, facts, leaving))
     judged = {*facts, *(host for problem in problems for host in problem.hosts)}
     silent = [member for member in unlisted if Role.AGENT in member.roles and member.name not in judged]
-    return [*problems, *_with_tasks(context, silent)]
+    problems += _with_tasks(context, silent)
+    if configures:
+        problems += membership.unreached_servers(cluster, context.ledger.unreachable)
+    return problems
 
 
 def announce(context: Context, leaving: Collection[str]) -> None:
@@ -54,6 +57,12 @@ def _announce_addresses(context: Context) -> None:
         width = max(len(host.name) for host in found)
         lines = "".join(f"\n  {host.name:{width}}  {host.address}" for host in found)
         context.events.say(f"The hosts will reach each other at these addresses:{lines}")
+
+    for host in found:
+        if is_loopback(host.entry) and not is_loopback(host.address):
+            context.events.warn(
+                f"note: {host.entry} is another host on every control machine; to share the inventory, list a name"
+            )
 
     for host in surveyed:
         hostname = agent_hostname(cluster, host)

@@ -14,7 +14,6 @@ import yaml
 from mesosctl.errors import ExitCode
 from tests.integration.marathon import alone, site
 from tests.integration.resident_app import DATABASE, FLAGS, another, reserved, seen
-from tests.ports import free_port
 
 
 def test_the_data_of_a_destroyed_app_come_back(tmp_path: Path) -> None:
@@ -35,7 +34,7 @@ def test_the_data_of_a_destroyed_app_come_back(tmp_path: Path) -> None:
     with site(tmp_path, "--volume_retention=7days") as programs, alone(tmp_path, programs, *FLAGS) as marathon:
         document = {
             "name": "trash",
-            "ssh": {"port": free_port()},  # nothing listens there: these commands can do without SSH
+            # No host key is known, so nothing logs in: these commands can do without SSH.
             "hosts": {"h1": {"address": "127.0.0.1", "roles": ["zookeeper", "master", "marathon", "agent"]}},
             "mesos": {"master": {"port": programs.master_port}, "agent": {"port": programs.agent_port}},
             "marathon": {"port": marathon.port},

@@ -54,6 +54,12 @@ IDS = (
     ),
     declare(
         IdKind.REFUSAL,
+        "server-unreached",
+        meaning="A new ZooKeeper server or master of an installed cluster cannot be reached.",
+        advice="Correct its entry, or leave it out until it is up.",
+    ),
+    declare(
+        IdKind.REFUSAL,
         "old-inventory",
         meaning="The inventory would undo a change of hosts or roles that was made from another control machine.",
         advice="Get the current inventory, or accept it.",

@@ -80,8 +80,8 @@ def _identity(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
         text = f"the agent would lose {', '.join(dropped)}, where it has persistent volumes"
         fix = "keep that disk and its type, or first destroy the apps that `mesosctl volume list` shows on it"
         yield Problem(IDENTITY, hosts, text, fix)
-    elif change.former_name and (facts.mesos.tasks or agent_identity.holds_volumes(facts)):
-        yield _under_former_name(cluster, host, facts, change)
+    elif change.former_name and agent_identity.holds_volumes(facts):
+        yield _under_former_name(cluster, host, change, "it has persistent volumes")
     elif change.fate is Fate.RENEWED and agent_identity.holds_volumes(facts):
         text = f"this change needs a new agent, which would not have its persistent volumes: {change.reason}"
         fix = "undo the change, or save the volumes that `mesosctl volume list` shows there and destroy their apps"
@@ -90,15 +90,11 @@ def _identity(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
         yield not_drained(cluster, host, change)
 
 
-def _under_former_name(cluster: Cluster, host: Host, facts: Facts, change: Reconfiguration) -> Problem:
-    holds = "persistent volumes" if agent_identity.holds_volumes(facts) else "tasks"
+def _under_former_name(cluster: Cluster, host: Host, change: Reconfiguration, obstacle: str) -> Problem:
+    """Draining is no way out: the inventory no longer has the agent that the masters know."""
     line = line_for(cluster, host, change.former_name)
-    return Problem(
-        IDENTITY,
-        (host.name,),
-        f"{change.reason}, and it still has {holds}",
-        f"its tasks cannot survive a new address, but it keeps its id and volumes if it keeps that name for one run. Write: {line}",
-    )
+    fix = "keep that name for one run, and it keeps its id and its volumes. No task survives a new address"
+    return Problem(IDENTITY, (host.name,), f"{change.reason}, and {obstacle}", f"{fix}. Write: {line}")
 
 
 def _dropped_disks(facts: Facts, flags: Mapping[str, str]) -> list[str]:
@@ -110,13 +106,15 @@ def _dropped_disks(facts: Facts, flags: Mapping[str, str]) -> list[str]:
 
 
 def not_drained(cluster: Cluster, host: Host, change: Reconfiguration) -> Problem:
+    if change.former_name:
+        return _under_former_name(cluster, host, change, "it was not drained")
     text = f"the agent is not drained, and its tasks would not survive this change: {change.reason}"
     return Problem(IDENTITY, (host.name,), text, _with_policy(cluster, change, DRAIN))
 
 
 def _with_policy(cluster: Cluster, change: Reconfiguration, fix: str) -> str:
     """The advice, after the `reconfiguration_policy` that would make it unnecessary, if there is one."""
-    if change.fate is Fate.RENEWED and cluster.can(Capability.RECONFIGURE_AGENTS) and not change.former_name:
+    if change.fate is Fate.RENEWED and cluster.can(Capability.RECONFIGURE_AGENTS):
         return f"remove reconfiguration_policy from the agent's flags, so that it keeps its id; or {fix}"
     if change.may_be_additive:
         return f"set reconfiguration_policy: additive in mesos.agent.flags if it only gains something; otherwise {fix}"

@@ -8,13 +8,16 @@ from dataclasses import replace
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
 from mesosctl.model.record import SERVER_ROLES, Member, Record, diverged
+from mesosctl.model.report import HostFailure
 from mesosctl.problems import Problem
 from mesosctl.support.text import some
+from mesosctl.tasks import identity
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.record import cache, members, recall
 
 AGENT_REMOVED = "agent-removed"
 SERVER_REMOVED = "server-removed"
+SERVER_UNREACHED = "server-unreached"
 OLD_INVENTORY = "old-inventory"
 RECORD_DIVERGED = "record-diverged"
 
@@ -45,6 +48,21 @@ def refusals(
         what = f"{deed}, and this inventory would undo that"
         fix = "get the current inventory, for example with `git pull`"
         yield Problem(OLD_INVENTORY, (change.name,), what, fix, may_be_accepted=True)
+
+
+def unreached_servers(cluster: Cluster, unreachable: Mapping[str, HostFailure]) -> Iterator[Problem]:
+    """The other hosts would be configured for a quorum that counts a new server, whose entry may be mistyped."""
+    record = cluster.record
+    if not (record and record.revision):
+        return
+    known = {*record.roles, *record.other_addresses, *(member.name for member in record.members)}
+
+    for host in identity.servers(cluster):
+        if host.name in unreachable and known.isdisjoint((host.entry, host.name)):
+            failure = unreachable[host.name]
+            what = f"would become a server, but cannot be reached: {failure.message}"
+            fix = "; or ".join(filter(None, ("correct its entry", failure.fix)))
+            yield Problem(SERVER_UNREACHED, (host.name,), what, fix, may_be_accepted=True)
 
 
 def removed(cluster: Cluster, member: Member, reason: str, *, is_lost: bool = False) -> Problem:

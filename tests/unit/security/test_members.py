@@ -1,11 +1,13 @@
 """A member is a machine: the record follows it to another spelling or address, and has only hosts that exist."""
 
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
 from mesosctl.facts.network import Interface, NetworkFacts
 from mesosctl.model.vault import fingerprint
+from mesosctl.transport.route import Routes
 from tests.unit.team import CONF, Team, inventory
 
 AGENT = "a1=192.0.2.21"
@@ -44,7 +46,8 @@ def test_a_server_that_was_never_reached_is_not_a_member(team):
     team.hosts["s4"].is_up = False
     team.anna.check_out(inventory(servers=("s1", "s2", "s3", "s4")))
     team.anna.run("hosts trust -y")
-    team.anna.run("bootstrap -y", 1)
+    assert "[server-unreached]" in refusal(team)
+    team.anna.run("bootstrap -y --accept server-unreached", 1)
     assert "s4" not in members(team)
 
     team.anna.check_out(inventory(servers=("s1", "s2", "s3", "s5")))
@@ -122,7 +125,8 @@ def test_nothing_is_done_to_the_machine_of_another_member(team, line):
     assert "a1: SSH leads to the machine that was installed as s1 [other-member]" in refusal(team, line)
 
 
-def test_a_host_is_replaced_by_one_at_a_forwarded_port(team):
+def test_a_host_is_replaced_by_one_at_a_forwarded_port(team, monkeypatch):
+    monkeypatch.setattr(Routes, "dial", Mock(side_effect=ConnectionRefusedError))
     at(team.hosts["ip-127-0-0-1-2204"], "192.0.2.24", "boot 4")
     team.hosts["a1"].is_up = False
     team.anna.run("replace a1 admin@127.0.0.1:2204 --force -y")
