@@ -137,7 +137,7 @@ def run_nginx(desk: Desk, hosts: Lab) -> None:
 def run_fetching_app(desk: Desk, uri: str) -> None:
     """The app fetches a file, and calls a master by name. wget reads only the task's variables, not its own file."""
     call = "wget --no-config --no-check-certificate -q -t 1 -O /dev/null https://master.mesos:5050/health"
-    command = f"{call}; echo status $?; sleep 3600"
+    command = f"{call}; echo status $?; exec env -i /bin/sleep 3600"  # like Redis, it then hides its variables
     app = {"id": "/fetching", "cmd": command, "cpus": 0.1, "mem": 64, "fetch": [{"uri": uri}]}
     (desk.folder / "fetching.json").write_text(json.dumps(app))
     desk.type("mesosctl app apply fetching.json")

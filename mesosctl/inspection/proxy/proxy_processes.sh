@@ -26,8 +26,11 @@ if find_agent; then
 	fi
 fi
 if [ -n "$with_tasks" ]; then
-	grep -zsaHE '^(MARATHON_APP_ID|MESOS_TASK_ID|MESOS_CONTAINER_NAME|[a-z]*_proxy)=' /proc/[0-9]*/environ | tr '\n\0' ' \n' | tasks command
-	# The engine is asked, because servers such as nginx overwrite the environment that /proc shows.
+	# Executors keep a copy of these variables, because servers such as Redis overwrite their own.
+	_copies=$(find /proc/[0-9]*/fd -lname '/memfd:mesos-task-proxy*' 2>/dev/null)
+	# shellcheck disable=SC2086 # paths without spaces
+	grep -zsaHE '^(MARATHON_APP_ID|MESOS_TASK_ID|MESOS_CONTAINER_NAME|[a-z]*_proxy)=' /proc/[0-9]*/environ $_copies | tr '\n\0' ' \n' | tasks command
+	# The engine is asked, for the same reason.
 	# shellcheck disable=SC2016 # a template of Docker
 	timeout 10 docker ps --quiet --filter name=mesos- 2>/dev/null |
 		xargs -r timeout 20 docker inspect --format '{{range .Config.Env}}{{$.Id}}:{{println .}}{{end}}' 2>/dev/null | tasks container

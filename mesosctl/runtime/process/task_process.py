@@ -66,6 +66,7 @@ class TaskProcess:
             raise ValueError("The task has no command")
         # Commands of checks also see the task's environment.
         self._environment = with_environment({**self._environment, **role_environment(task)}, task.command.environment)
+        _show_proxy(self._environment)
         tty = task.container.tty_info if task.container else None
         if tty:
             self._terminal = Terminal(tty, self._user)
@@ -233,6 +234,17 @@ def command_line(command: CommandInfo) -> tuple[str, list[str]]:
     if command.shell:
         return SHELL, ["sh", "-c", command.value]
     return command.value, list(command.arguments) or [command.value]
+
+
+def _show_proxy(environment: Mapping[str, str]) -> None:
+    """Let `mesosctl doctor` see the task's proxy for as long as this process lives, in a file that has no path.
+
+    Servers such as Redis and nginx overwrite the environment that /proc shows.
+    """
+    shown = (name for name in environment if name.endswith("_proxy") or name in ("MARATHON_APP_ID", "MESOS_TASK_ID"))
+    text = "".join(f"{name}={environment[name]}\0" for name in shown)
+    with suppress(OSError, AttributeError):  # some builds of Python lack the function
+        os.write(os.memfd_create("mesos-task-proxy"), os.fsencode(text))
 
 
 def role_environment(task: TaskInfo) -> dict[str, str]:
