@@ -60,9 +60,8 @@ def _announce_addresses(context: Context) -> None:
 
     for host in found:
         if is_loopback(host.entry) and not is_loopback(host.address):
-            context.events.warn(
-                f"note: {host.entry} is another host on every control machine; to share the inventory, list a name"
-            )
+            why = f"{host.entry} means a different host on each control machine"
+            context.events.warn(f"note: {why}; to share the inventory, list the host by its name")
 
     for host in surveyed:
         hostname = agent_hostname(cluster, host)

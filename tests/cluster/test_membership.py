@@ -12,6 +12,7 @@ from kazoo.exceptions import NoAuthError
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
 from mesosctl.lab import ImageKind
+from mesosctl.model import NODE_KEY
 from mesosctl.model.state import ClusterState
 from tests.bench.budgets import assert_within_budgets
 from tests.cluster import intruder
@@ -90,7 +91,7 @@ def test_a_user_works_until_it_is_removed_and_its_refusals_are_audited(cluster, 
 
 
 def test_the_nodes_key_runs_the_start_scripts_and_nothing_else(cluster):
-    assert "can only start and stop Mesos" in cluster.sh("h1", "! ssh -o BatchMode=yes h2 id 2>&1")
+    assert "can only start and stop Mesos" in cluster.sh("h1", f"! ssh -i /root/{NODE_KEY} -o BatchMode=yes h2 id 2>&1")
     assert cluster.sh("h1", "/usr/local/sbin/mesos-start-cluster.sh").count("Starting") == 4
 
 
