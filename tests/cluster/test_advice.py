@@ -68,7 +68,7 @@ def failure(cluster, id, *command):
 def refusal(cluster, id, *command, expect=ExitCode.REFUSED):
     """Return the fix for a refusal of a command, without the offer to accept it."""
     printed = cluster.mesosctl(*command, expect=expect).stderr
-    match = re.search(rf"\[{id}\]\n +(.+)", printed)
+    match = re.search(rf"\[{id}\]\n +(.+(?:\n    (?!to do it anyway).+)*)", printed)
     assert match, printed
     return match[1]
 

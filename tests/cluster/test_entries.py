@@ -6,7 +6,8 @@ import ipaddress
 import json
 import re
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pytest
@@ -16,7 +17,8 @@ from mesosctl.lab import ImageKind
 from tests.cluster import sites
 from tests.cluster.sites import ROOT, NamedSite
 from tests.conftest import temporary_lab
-from tests.waiting import eventually
+from tests.ports import free_port
+from tests.waiting import eventually, wait_for_port
 
 pytestmark = pytest.mark.slow
 
@@ -160,3 +162,38 @@ def test_members_change_their_spelling_and_their_address(site: NamedSite) -> Non
     site.type(f"mesosctl hosts trust --yes && mesosctl bootstrap --yes --limit {network}.99")
     assert agent_id(site, "h3") != former_id
     site.type("mesosctl bootstrap --yes && mesosctl verify")
+
+
+@contextmanager
+def forwarding(targets: Mapping[int, str]) -> Iterator[None]:
+    """Ports of loopback lead to the sshd at these addresses."""
+    with ExitStack() as stack:
+        for port, address in targets.items():
+            listening = f"TCP-LISTEN:{port},bind=127.0.0.1,reuseaddr,fork"
+            process = stack.enter_context(subprocess.Popen(["socat", listening, f"TCP:{address}:22"]))
+            stack.callback(process.terminate)
+            wait_for_port(port, "127.0.0.1", process)
+        yield
+
+
+def test_hosts_at_forwarded_ports_are_told_apart_by_their_machines(site: NamedSite) -> None:
+    master, agent, spare = (host.address for host in site.lab.hosts)
+    first, second, third, mistyped = (free_port() for _ in range(4))
+    site.write("inventory.yaml", f"masters: [m1=127.0.0.1:{first}]\nslaves: [a1=127.0.0.1:{second}]\n")
+
+    with forwarding({first: master, second: agent, third: spare}):
+        assert f"a1  {agent}" in site.type("mesosctl hosts trust --yes && mesosctl bootstrap --yes")
+        site.type("mesosctl start-cluster")
+        run(site, SLEEPER)
+
+        rewrite(site, "masters: [", f"masters: [127.0.0.1:{mistyped}, ")
+        assert "[server-unreached]" in site.type("mesosctl bootstrap --yes", ExitCode.REFUSED)
+        rewrite(site, f"127.0.0.1:{mistyped}, ", "")
+
+        site.type(f"mesosctl replace a1 a2=127.0.0.1:{third} --yes && mesosctl verify")
+        assert (len(sleepers(site, "h2")), len(sleepers(site, "h3"))) == (0, 1)
+
+    with forwarding({first: spare, third: master}):
+        site.type("mesosctl hosts trust --yes --replace m1,a2")
+        assert "[other-member]" in site.type("mesosctl remove a2 --yes", ExitCode.REFUSED)
+    sites.sh(site.lab, "h1", "systemctl is-active zookeeper mesos-master")
