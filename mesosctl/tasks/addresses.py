@@ -76,6 +76,9 @@ class Site:
     def choices(self, host: Host) -> list[str]:
         """The addresses of a surveyed host that the others may reach, the one at which we logged in first."""
         network = self._facts[host.name].network
+        if not network.interfaces:  # it lacks the program `ip`
+            return [ip for ip in (network.login_address,) if ip and not is_loopback(ip)]
+
         interfaces = self._usable[host.name]
         on_shared_network = [interface for interface in interfaces if self._has_peer(host, interface)]
 

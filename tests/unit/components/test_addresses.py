@@ -164,6 +164,11 @@ def test_a_name_that_leads_to_a_lost_address_is_refused(listing):
     assert refusal.hosts == ("a.corp",)
 
 
+def test_a_host_that_cannot_list_its_addresses_gets_the_one_of_our_login(listing):
+    bare = replace(assumed("debian"), network=network.NetworkFacts(login_address=AGENT))
+    assert addresses(surveyed(listing(MASTER, "prod-a"), host(MASTER), bare)[0]) == [MASTER, AGENT]
+
+
 def test_a_network_that_no_other_host_is_on_is_no_choice(listing):
     cluster, _ = surveyed(listing(MASTER, "prod-a"), host(MASTER), host("192.168.7.2", AGENT))
     assert addresses(cluster) == [MASTER, AGENT]
