@@ -121,3 +121,14 @@ def assert_pages_show_apps(marathon: str, master: str, password: str) -> None:
                 page.goto(url)
                 expect(page.get_by_text("hello").first).to_be_visible()
             assert page.url.startswith(url)
+
+
+def test_root_installs_a_single_host_as_localhost(tmp_path: Path) -> None:
+    with temporary_lab("alone", 1, ImageKind.BAKED) as made, sites.on_first_master(made, tmp_path) as site:
+        site.write("inventory.yaml", "masters: [localhost]\nslaves: [localhost]\n")
+        site.type("mesosctl hosts trust --yes && mesosctl bootstrap --yes && mesosctl start-cluster")
+
+        site.write("hello.json", json.dumps(HELLO))
+        assert "1 of 1 running" in site.type("mesosctl app apply hello.json")
+        assert " 0 failed" in site.type("mesosctl verify")
+        site.type("mesosctl plan")
