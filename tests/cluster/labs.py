@@ -9,9 +9,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from mesosctl import lab
+from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind, Lab
 from tests import bystanders
-from tests.cluster.conftest import Cluster
+from tests.cluster.conftest import Cluster, with_status
 from tests.conftest import LabFactory
 
 
@@ -58,6 +59,13 @@ def released(cluster: Cluster, revision: str, folder: Path) -> Cluster:
     archive = subprocess.check_output(["git", "archive", revision, "mesosctl"], cwd=Path(__file__).parents[2])
     subprocess.run(["tar", "-x", "-C", code], input=archive, check=True)
     return replace(cluster, code=code)
+
+
+def assert_finds_its_own_state(previous: Cluster) -> None:
+    """A rollback restores everything but the block with which earlier releases hid root's own SSH keys."""
+    plan = previous.report("plan", expect=ExitCode.CHANGES_PENDING)
+    pending = {change.partition(" ")[2] for change in with_status(plan, "pending")}
+    assert pending == {"block nodes in /root/.ssh/config"}
 
 
 def leftovers(cluster: Cluster, host: str) -> list[str]:

@@ -82,8 +82,7 @@ def test_a_host_behind_an_intercepting_proxy(host: Cluster, site: proxies.Site) 
 
     (site.folder / "InRelease").unlink()
     declare(host, password="env:WRONG")
-    failed = host.mesosctl("bootstrap", "--yes", expect=ExitCode.FAILED)
-    assert "the proxy refused the login" in failed.stdout
+    assert "[proxy-login]" in host.mesosctl("bootstrap", "--yes", expect=ExitCode.REFUSED).stderr
     declare(host, password="env:RIGHT")
     assert "h1 packages socat" in host.changed("bootstrap", "--yes")
     host.mesosctl("start-cluster")

@@ -13,7 +13,7 @@ import pytest
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from tests.cluster.accounts import Account, new_account
-from tests.cluster.labs import initialize, released
+from tests.cluster.labs import assert_finds_its_own_state, initialize, released
 
 pytestmark = pytest.mark.slow
 WITHOUT_RECORD = "6d2a280a"
@@ -59,7 +59,7 @@ def test_a_job_with_an_empty_home_needs_one_host_key(anna):
 
 def test_what_the_earlier_release_changes_after_a_rollback_is_merged(anna, earlier):
     anna.mesosctl("rollback", "--yes")
-    earlier.mesosctl("plan")
+    assert_finds_its_own_state(earlier)
     add_h3(earlier, "agent")
     earlier.mesosctl("hosts", "trust", "--yes")
     earlier.edit(lambda document: document["hosts"].pop("h2"))

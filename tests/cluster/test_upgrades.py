@@ -17,8 +17,8 @@ from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
 from mesosctl.lab import ImageKind
 from mesosctl.model.state import ClusterState
-from tests.cluster.conftest import Cluster, with_status
-from tests.cluster.labs import initialize, released
+from tests.cluster.conftest import Cluster
+from tests.cluster.labs import assert_finds_its_own_state, initialize, released
 from tests.cluster.workload import DATABASE, VOLUMES, WEB, Workload
 from tests.waiting import eventually
 
@@ -55,12 +55,6 @@ def agent_flags(cluster, **flags):
 
 def installed(cluster):
     return [cluster.sh(host, INSTALLED) for host in ("h1", "h2")]
-
-
-def assert_finds_its_own_state(previous):
-    """A rollback restores everything but the block with which 0.5.0 hid root's own SSH keys."""
-    plan = previous.report("plan", expect=ExitCode.CHANGES_PENDING)
-    assert with_status(plan, "pending") == ["h1 block nodes in /root/.ssh/config"]
 
 
 def interrupt(cluster, *arguments, after):

@@ -16,7 +16,7 @@ from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from tests.cluster import intruder
 from tests.cluster.conftest import Cluster
-from tests.cluster.labs import initialize, released
+from tests.cluster.labs import assert_finds_its_own_state, initialize, released
 from tests.cluster.workload import VOLUMES, Workload
 from tests.waiting import eventually
 
@@ -121,7 +121,7 @@ def test_bootstrap_gives_each_agent_its_own_credential_and_a_rollback_undoes_it(
     with under_load(cluster, workload):
         cluster.mesosctl("rollback", "--yes")
     assert intruder.credential_of(cluster, "h4") == shared
-    previous.mesosctl("plan")
+    assert_finds_its_own_state(previous)
     previous.mesosctl("bootstrap", "--yes")  # it rewrites secrets.json
 
 
