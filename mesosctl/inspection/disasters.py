@@ -84,7 +84,7 @@ def lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | None:
 def lost_with_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | None:
     """All servers are as new, although agents have worked for the cluster: the servers were reinstalled.
 
-    That is no reason to refuse `bootstrap`, which has to install them before anything can be restored.
+    `bootstrap` is not refused, because it has to install them before anything can be restored.
     """
     servers = tuple(host.name for host in cluster.with_role(Role.ZOOKEEPER))
     if not servers or not facts.keys() >= set(servers) or serving(cluster, facts):

@@ -91,7 +91,7 @@ def _identity(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
 
 
 def _under_former_name(cluster: Cluster, host: Host, change: Reconfiguration, obstacle: str) -> Problem:
-    """Draining is no way out: the inventory no longer has the agent that the masters know."""
+    """The operator cannot drain it, because the inventory no longer has the agent that the masters know."""
     line = line_for(cluster, host, change.former_name)
     fix = "keep that name for one run, and it keeps its id and its volumes. No task survives a new address"
     return Problem(IDENTITY, (host.name,), f"{change.reason}, and {obstacle}", f"{fix}. Write: {line}")
