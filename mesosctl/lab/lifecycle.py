@@ -34,6 +34,15 @@ FIRST_ADDRESS = 11
 """Last part of h1's address. Lower addresses are left to the engine and to tests."""
 NETWORKS = ipaddress.IPv4Network("172.30.0.0/16")
 """Each lab gets a free /24 of it."""
+INSTALLERS_HOSTS_FILE = """\
+127.0.0.1\tlocalhost
+127.0.1.1\t{name}
+
+::1\tlocalhost ip6-localhost ip6-loopback
+ff02::1\tip6-allnodes
+ff02::2\tip6-allrouters
+"""
+"""/etc/hosts as the installers of Debian and Ubuntu leave it."""
 
 
 def labs() -> list[Lab]:
@@ -131,6 +140,7 @@ def _create(docker: DockerEngine, name: str, count: int, kind: ImageKind, progre
     each(hosts, lambda host: _run_host(docker, name, host, labels, tag, public_key))
     progress("waiting for ssh")
     each(hosts, lambda host: wait_for_ssh(docker, host))
+    each(hosts, lambda host: _write_hosts_file(docker, host))
     host_keys = {}
     for host in hosts:
         read = ["sh", "-c", "cut -d ' ' -f 1,2 /etc/ssh/ssh_host_*_key.pub"]
@@ -174,6 +184,13 @@ def _run_host(
         f"--env=LAB_RESOLV_CONF={resolv_conf()}",
         tag,
     )
+
+
+def _write_hosts_file(docker: DockerEngine, host: LabHost) -> None:
+    """Docker resolves a host's name to its address in the network, which hides mistakes that show on real machines."""
+    content = INSTALLERS_HOSTS_FILE.format(name=host.name)
+    script = "cat >/etc/hosts && chmod 0644 /etc/hosts"
+    docker.run("exec", "--interactive", host.container, "sh", "-c", script, stdin=content.encode())
 
 
 def _existing(lab: Lab, count: int, kind: ImageKind, release: Release) -> Lab:

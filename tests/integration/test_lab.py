@@ -150,6 +150,13 @@ def test_names_come_from_the_hosts_file_only(three: Lab) -> None:
     assert three.exec("h1", ["getent", "hosts", "h2"]).returncode != 0
 
 
+def test_own_name_leads_to_loopback_as_after_an_installation(whole: Lab) -> None:
+    assert sh(whole, "h2", "getent hosts h2").split() == ["127.0.1.1", "h2"]
+    whole.stop("h2")
+    whole.start("h2")
+    assert sh(whole, "h2", "getent hosts h2").split() == ["127.0.1.1", "h2"]
+
+
 def test_packages_can_be_installed(three: Lab) -> None:
     sh(three, "h3", "apt-get update && apt-get install --yes --no-install-recommends tree && tree --version")
 
