@@ -124,8 +124,21 @@ LIMITS = Section(
 
 TASKS = Section(
     model.TaskLimits,
-    "Keeps tasks from exhausting the memory and disks of the bundled agents.",
+    "Keeps tasks from exhausting the processors, memory and disks of the bundled agents.",
     Key("enforce_mem", BOOLEAN, "Kill a task that uses more than its `mem`, as Docker always does.", example="true"),
+    Key(
+        "enforce_cpus",
+        BOOLEAN,
+        "Share busy processors among commands and containers in proportion to `cpus`, and hold both to "
+        "`resourceLimits.cpus`.",
+        example="true",
+    ),
+    Key(
+        "limit_swap",
+        BOOLEAN,
+        "Let a task whose memory is limited use at most as much swap again, as Docker always does.",
+        example="true",
+    ),
     Key("log_size", KINDS["size"], "Rotate each log of a task at this size. 0B: never.", example="10MB"),
     Key("log_files", Integer(1, 1000), "Number of files to keep per log, including the current one."),
     Key(

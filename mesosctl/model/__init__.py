@@ -335,6 +335,8 @@ class TaskLimits:
     """What the bundled agents do so that tasks cannot exhaust a host. The defaults limit nothing."""
 
     enforce_mem: bool | None = None
+    enforce_cpus: bool | None = None
+    limit_swap: bool | None = None
     log_size: str | None = None
     """A size of Mesos."""
     log_files: int = 5

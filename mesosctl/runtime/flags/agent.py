@@ -79,6 +79,9 @@ class AgentFlags(MesosFlags):
     docker_remove_delay: float = flag(DURATION, "6hrs", "How long exited Docker containers are kept.")
     docker_socket: str = flag(PATH, "/var/run/docker.sock", "The socket of the Docker engine.")
     domain: DomainInfo | None = optional(DOMAIN, "Region and zone of this agent, as JSON.")
+    enforce_container_cpus: bool | None = optional(
+        SWITCH, "Weigh new commands and Docker containers by their cpus in one cgroup, and hold both to their limits."
+    )
     enforce_container_mem: bool | None = optional(
         SWITCH, "Add the isolator cgroups/mem if it works on this host, and start with a warning if not."
     )
@@ -122,6 +125,9 @@ class AgentFlags(MesosFlags):
     isolation: str = flag(TEXT, "posix/cpu,posix/mem", "Isolators of the mesos containerizer, separated by commas.")
     jwt_secret_key: str | None = optional(
         PATH, "File with the key that signs executors' tokens. With it, each executor gets a token to log in with."
+    )
+    limit_container_swap: bool | None = optional(
+        SWITCH, "Let a new container with a memory limit use at most as much swap again, as Docker does."
     )
     master: str = required(ZOOKEEPER, "The master: host:port, or zk://user:password@host:port,host:port/path.")
     max_completed_executors_per_framework: int = flag(

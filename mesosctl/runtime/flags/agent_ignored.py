@@ -52,7 +52,7 @@ IGNORED_FLAGS = {
     **unsupported(_XFS, "xfs_kill_containers", "xfs_project_range", "xfs_quota_headroom"),
     **unsupported("an agent always has all of its capabilities", "agent_features"),
     **unsupported("the agent stays in the control groups of its service", "agent_subsystems"),
-    **unsupported("swap is not limited", cgroups_limit_swap="false"),
+    **unsupported("`tasks.limit_swap` limits swap instead", cgroups_limit_swap="false"),
     **unsupported("containers use the name servers of the host or of the Docker engine", "default_container_dns"),
     **unsupported("a task without a container runs on the host as it is", "default_container_info"),
     **unsupported("resources without a role are unreserved; write the role in `resources`", default_role="*"),

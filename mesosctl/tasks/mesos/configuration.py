@@ -293,6 +293,8 @@ def _task_limits(limits: TaskLimits) -> dict[str, str]:
     """Flags of the bundled agent; "" for those that are not set."""
     return {
         "enforce_container_mem": "true" if limits.enforce_mem else "",
+        "enforce_container_cpus": "true" if limits.enforce_cpus else "",
+        "limit_container_swap": "true" if limits.limit_swap else "",
         "task_log_size": limits.log_size or "",
         "task_log_files": str(limits.log_files) if limits.log_size else "",
         "image_retention": limits.image_retention or "",
