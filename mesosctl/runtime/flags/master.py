@@ -129,6 +129,11 @@ class MasterFlags(MesosFlags):
     )
     offer_timeout: float | None = optional(DURATION, "How long a framework may hold an offer. Default: no limit.")
     port: int = flag(INTEGER, "5050", "Port to listen on.")
+    quick_agent_detection: bool | None = optional(
+        SWITCH,
+        "Mark an agent unreachable within seconds if its host is silent. Timers for agents that are set take "
+        "precedence.",
+    )
     quorum: int | None = optional(
         INTEGER,
         "Accepted for compatibility with Apache Mesos. Elected masters keep their registry in ZooKeeper, which has "

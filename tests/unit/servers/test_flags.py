@@ -183,7 +183,11 @@ def test_names_are_those_of_mesos(flags: type[Flags], program: str) -> None:
         "browser_hosts",
         "logins",
         "owner_only",
-        *(["limits", "zk_logins", "zk_protect_root"] if program == "master" else ["volume_retention"]),
+        *(
+            ["limits", "quick_agent_detection", "zk_logins", "zk_protect_root"]
+            if program == "master"
+            else ["volume_retention"]
+        ),
     }
     if program == "agent":
         own |= {"enforce_container_mem", "group_users", "image_retention", "task_log_files", "task_log_size"}
