@@ -32,9 +32,10 @@ from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service, is_shared
 from mesosctl.security import vault
 from mesosctl.settings.mask import Mask
-from mesosctl.tasks import open_cluster, safety_checks
+from mesosctl.tasks import safety_checks
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.components import removing_lost_roles
+from mesosctl.tasks.firewall import open_cluster
 from mesosctl.tasks.identity import SERVERS
 from mesosctl.tasks.proxy import tools as proxy
 from mesosctl.tasks.record import cache, revision

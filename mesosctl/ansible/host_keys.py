@@ -15,7 +15,7 @@ from mesosctl.engine.scripts import TELL
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.program import assemble
-from mesosctl.tasks.ssh_client import KNOWN_HOSTS
+from mesosctl.tasks.ssh.client import KNOWN_HOSTS
 
 PREFERRED = ("ssh-ed25519", "ecdsa-sha2-nistp256", "ecdsa-sha2-nistp384", "ecdsa-sha2-nistp521", "ssh-rsa")
 """The order in which mesosctl asks for keys, so that `hosts trust` later stores the same one."""

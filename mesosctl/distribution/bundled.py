@@ -34,7 +34,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster
 from mesosctl.model.distribution import Bundle, Platform
 from mesosctl.support.atomic_files import write_atomically
-from mesosctl.tasks import runtime_programs
+from mesosctl.tasks.common import runtime_programs
 from mesosctl.tasks.mesos.python import platform_of, runs_bundled
 
 FORMAT = "3"

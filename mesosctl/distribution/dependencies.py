@@ -28,7 +28,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster
 from mesosctl.model.distribution import Platform
 from mesosctl.settings.mask import Mask
-from mesosctl.tasks import proxy_url
+from mesosctl.tasks.common import proxy_url
 
 DIRECT = ("aiohttp", "cronsim", "cryptography", "kazoo", "msgspec", "protobuf", "regex", "tzdata")
 """Packages that the runtime imports."""

@@ -24,8 +24,8 @@ from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import MesosTarball, Tarball
 from mesosctl.shared import download_tls
 from mesosctl.support.atomic_files import replacing
-from mesosctl.tasks import no_proxy
-from mesosctl.tasks.proxy_url import with_login
+from mesosctl.tasks.common import no_proxy
+from mesosctl.tasks.common.proxy_url import with_login
 from mesosctl.tasks.zookeeper.package import HOME, PINNED_VERSION, archive_file, release
 
 TIMEOUT = 60

@@ -1,4 +1,4 @@
-"""Finds out what is in the places that a run would take (`mesosctl.tasks.claims`) and that are not ours by record.
+"""Finds out what is in the places that a run would take (`safety_checks.claims`) and that are not ours by record.
 
 A host where all of them are on record is not asked. `mesosctl.tasks.safety_checks.ownership` refuses what is found.
 """
@@ -20,8 +20,8 @@ from mesosctl.facts.ownership import ForeignDirectory, ForeignFile, ForeignListe
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.program import entry_words, without_comments
 from mesosctl.resources.types import Directory
-from mesosctl.tasks import claims as places
-from mesosctl.tasks.claims import Claims
+from mesosctl.tasks.safety_checks import claims as places
+from mesosctl.tasks.safety_checks.claims import Claims
 
 
 class PortHolder(NamedTuple):

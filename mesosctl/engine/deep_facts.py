@@ -7,10 +7,11 @@ from mesosctl.facts import assumed, root_login
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import File
 from mesosctl.support.addresses import is_address
-from mesosctl.tasks import certificate_expiry, components, ports, proxy_url
-from mesosctl.tasks.balancers import acme_packages
-from mesosctl.tasks.common import is_named_after_foreign_address
+from mesosctl.tasks import components, ports
+from mesosctl.tasks.common import is_named_after_foreign_address, proxy_url
 from mesosctl.tasks.mesos import interpreter
+from mesosctl.tasks.monitoring import certificate_expiry
+from mesosctl.tasks.packages.balancers import acme_packages
 from mesosctl.tasks.proxy import tools as proxy
 from mesosctl.templates.filters import sh
 

@@ -41,13 +41,14 @@ from mesosctl.facts.extras import Extra, without
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.program import Lock, assemble, unindented, without_comments
 from mesosctl.resources.reader import Awaited, unheard
-from mesosctl.tasks import certificate_expiry, ports
+from mesosctl.tasks import ports
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.firewall import rules as firewall_rules
 from mesosctl.tasks.mesos.configuration import configuration_directory
 from mesosctl.tasks.mesos.python import runs_mesos
 from mesosctl.tasks.mesos.service import LAUNCHER
-from mesosctl.tasks.tools import PROGRAMS
+from mesosctl.tasks.monitoring import certificate_expiry
+from mesosctl.tasks.packages.tools import PROGRAMS
 
 TOPICS = {
     "docker": docker,

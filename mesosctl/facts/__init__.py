@@ -92,7 +92,7 @@ class Facts:
     offered_python: str = ""
     """The package of Python that the run's bundle contains, if the system has several."""
     missing_programs: frozenset[str] = frozenset()
-    """Those of `tasks.tools.PROGRAMS` that are not installed."""
+    """Those of `tasks.packages.tools.PROGRAMS` that are not installed."""
     needrestart: bool = False
     """needrestart is installed, which restarts services after their libraries were upgraded."""
     hardening: frozenset[str] = frozenset()

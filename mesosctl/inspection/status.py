@@ -23,7 +23,7 @@ from mesosctl.problems.documents import as_cause, as_failure
 from mesosctl.resources.program import unindented, without_comments
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.support.polling import wait_until
-from mesosctl.tasks import certificate_expiry, components
+from mesosctl.tasks import components
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.marathon.component import Marathons
 from mesosctl.tasks.marathon.service import READY_TIMEOUT
@@ -32,6 +32,7 @@ from mesosctl.tasks.mesos.agent import AgentState
 from mesosctl.tasks.mesos.master import MasterState
 from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.mesos.releases import FORMER_LINK
+from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.status import Health, HostStatus, ServiceState
 
 FULL_KIB = 16 * 1024

@@ -2,7 +2,7 @@
 
 The inventory has whatever the operator would type after `ssh`: a name, an alias, `localhost`, a public address. That is
 the host's *entry*. The control machine connects to it, and the record knows the host by it. Services need an address
-that the other hosts reach, which `mesosctl.tasks.addresses` finds in the survey.
+that the other hosts reach, which `mesosctl.tasks.network.addresses` finds in the survey.
 """
 
 from __future__ import annotations

@@ -12,7 +12,7 @@ from mesosctl.operations.context import Context
 from mesosctl.operations.refusals import refuse
 from mesosctl.problems import Problem
 from mesosctl.support.text import host_list
-from mesosctl.tasks.proxy_url import login
+from mesosctl.tasks.common.proxy_url import login
 
 REFUSED_LOGIN, UNREACHABLE = "proxy-login", "proxy-unreachable"
 

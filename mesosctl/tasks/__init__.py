@@ -2,6 +2,14 @@
 
 A component is a module with a pure function `resources(cluster, host, facts)`, which returns the desired state of a
 host and contacts none. A stage is finished on all its hosts before the next begins.
+
+    the guide's chapters     proxy/, docker/, selinux.py, ssh/, mesos/, marathon/, zookeeper/
+    further services         ingress/, names/, monitoring/
+    further host settings    firewall/, network/, packages/, system/
+    protection of data       safety_checks/, record/, identity.py, earlier_releases/
+
+The rest describes components (`component.py`, `components.py`, `ports.py`, `status.py`, `sections/`), completes the
+inventory for them (`settle.py`), or is shared by them (`common/`).
 """
 
 from __future__ import annotations
@@ -90,11 +98,16 @@ def stage(name: str) -> Stage:
 
 
 MODULES = {
-    "docker_repository": "docker.repository",
+    "balancers": "packages.balancers",
     "docker": "docker.engine",
+    "docker_repository": "docker.repository",
     "firewall": "firewall.opening",
     "firewall_cleanup": "firewall.closing",
+    "hosts_file": "network.hosts_file",
     "ingress_service": "ingress.service",
+    "java": "system.java",
+    "limits": "system.limits",
+    "lost_hosts": "network.lost_hosts",
     "marathon": "marathon.configuration",
     "marathon_service": "marathon.service",
     "mesos": "mesos.configuration",
@@ -103,8 +116,13 @@ MODULES = {
     "mesos_package": "mesos.package",
     "mesos_releases": "mesos.releases",
     "mesos_service": "mesos.service",
+    "monitoring_service": "monitoring.service",
     "names_service": "names.service",
+    "needrestart": "system.needrestart",
     "proxy": "proxy.tools",
+    "socat": "proxy.socat",
+    "ssh_keys": "ssh.keys",
+    "tools": "packages.tools",
     "zookeeper": "zookeeper.configuration",
     "zookeeper_package": "zookeeper.package",
     "zookeeper_service": "zookeeper.service",

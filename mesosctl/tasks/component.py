@@ -3,7 +3,7 @@
 Commands loop over `mesosctl.tasks.components.COMPONENTS` and name none of them. A new component is a module with a
 `Component`, its templates and its acceptance checks; `tests/unit/components/test_components.py` says what is missing.
 Its ports are in `mesosctl.tasks.ports` and its keys in `mesosctl.tasks.sections`, so that an inventory is validated
-without importing any component. A program of the bundled runtime is declared in `mesosctl.tasks.runtime_programs`.
+without importing any component. A program of the bundled runtime is declared in `common/runtime_programs.py`.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Resource
 from mesosctl.support.frozen import frozen
-from mesosctl.tasks.runtime_programs import RuntimeProgram
+from mesosctl.tasks.common.runtime_programs import RuntimeProgram
 from mesosctl.tasks.status import Probe
 
 

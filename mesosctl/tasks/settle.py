@@ -11,9 +11,9 @@ from dataclasses import replace
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Names, Role, learned
 from mesosctl.model.origins import Unsupported
-from mesosctl.tasks.addresses import placed
 from mesosctl.tasks.ingress.service import can_run_haproxy
 from mesosctl.tasks.names import service as names
+from mesosctl.tasks.network.addresses import placed
 from mesosctl.tasks.zookeeper import ids
 
 _OLD_SYSTEM = "that needs systemd and HAProxy 2.4 (Debian 12, Ubuntu 22.04, RHEL 9 or later)"

@@ -17,7 +17,7 @@ from mesosctl.clients import endpoints
 from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.model.vault import METRICS
-from mesosctl.tasks.local_http import TLS_CLIENT
+from mesosctl.tasks.common.local_http import TLS_CLIENT
 from mesosctl.transport import TransportError
 from mesosctl.transport.http import HttpAnswer, Login
 

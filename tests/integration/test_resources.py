@@ -42,7 +42,7 @@ from mesosctl.resources.types import (
     ServiceRemoved,
     SettingLine,
 )
-from mesosctl.tasks import former_version
+from mesosctl.tasks.common import former_version
 
 REVERT = Mode(write=True, revert=True)
 NONCE = "f00dcafe"

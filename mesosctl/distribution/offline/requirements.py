@@ -14,11 +14,11 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import MesosPackages
 from mesosctl.resources.types import Packages, Resource
-from mesosctl.tasks import tools
 from mesosctl.tasks.common import TIME_SERVICES
 from mesosctl.tasks.docker import repository as docker
 from mesosctl.tasks.mesos import clusterd
 from mesosctl.tasks.mesos.python import RHEL_PACKAGES
+from mesosctl.tasks.packages import tools
 
 RHEL = ("almalinux:9", "centos:9", "ol:9", "rhel:9", "rocky:9")
 """Release 8 would need the metadata of modules, and release 10 a package for the kernel of each host."""

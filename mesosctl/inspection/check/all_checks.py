@@ -30,8 +30,8 @@ from mesosctl.model.distribution import Capability
 from mesosctl.model.report import HostFailure
 from mesosctl.problems import Problem, Severity
 from mesosctl.support.text import duration, either
-from mesosctl.tasks import certificate_expiry
 from mesosctl.tasks.components import open_ports
+from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.settle import settled
 
 OWN_CLOCK_SECONDS = 60

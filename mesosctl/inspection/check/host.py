@@ -11,12 +11,14 @@ from mesosctl.inspection.check import HostView
 from mesosctl.model import Role
 from mesosctl.model.distribution import Capability
 from mesosctl.problems import Problem
-from mesosctl.tasks import components, java, selinux, tools
+from mesosctl.tasks import components, selinux
 from mesosctl.tasks.docker import engine as docker
 from mesosctl.tasks.docker import registries
 from mesosctl.tasks.docker import repository as docker_repository
 from mesosctl.tasks.mesos import clusterd, interpreter
 from mesosctl.tasks.mesos.python import advice, python_of, runs_bundled
+from mesosctl.tasks.packages import tools
+from mesosctl.tasks.system import java
 
 SYSTEM_MB = 256
 """Memory that the system itself needs."""

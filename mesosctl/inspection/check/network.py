@@ -11,8 +11,8 @@ from mesosctl.problems import Problem
 from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.tasks.docker import engine as docker
 from mesosctl.tasks.firewall import rules
-from mesosctl.tasks.hosts_file import has_line
 from mesosctl.tasks.names import service as names_service
+from mesosctl.tasks.network.hosts_file import has_line
 from mesosctl.tasks.ports import Port, calls, listening, port_advice
 
 CLOUD_INIT = "set `manage_etc_hosts: false` in cloud-init's configuration and user data"

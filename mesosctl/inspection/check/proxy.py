@@ -11,7 +11,7 @@ from mesosctl.inspection.check import HostView
 from mesosctl.inspection.proxy import proxy_overrides, proxy_trial
 from mesosctl.model import Cluster
 from mesosctl.problems import Problem, Severity
-from mesosctl.tasks import no_proxy
+from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.proxy import tools
 
 

@@ -9,11 +9,13 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, SelinuxMode
 from mesosctl.problems import Problem, Severity
 from mesosctl.resources.types import Packages, Resource, Service
-from mesosctl.tasks import Stage, hosts_file, selinux, tools
+from mesosctl.tasks import Stage, selinux
 from mesosctl.tasks.common import TIME_SERVICES
+from mesosctl.tasks.common.proxy_url import environment
 from mesosctl.tasks.mesos.python import python_of
+from mesosctl.tasks.network import hosts_file
+from mesosctl.tasks.packages import tools
 from mesosctl.tasks.proxy import ca
-from mesosctl.tasks.proxy_url import environment
 
 STAGE = Stage("repair", "Repairs by check --fix", ())
 

@@ -20,8 +20,8 @@ from mesosctl.engine.scripts import script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyOverride
 from mesosctl.model import Cluster, Host, Proxy, Role
+from mesosctl.tasks.common.proxy_url import server, with_login
 from mesosctl.tasks.proxy import agent, maven, tools
-from mesosctl.tasks.proxy_url import server, with_login
 
 VARIABLE = re.compile(r"""(?:^|[\s"'=])(https?|ftp)_proxy ?= ?["']?([^\s"';]*)""", re.IGNORECASE)
 APT = re.compile(r'^Acquire::(https?|ftp)::Proxy "(.+)";$', re.IGNORECASE | re.MULTILINE)

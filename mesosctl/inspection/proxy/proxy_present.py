@@ -7,7 +7,7 @@ import re
 from urllib.parse import unquote, urlsplit
 
 from mesosctl.model import Cluster, Proxy, ProxyUrl, Secret
-from mesosctl.tasks import no_proxy
+from mesosctl.tasks.common import no_proxy
 from mesosctl.templates.filters import sh
 
 _SETTING = re.compile(r"""\b(https?|ftp)(?:_proxy|::Proxy)[=:"' ]+(https?://[^\s"']+)""", re.IGNORECASE)

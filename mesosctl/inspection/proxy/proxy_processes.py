@@ -17,7 +17,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.support.text import plural, printable, some
-from mesosctl.tasks import no_proxy, proxy_url
+from mesosctl.tasks.common import no_proxy, proxy_url
 from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.proxy import agent
 

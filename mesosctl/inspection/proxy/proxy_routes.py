@@ -21,7 +21,7 @@ from mesosctl.inspection.proxy import go_proxy
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.support.addresses import is_address
 from mesosctl.support.text import bracketed
-from mesosctl.tasks import no_proxy
+from mesosctl.tasks.common import no_proxy
 
 EXTERNAL = ("http://example.com/", "https://example.com/")
 """External addresses; nothing is sent there."""
@@ -212,7 +212,7 @@ def declared_way(cluster: Cluster, host: Host, tool: str, address: str) -> Way |
 
 
 def _excuse(cluster: Cluster, tool: str, address: str) -> str:
-    """Why a tool does not know that this address is reached directly, "" if it knows (see tasks.no_proxy)."""
+    """Why a tool does not know that this address is reached directly, "" if it knows (see `no_proxy`)."""
     host = urlsplit(address).hostname or ""
     if tool == "dnf":
         return "this tool supports no exceptions"

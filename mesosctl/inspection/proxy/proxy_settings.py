@@ -18,7 +18,7 @@ from mesosctl.facts import proxy as proxy_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.proxy.proxy_processes import AgentProxy
 from mesosctl.model import Cluster, Host, ProxyUrl, Role
-from mesosctl.tasks import no_proxy, proxy_url
+from mesosctl.tasks.common import no_proxy, proxy_url
 from mesosctl.tasks.proxy import docker_nodes, maven
 from mesosctl.tasks.proxy import tools as proxy
 

@@ -16,7 +16,7 @@ from mesosctl.engine.scripts import script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyTrial, TrialResult
 from mesosctl.model import Host, Proxy, ProxyUrl
-from mesosctl.tasks.proxy_url import login
+from mesosctl.tasks.common.proxy_url import login
 
 TARGET = "mesosctl.invalid"
 SECONDS = 15

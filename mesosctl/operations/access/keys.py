@@ -18,7 +18,7 @@ from mesosctl.operations.parts import key_files
 from mesosctl.operations.preconditions import all_hosts_selected
 from mesosctl.resources.program import APPLY
 from mesosctl.support.text import host_list, plural
-from mesosctl.tasks.ssh_keys import key_of
+from mesosctl.tasks.ssh.keys import key_of
 
 ACCESS = tasks.stage("access")
 STEPS = [Step(ACCESS, partial(tasks.resources_of, ACCESS))]

@@ -36,7 +36,7 @@ from mesosctl.operations.backup.contents import BackupFile, Contents, Data
 from mesosctl.operations.backup.revisions import Revision
 from mesosctl.security import users, vault, vault_merge
 from mesosctl.support.text import plural, some
-from mesosctl.tasks.ssh_keys import key_of
+from mesosctl.tasks.ssh.keys import key_of
 
 MAX_FILE = 1024 * 1024
 """Bytes of a file that the inventory names: secrets, keys and certificates are smaller."""

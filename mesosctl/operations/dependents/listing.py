@@ -16,7 +16,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.context import Context
-from mesosctl.tasks.local_http import document_in, packed
+from mesosctl.tasks.common.local_http import document_in, packed
 from mesosctl.tasks.marathon import service
 from mesosctl.tasks.marathon.configuration import NAME as MARATHON
 from mesosctl.transport import TransportError

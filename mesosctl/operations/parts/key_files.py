@@ -1,6 +1,6 @@
 """The cluster's key files: the operator's key, with which the control machine logs in, and the nodes' key.
 
-This module handles files only; `mesosctl.tasks.ssh_keys` puts the public halves on the hosts.
+This module handles files only; `mesosctl.tasks.ssh.keys` puts the public halves on the hosts.
 
 First contact (`keys push`): `ensure`, then apply `ssh_keys` with the keys it returns (`replace(cluster, keys=…)`).
 Login uses whatever works without the new key, e.g. a password.
@@ -39,7 +39,7 @@ from mesosctl.model import Cluster, Keys, Secret
 from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.state import ClusterState, lines_of
 from mesosctl.tasks.identity import servers
-from mesosctl.tasks.ssh_keys import key_of
+from mesosctl.tasks.ssh.keys import key_of
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.serialization.ssh import SSHPrivateKeyTypes

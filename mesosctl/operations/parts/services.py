@@ -13,9 +13,9 @@ from mesosctl.model import Cluster, Host
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import Command, File, Resource, Service
 from mesosctl.tasks import Effect
-from mesosctl.tasks.claims import unit_paths
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
+from mesosctl.tasks.safety_checks.claims import unit_paths
 from mesosctl.templates.filters import sh
 
 

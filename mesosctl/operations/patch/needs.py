@@ -16,7 +16,7 @@ from mesosctl.operations.upgrade import package_versions
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Updates
 from mesosctl.support.text import some
-from mesosctl.tasks.proxy_url import environment
+from mesosctl.tasks.common.proxy_url import environment
 from mesosctl.templates.filters import sh
 
 REQUESTED = "/run/mesosctl-reboot-requested"

@@ -37,7 +37,8 @@ from mesosctl.operations.storage import volume_moves
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Command, Resource, Service
 from mesosctl.support.text import host_list
-from mesosctl.tasks import components, lost_hosts
+from mesosctl.tasks import components
+from mesosctl.tasks.network import lost_hosts
 from mesosctl.tasks.status import majority
 from mesosctl.tasks.zookeeper import service as zookeeper_service
 from mesosctl.tasks.zookeeper.members import server_data

@@ -22,9 +22,9 @@ from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.problems import Problem
 from mesosctl.resources.program import APPLY, Mode
 from mesosctl.support.text import host_list
-from mesosctl.tasks import open_cluster
 from mesosctl.tasks.common import agent_hostname
-from mesosctl.tasks.hosts_file import has_line
+from mesosctl.tasks.firewall import open_cluster
+from mesosctl.tasks.network.hosts_file import has_line
 from mesosctl.tasks.safety_checks import authority, state_folder
 
 

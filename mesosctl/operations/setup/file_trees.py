@@ -13,7 +13,7 @@ from pathlib import Path
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.facts import assumed
 from mesosctl.model import Cluster
-from mesosctl.tasks import rendered
+from mesosctl.operations.setup import rendered
 
 COPIES = 100_000_000
 """Characters that all hosts' copies of a file may have together. A larger file is written once."""

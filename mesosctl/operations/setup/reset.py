@@ -35,9 +35,9 @@ from mesosctl.support.text import host_list
 from mesosctl.tasks import Stage, identity, selinux
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
+from mesosctl.tasks.packages.tools import KEPT
 from mesosctl.tasks.record import cache, revision
 from mesosctl.tasks.status import majority
-from mesosctl.tasks.tools import KEPT
 
 TASKS = Stage("tasks", "Tasks of the agents", ())
 FORMER = Stage("former", "Services of removed roles", ())

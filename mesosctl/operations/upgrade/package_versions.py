@@ -18,8 +18,8 @@ from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Packages, PackageVersions, Resource
+from mesosctl.tasks.common.proxy_url import environment
 from mesosctl.tasks.components import COMPONENTS
-from mesosctl.tasks.proxy_url import environment
 from mesosctl.templates.filters import sh
 
 SOFTWARE = replace(tasks.stage("packages"), components=("java", "zookeeper_package", "mesos_package"))

@@ -1,8 +1,8 @@
 """Upgrades and rollbacks: their steps, which hosts go first, and what speaks against them.
 
 An upgrade is what `bootstrap` does for ZooKeeper, Mesos and Marathon, and before it each host keeps the files that will
-change (`mesosctl.tasks.former_version`). A rollback puts those files back and restarts what has read them, in the same
-order. OS packages change on a host right before the service that runs from them restarts
+change (`mesosctl.tasks.common.former_version`). A rollback puts those files back and restarts what has read them, in
+the same order. OS packages change on a host right before the service that runs from them restarts
 (`mesosctl.operations.upgrade.package_versions`).
 """
 
@@ -26,12 +26,14 @@ from mesosctl.operations.agents import agent_changes
 from mesosctl.operations.upgrade.package_versions import SOFTWARE, HostPackages, Versions, look, turn
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, File, FileReverted, Packages, Resource, Service
-from mesosctl.tasks import Effect, Stage, components, former_version, ssh_client
+from mesosctl.tasks import Effect, Stage, components
+from mesosctl.tasks.common import former_version
 from mesosctl.tasks.mesos.package import CURRENT, bundled_release, links
 from mesosctl.tasks.mesos.python import runs_mesos
 from mesosctl.tasks.mesos.releases import FORMER_LINK, outdated
 from mesosctl.tasks.monitoring.configuration import FOLDER as PROMETHEUS_FOLDER
 from mesosctl.tasks.monitoring.configuration import SERVICE as PROMETHEUS
+from mesosctl.tasks.ssh import client as ssh_client
 from mesosctl.tasks.status import HostStatus, RoleState
 from mesosctl.tasks.zookeeper import members, place
 from mesosctl.tasks.zookeeper import package as zookeeper_package

@@ -10,9 +10,9 @@ import re
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Command, Packages, Resource, Service
+from mesosctl.tasks.common.proxy_url import environment
 from mesosctl.tasks.docker import bridge, registries
 from mesosctl.tasks.docker.repository import origin, own_package, source
-from mesosctl.tasks.proxy_url import environment
 from mesosctl.templates.filters import sh
 
 TITLE = "Docker engine"

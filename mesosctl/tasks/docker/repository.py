@@ -14,9 +14,9 @@ from mesosctl.facts import Facts
 from mesosctl.facts.docker import AptSource
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import File, FileReverted, Packages, Resource
-from mesosctl.tasks import no_proxy
-from mesosctl.tasks.apt_key import signing_key
-from mesosctl.tasks.proxy_url import environment
+from mesosctl.tasks.common import no_proxy
+from mesosctl.tasks.common.proxy_url import environment
+from mesosctl.tasks.packages.apt_key import signing_key
 from mesosctl.templates import render
 
 TITLE = "Docker repository"

@@ -10,7 +10,7 @@ from __future__ import annotations
 from mesosctl.facts import Facts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.resources.types import AroundRestart, Obstacle, Resource, Service
-from mesosctl.tasks import runtime_programs
+from mesosctl.tasks.common import runtime_programs
 from mesosctl.tasks.docker import containers, daemon_json
 from mesosctl.templates.filters import sh
 

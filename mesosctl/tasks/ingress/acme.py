@@ -10,10 +10,9 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural, printable
-from mesosctl.tasks import no_proxy
-from mesosctl.tasks.balancers import ACME_CLIENT
-from mesosctl.tasks.common import endpoint
-from mesosctl.tasks.proxy_url import with_login
+from mesosctl.tasks.common import endpoint, no_proxy
+from mesosctl.tasks.common.proxy_url import with_login
+from mesosctl.tasks.packages.balancers import ACME_CLIENT
 from mesosctl.tasks.sections.ingress import Acme, Ingress
 
 CAUSE = "acme"

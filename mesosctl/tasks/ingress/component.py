@@ -12,8 +12,7 @@ from mesosctl.problems import Problem
 from mesosctl.resources.types import Directory, FileReverted, Resource
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import host_list, plural, printable
-from mesosctl.tasks import runtime_programs
-from mesosctl.tasks.common import endpoint
+from mesosctl.tasks.common import endpoint, runtime_programs
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.ingress import acme, service
 from mesosctl.tasks.ingress.acme import AcmeCertificate

@@ -18,13 +18,14 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.vault import ingress_principal
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Directory, File, FileReverted, Resource, Service, ServiceRemoved
-from mesosctl.tasks import balancers, ports, runtime_programs
-from mesosctl.tasks.common import endpoint
+from mesosctl.tasks import ports
+from mesosctl.tasks.common import endpoint, runtime_programs
+from mesosctl.tasks.common.local_http import get
 from mesosctl.tasks.ingress import acme
-from mesosctl.tasks.local_http import get
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.package import bundled_release
 from mesosctl.tasks.mesos.python import has_own_marathon
+from mesosctl.tasks.packages import balancers
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.templates import render
 

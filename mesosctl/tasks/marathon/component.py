@@ -15,9 +15,9 @@ from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.shared.marathon_model.answers.set_aside import SetAside
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural
-from mesosctl.tasks import runtime_programs, set_aside
+from mesosctl.tasks.common import runtime_programs, set_aside
+from mesosctl.tasks.common.local_http import packed
 from mesosctl.tasks.component import Component, Entries, Folders
-from mesosctl.tasks.local_http import packed
 from mesosctl.tasks.marathon import configuration, diagnoses, service
 from mesosctl.tasks.mesos import package
 from mesosctl.tasks.mesos.configuration import LOG_ENTRIES

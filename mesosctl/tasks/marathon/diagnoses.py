@@ -9,7 +9,7 @@ import msgspec
 
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, InstanceCounts
 from mesosctl.support.text import without_unprintable
-from mesosctl.tasks.local_http import unpacked
+from mesosctl.tasks.common.local_http import unpacked
 
 
 def read(word: str) -> tuple[Diagnosis, ...]:

@@ -13,10 +13,10 @@ from mesosctl.resources.types import Command, Resource
 from mesosctl.shared.marathon_model.answers.set_aside import RESOURCE, SetAside
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import printable
-from mesosctl.tasks import runtime_programs, set_aside
+from mesosctl.tasks.common import runtime_programs, set_aside
+from mesosctl.tasks.common.local_http import packed
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.docker import containers
-from mesosctl.tasks.local_http import packed
 from mesosctl.tasks.mesos import service
 from mesosctl.tasks.mesos.configuration import AGENT_ENTRIES, LOG_ENTRIES, agent_flags
 from mesosctl.tasks.status import Probe, RoleState

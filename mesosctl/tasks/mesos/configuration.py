@@ -19,8 +19,7 @@ from mesosctl.model.distribution import Capability, MesosTarball
 from mesosctl.resources.types import Directory, File, FileReverted, Resource
 from mesosctl.settings.references import holds_secret
 from mesosctl.support.addresses import is_address
-from mesosctl.tasks import runtime_programs
-from mesosctl.tasks.common import agent_hostname, endpoint, root, zookeeper_logins, zookeeper_url
+from mesosctl.tasks.common import agent_hostname, endpoint, root, runtime_programs, zookeeper_logins, zookeeper_url
 from mesosctl.tasks.common import configuration_directory as configuration_directory
 from mesosctl.tasks.mesos import (
     agent_identity,

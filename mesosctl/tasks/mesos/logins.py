@@ -20,8 +20,7 @@ from mesosctl.model.users import Users, format_users, merge_users
 from mesosctl.model.vault import AGENT, MARATHON, METRICS, OPERATOR, agent_principal
 from mesosctl.resources.types import File, FileReverted, Resource
 from mesosctl.shared.logins import LoginEntry, LoginKind, format_logins, hash_password
-from mesosctl.tasks import runtime_programs
-from mesosctl.tasks.common import agent_hostname, configuration_directory
+from mesosctl.tasks.common import agent_hostname, configuration_directory, runtime_programs
 
 FILES = {Role.MASTER: "master-logins.json", Role.AGENT: "agent-logins.json", Role.MARATHON: "marathon-logins.json"}
 """In the configuration directory."""

@@ -16,9 +16,9 @@ from mesosctl.resources.types import Resource
 from mesosctl.shared.marathon_model.answers.set_aside import SetAside
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural
-from mesosctl.tasks import runtime_programs, set_aside
+from mesosctl.tasks.common import runtime_programs, set_aside
+from mesosctl.tasks.common.local_http import packed, unpacked
 from mesosctl.tasks.component import Component, Entries, Folders
-from mesosctl.tasks.local_http import packed, unpacked
 from mesosctl.tasks.mesos import configuration, package, releases, sbin, service, start_scripts
 from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, asked, following, leaderless, members
 

@@ -17,12 +17,13 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Bundle, Clusterd, MesosPackages, MesosTarball
 from mesosctl.resources.types import Archive, Command, File, FileReverted, Link, Packages, Resource
-from mesosctl.tasks import rpm_key, runtime_programs
-from mesosctl.tasks.apt_key import signing_key
+from mesosctl.tasks.common import runtime_programs
+from mesosctl.tasks.common.proxy_url import environment
 from mesosctl.tasks.mesos import clusterd, sbin, start_scripts
 from mesosctl.tasks.mesos.python import platform_of, python_of, runs_bundled, runs_mesos
 from mesosctl.tasks.mesos.tarball import APACHE, runtime_of
-from mesosctl.tasks.proxy_url import environment
+from mesosctl.tasks.packages import rpm_key
+from mesosctl.tasks.packages.apt_key import signing_key
 from mesosctl.tasks.zookeeper.package import archive_file
 from mesosctl.templates import render
 from mesosctl.templates.filters import sh

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import MesosKind, MesosTarball, Platform
-from mesosctl.tasks import runtime_programs
+from mesosctl.tasks.common import runtime_programs
 from mesosctl.tasks.mesos.tarball import BUNDLED, runtime_of
 
 OLDEST = (3, 11)

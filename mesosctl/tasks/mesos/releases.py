@@ -9,7 +9,7 @@ from __future__ import annotations
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Command, Resource
-from mesosctl.tasks.former_version import kept_copy
+from mesosctl.tasks.common.former_version import kept_copy
 from mesosctl.tasks.mesos.package import CURRENT, HOME, MARATHON_RELEASE
 from mesosctl.tasks.mesos.python import runs_mesos
 

@@ -15,11 +15,10 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Command, Directory, File, FileReverted, Resource
 from mesosctl.support.addresses import is_address
 from mesosctl.support.text import printable
-from mesosctl.tasks import no_proxy
-from mesosctl.tasks.common import endpoint
-from mesosctl.tasks.local_http import basic, get
+from mesosctl.tasks.common import endpoint, no_proxy
+from mesosctl.tasks.common.local_http import basic, get
+from mesosctl.tasks.common.proxy_url import with_login
 from mesosctl.tasks.monitoring import access, configuration, programs
-from mesosctl.tasks.proxy_url import with_login
 from mesosctl.tasks.sections.monitoring import Mail, Monitoring
 from mesosctl.templates import render
 

@@ -13,9 +13,8 @@ from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Capability
 from mesosctl.model.vault import METRICS
 from mesosctl.resources.types import File, FileReverted, Resource
-from mesosctl.tasks.certificate_expiry import NOTICE
 from mesosctl.tasks.common import endpoint
-from mesosctl.tasks.local_http import basic, get
+from mesosctl.tasks.common.local_http import basic, get
 from mesosctl.tasks.marathon import configuration as marathon
 from mesosctl.tasks.marathon import service as marathon_service
 from mesosctl.tasks.mesos import logins, security
@@ -23,6 +22,7 @@ from mesosctl.tasks.mesos import service as mesos
 from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
 from mesosctl.tasks.monitoring import access
 from mesosctl.tasks.monitoring.access import USER
+from mesosctl.tasks.monitoring.certificate_expiry import NOTICE
 from mesosctl.tasks.monitoring.workload_alerts import WORKLOAD_ALERTS, WorkloadAlert
 from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.tasks.status import majority

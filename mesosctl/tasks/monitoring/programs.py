@@ -10,8 +10,8 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Tarball
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Archive, Command, File, Packages, Resource, Service
+from mesosctl.tasks.common.proxy_url import environment
 from mesosctl.tasks.monitoring import access
-from mesosctl.tasks.proxy_url import environment
 from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.tasks.zookeeper.package import archive_file
 from mesosctl.templates import render

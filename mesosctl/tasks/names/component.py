@@ -12,8 +12,7 @@ from mesosctl.resources.types import Directory, FileReverted, Resource
 from mesosctl.shared.marathon_model.names_trouble import NamesTrouble, findings_of, may_lack_marathon
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural, printable
-from mesosctl.tasks import runtime_programs
-from mesosctl.tasks.common import endpoint
+from mesosctl.tasks.common import endpoint, runtime_programs
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.names import service
 from mesosctl.tasks.status import Description, Health, HostStatus, Probe, RoleState, asked

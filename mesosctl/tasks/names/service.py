@@ -28,11 +28,11 @@ from mesosctl.resources.types import (
     ServiceRemoved,
 )
 from mesosctl.shared.marathon_model.names_trouble import NamesTrouble
-from mesosctl.tasks import balancers, runtime_programs
-from mesosctl.tasks.common import endpoint
+from mesosctl.tasks.common import endpoint, runtime_programs
 from mesosctl.tasks.ingress.service import can_run_haproxy
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.package import CURRENT
+from mesosctl.tasks.packages import balancers
 from mesosctl.templates import render
 from mesosctl.templates.filters import sh
 

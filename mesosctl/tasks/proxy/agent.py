@@ -16,7 +16,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.program import without_comments
 from mesosctl.resources.types import Command, File, FileReverted, Resource
-from mesosctl.tasks import proxy_url, runtime_programs
+from mesosctl.tasks.common import proxy_url, runtime_programs
 
 SERVICE = runtime_programs.AGENT.service
 PROFILE = "/etc/profile.d/proxy.sh"

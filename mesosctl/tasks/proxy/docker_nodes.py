@@ -14,7 +14,7 @@ from collections.abc import Sequence
 
 from mesosctl.model import Cluster
 from mesosctl.resources.types import Command, Resource
-from mesosctl.tasks import no_proxy
+from mesosctl.tasks.common import no_proxy
 from mesosctl.templates.filters import sh
 
 WAITS = "Docker is not restarted: the change to the nodes in its NO_PROXY waits for its next restart"

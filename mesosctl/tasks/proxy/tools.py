@@ -16,13 +16,12 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import Block, Command, Directory, File, FileReverted, Resource
 from mesosctl.support.text import bracketed
-from mesosctl.tasks import no_proxy, socat
-from mesosctl.tasks.common import NoInput, User, user_of
+from mesosctl.tasks.common import NoInput, User, no_proxy, user_of
+from mesosctl.tasks.common.proxy_url import login, password, with_login
 from mesosctl.tasks.docker import containers
 from mesosctl.tasks.docker import restart as docker_restart
-from mesosctl.tasks.proxy import agent, ca, docker_nodes
+from mesosctl.tasks.proxy import agent, ca, docker_nodes, socat
 from mesosctl.tasks.proxy import maven as maven_settings
-from mesosctl.tasks.proxy_url import login, password, with_login
 from mesosctl.templates import render
 from mesosctl.templates.filters import sh
 

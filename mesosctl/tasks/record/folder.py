@@ -17,7 +17,7 @@ from mesosctl.model.state import ClusterState, is_noted, lines_of, namesakes
 from mesosctl.tasks import identity
 from mesosctl.tasks.earlier_releases import without_record
 from mesosctl.tasks.record import recall
-from mesosctl.tasks.ssh_keys import key_of
+from mesosctl.tasks.ssh.keys import key_of
 
 
 def other_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:

@@ -16,8 +16,8 @@ from mesosctl.model.vault import Vault, fingerprint, merge_revocations
 from mesosctl.security import held, vault, vault_merge
 from mesosctl.security.secured import secured
 from mesosctl.tasks import identity
-from mesosctl.tasks.addresses import placed
 from mesosctl.tasks.earlier_releases import without_record
+from mesosctl.tasks.network.addresses import placed
 from mesosctl.tasks.record import members
 from mesosctl.tasks.sections.ingress import Ingress
 

@@ -19,7 +19,7 @@ from mesosctl.resources.types import Command, Resource
 from mesosctl.security import vault
 from mesosctl.tasks import identity
 from mesosctl.tasks.record import members, recall
-from mesosctl.tasks.ssh_keys import key_of
+from mesosctl.tasks.ssh.keys import key_of
 from mesosctl.templates.filters import sh
 
 RECORD, PASSWORDS = f"{STATE_DIR}/record.json", f"{STATE_DIR}/passwords.json"

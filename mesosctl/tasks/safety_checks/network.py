@@ -9,9 +9,9 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.support.text import some
-from mesosctl.tasks.addresses import Site, listens_elsewhere
 from mesosctl.tasks.docker import bridge
 from mesosctl.tasks.earlier_releases import named_hosts
+from mesosctl.tasks.network.addresses import Site, listens_elsewhere
 
 HOST_ADDRESS = "host-address"
 OTHER_NETWORK = f'set "bip" in {bridge.DAEMON_JSON} to a network that is not in use, such as "10.213.0.1/16"'

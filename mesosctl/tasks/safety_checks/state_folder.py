@@ -15,7 +15,7 @@ from mesosctl.model.state import ClusterState, lines_of
 from mesosctl.problems import Problem, Severity
 from mesosctl.support.text import some
 from mesosctl.tasks.record import folder
-from mesosctl.tasks.ssh_keys import key_of
+from mesosctl.tasks.ssh.keys import key_of
 
 COPIED_INVENTORY = "copied-inventory"
 SHARED_SECRETS = "shared-secrets"

@@ -12,7 +12,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role, TlsPhase
 from mesosctl.model.distribution import Tarball
 from mesosctl.resources.types import Archive, Packages, Resource
-from mesosctl.tasks.proxy_url import environment
+from mesosctl.tasks.common.proxy_url import environment
 from mesosctl.tasks.zookeeper import tls
 
 TITLE = "ZooKeeper software"

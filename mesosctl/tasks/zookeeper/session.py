@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import struct
 
-from mesosctl.tasks.local_http import TLS_CLIENT
+from mesosctl.tasks.common.local_http import TLS_CLIENT
 from mesosctl.templates.filters import sh
 
 EMPTY_NODES = 5

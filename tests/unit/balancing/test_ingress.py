@@ -28,8 +28,8 @@ from mesosctl.shared.marathon_model.ingress import (
 )
 from mesosctl.shared.marathon_model.pod import Pod, PodContainer, PodEndpoint
 from mesosctl.shared.marathon_model.service_ports import assign_service_ports
-from mesosctl.tasks import certificate_expiry
 from mesosctl.tasks.ingress import service
+from mesosctl.tasks.monitoring import certificate_expiry
 from tests.unit.balancing.samples import FACTS, VALID, app, cluster_of
 
 

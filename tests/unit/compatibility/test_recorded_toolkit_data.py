@@ -25,7 +25,7 @@ from mesosctl.operations.parts import key_files as keys
 from mesosctl.resources.program import STATE_DIR, Mode, compile_program
 from mesosctl.resources.types import Block, Command, File, Resource, SettingLine
 from mesosctl.security import vault
-from mesosctl.tasks import former_version
+from mesosctl.tasks.common import former_version
 from tests import recorded
 
 PASSPHRASE = Secret("test", recorded.PASSPHRASE)

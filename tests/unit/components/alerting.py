@@ -12,7 +12,7 @@ from mesosctl.inventory.initial import initial, targets
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Cluster
 from mesosctl.resources.types import File
-from mesosctl.tasks import monitoring_service
+from mesosctl.tasks.monitoring import service as monitoring_service
 
 DEBIAN = assumed("debian")
 LOGIN = {"username": "alerts", "password": "mail-s3cret 🔑"}

@@ -15,11 +15,11 @@ from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.completion import completed
 from mesosctl.settings.problem import InvalidInventory
-from mesosctl.tasks import hosts_file
 from mesosctl.tasks.firewall import rules
 from mesosctl.tasks.mesos import agent_identity, security
 from mesosctl.tasks.mesos.agent_identity import Fate
 from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
+from mesosctl.tasks.network import hosts_file
 from mesosctl.tasks.safety_checks import agents, machines
 from mesosctl.tasks.safety_checks.network import of_addresses
 from mesosctl.transport.endpoint import Endpoints

@@ -20,9 +20,10 @@ from mesosctl.inspection import alert_delivery
 from mesosctl.model import Cluster, Role
 from mesosctl.resources.types import FileReverted, ServiceRemoved
 from mesosctl.settings.references import masks
-from mesosctl.tasks import monitoring_service, ports
+from mesosctl.tasks import ports
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.monitoring import alertmanager, component, configuration, programs
+from mesosctl.tasks.monitoring import service as monitoring_service
 from mesosctl.tasks.proxy import ca
 from mesosctl.tasks.status import HostStatus
 from tests.unit.components.alerting import DEBIAN, LOGIN, MAIL, PROXY, files, inventory, load

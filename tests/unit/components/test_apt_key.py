@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.model import Cluster
-from mesosctl.tasks import apt_key
+from mesosctl.tasks.packages import apt_key
 
 CLUSTER = Cluster(name="c", hosts=(), path=Path("i"), state_dir=Path("s"))
 BINARY = b"\x99\x01\x8d\x04" + bytes(range(256))

@@ -17,9 +17,11 @@ from mesosctl.inventory.load import read_bytes
 from mesosctl.model import GIVEN_ROLES, Role
 from mesosctl.operations.upgrade.steps import FEATURES
 from mesosctl.resources.types import Directory, File, FileReverted, Service, ServiceRemoved
-from mesosctl.tasks import components, needrestart, ports, runtime_programs
+from mesosctl.tasks import components, ports
+from mesosctl.tasks.common import runtime_programs
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.mesos import logins
+from mesosctl.tasks.system import needrestart
 
 ROOT = Path(mesosctl.__file__).parents[1]
 FACTS = assumed("debian")

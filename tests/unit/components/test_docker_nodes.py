@@ -15,7 +15,7 @@ from mesosctl.inspection.proxy import proxy_settings
 from mesosctl.model import Cluster, Host, NoProxy, Proxy, ProxyUrl, Role, Secret
 from mesosctl.resources.program import Mode, compile_program
 from mesosctl.resources.types import Block, File
-from mesosctl.tasks import no_proxy
+from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.proxy import docker_nodes, tools
 
 URL = ProxyUrl("http", "proxy.corp", 3128)

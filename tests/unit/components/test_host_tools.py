@@ -20,9 +20,10 @@ from mesosctl.facts import assumed
 from mesosctl.model import Cluster, Host, Role, Zookeeper
 from mesosctl.model.distribution import Tarball
 from mesosctl.resources.program import assemble
-from mesosctl.tasks import needrestart, tools
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.mesos.python import advice, python_of
+from mesosctl.tasks.packages import tools
+from mesosctl.tasks.system import needrestart
 
 HOST = Host(name="h", address="10.0.0.1", roles=frozenset({Role.MASTER}))
 CLUSTER = Cluster(name="c", path=Path("i"), state_dir=Path("s"), hosts=(HOST,))

@@ -18,9 +18,9 @@ from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Authentication, Cluster, Host, MarathonSettings, Mesos, Role, Secret, Tls
 from mesosctl.model.distribution import MesosPackages, Tarball
 from mesosctl.resources.types import Archive, File, FileReverted, Packages, Service, ServiceRemoved
-from mesosctl.tasks import monitoring_service as monitoring
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.monitoring import access
+from mesosctl.tasks.monitoring import service as monitoring
 from mesosctl.tasks.sections.monitoring import Monitoring
 from tests.unit.mesos_golden import FOLDER
 

@@ -26,10 +26,10 @@ from mesosctl.resources.program import APPLY, STATE_DIR, Mode, assemble, compile
 from mesosctl.resources.types import Directory, File, Resource, Service
 from mesosctl.runtime.agent.trash import TRASH
 from mesosctl.runtime.agent.volume_keeper import CREATED
-from mesosctl.tasks import claims, ports
+from mesosctl.tasks import ports
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.mesos import agent
-from mesosctl.tasks.safety_checks import ownership
+from mesosctl.tasks.safety_checks import claims, ownership
 
 NEW = assumed("debian")
 REVERT = Mode(write=True, revert=True)

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.model import Cluster
-from mesosctl.tasks import rpm_key
+from mesosctl.tasks.packages import rpm_key
 
 KEYS = Path(__file__).parents[2] / "data/apt_key"
 RPM = """#!/bin/sh

@@ -15,8 +15,10 @@ from mesosctl.model import Cluster, Hardening, Host, Keys, Role, Secret, Ssh, le
 from mesosctl.model.places import Place, PlaceKind
 from mesosctl.model.state import ClusterState
 from mesosctl.resources.types import Block, File
-from mesosctl.tasks import ports, ssh_client, ssh_keys
+from mesosctl.tasks import ports
 from mesosctl.tasks.settle import settled
+from mesosctl.tasks.ssh import client as ssh_client
+from mesosctl.tasks.ssh import keys as ssh_keys
 
 needs_ssh = pytest.mark.needs("ssh")
 

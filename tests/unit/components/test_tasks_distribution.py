@@ -16,12 +16,13 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Bundle, MesosPackages, MesosTarball
 from mesosctl.resources.program import APPLY, PLAN, Mode, compile_program
 from mesosctl.resources.types import Archive, Command, File, FileReverted, Link, Packages, Resource
-from mesosctl.tasks import java, safety_checks
+from mesosctl.tasks import safety_checks
 from mesosctl.tasks.marathon import configuration as marathon
 from mesosctl.tasks.mesos import package as mesos_package
 from mesosctl.tasks.mesos import sbin, start_scripts
 from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
 from mesosctl.tasks.mesos.python import platform_of
+from mesosctl.tasks.system import java
 from tests import needs
 
 AGENT = Host(name="a", address="10.0.0.1", roles=frozenset({Role.AGENT}))

@@ -22,9 +22,10 @@ from mesosctl.facts import Facts, assumed
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster, Host, Keys, Secret, Ssh
 from mesosctl.model.distribution import Bundle
+from mesosctl.operations.setup import rendered
 from mesosctl.resources.program import APPLY, compile_program
 from mesosctl.resources.types import Block, FileReverted, Resource, ServiceRemoved
-from mesosctl.tasks import COMPONENT_NAMES, STAGES, rendered, resources_of
+from mesosctl.tasks import COMPONENT_NAMES, STAGES, resources_of
 from mesosctl.tasks.mesos.python import platform_of
 from tests.calls import calls
 from tests.unit.expected_files import UPDATE

@@ -27,7 +27,7 @@ from mesosctl.resources.types import Block, File, FileReverted, Resource, Servic
 from mesosctl.runtime.agent import container_proxy
 from mesosctl.runtime.names import records
 from mesosctl.settings.mask import Mask
-from mesosctl.tasks import no_proxy
+from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.proxy import maven as maven_settings
 from mesosctl.tasks.proxy import tools as proxy
 

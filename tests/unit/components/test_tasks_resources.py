@@ -16,9 +16,13 @@ from mesosctl import tasks, templates
 from mesosctl.facts import assumed
 from mesosctl.model import Cluster, DockerSettings, Host, Java, Proxy, ProxyTools, ProxyUrl, Role, SelinuxMode, Ssh
 from mesosctl.resources.types import Block, Command, File, FileReverted, Packages, Service, SettingLine
-from mesosctl.tasks import hosts_file, java, lost_hosts, selinux, socat, ssh_keys
+from mesosctl.tasks import selinux
 from mesosctl.tasks.docker import engine as docker
 from mesosctl.tasks.docker import repository as docker_repository
+from mesosctl.tasks.network import hosts_file, lost_hosts
+from mesosctl.tasks.proxy import socat
+from mesosctl.tasks.ssh import keys as ssh_keys
+from mesosctl.tasks.system import java
 from mesosctl.tasks.zookeeper import service as zookeeper_service
 from mesosctl.templates import filters
 

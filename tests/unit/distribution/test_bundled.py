@@ -19,7 +19,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts, assumed
 from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role, Secret
 from mesosctl.model.distribution import Platform
-from mesosctl.tasks import runtime_programs
+from mesosctl.tasks.common import runtime_programs
 from mesosctl.tasks.mesos.python import platform_of, python_of
 from tests.unit.imports import SHARED, imports_of
 

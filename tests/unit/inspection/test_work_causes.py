@@ -29,11 +29,11 @@ from mesosctl.model.expiry import Expiry
 from mesosctl.problems import Problem
 from mesosctl.security import certificates
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, InstanceCounts, WaitingInstances
-from mesosctl.tasks import certificate_expiry
-from mesosctl.tasks import monitoring_service as monitoring
 from mesosctl.tasks.marathon import component as marathon
 from mesosctl.tasks.mesos import interpreter, master
 from mesosctl.tasks.mesos.master import Masters
+from mesosctl.tasks.monitoring import certificate_expiry
+from mesosctl.tasks.monitoring import service as monitoring
 from mesosctl.tasks.status import HostStatus
 from mesosctl.tasks.zookeeper import session
 

@@ -12,7 +12,7 @@ from mesosctl.inspection.proxy import proxy_trial
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model.report import HostFailure
 from mesosctl.operations import workflow
-from mesosctl.tasks import proxy_url
+from mesosctl.tasks.common import proxy_url
 from tests.unit.fake_hosts import FakeHosts
 
 

@@ -34,10 +34,10 @@ from mesosctl.runtime.authorization import OBJECTS
 from mesosctl.security import vault
 from mesosctl.security.vault_merge import merged
 from mesosctl.shared.logins import LoginEntry, parse_logins, verify_password
-from mesosctl.tasks import ssh_keys
 from mesosctl.tasks.earlier_releases import shared_login
 from mesosctl.tasks.mesos import configuration as mesos
 from mesosctl.tasks.safety_checks import agents
+from mesosctl.tasks.ssh import keys as ssh_keys
 
 HOSTS = {
     "m1": "{address: 192.0.2.1, roles: [zookeeper, master, marathon, monitoring], zookeeper_id: 1}",

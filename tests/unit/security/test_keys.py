@@ -14,7 +14,7 @@ from mesosctl.model import Cluster, Host, Role, Secret
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.parts import key_files as keys
 from mesosctl.resources.types import Block, Command
-from mesosctl.tasks import ssh_keys
+from mesosctl.tasks.ssh import keys as ssh_keys
 
 HOST = Host(name="m1", address="192.0.2.1", roles=frozenset({Role.MASTER}))
 COLLEAGUE = "ssh-ed25519 AAAAC3colleague mesosctl-c1 bea@desk"

@@ -1,4 +1,7 @@
-"""Helpers of several components: hosts, addresses, users."""
+"""Helpers of several components. Nothing in this folder imports a component.
+
+This module has the small ones: users, addresses and ZooKeeper's URL.
+"""
 
 from __future__ import annotations
 

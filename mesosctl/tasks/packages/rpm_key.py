@@ -7,7 +7,7 @@ import importlib.resources
 from mesosctl.model import Cluster
 from mesosctl.resources.program import without_comments
 from mesosctl.resources.types import Command
-from mesosctl.tasks.proxy_url import environment
+from mesosctl.tasks.common.proxy_url import environment
 from mesosctl.templates.filters import sh
 
 

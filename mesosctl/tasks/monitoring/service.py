@@ -26,11 +26,10 @@ from mesosctl.resources.types import (
     Service,
     ServiceRemoved,
 )
-from mesosctl.tasks import certificate_expiry
-from mesosctl.tasks.components import COMPONENTS
-from mesosctl.tasks.local_http import get
+from mesosctl.tasks.common.local_http import get
+from mesosctl.tasks.marathon.component import COMPONENT as MARATHON
 from mesosctl.tasks.mesos import service as mesos
-from mesosctl.tasks.monitoring import access, alertmanager, configuration
+from mesosctl.tasks.monitoring import access, alertmanager, certificate_expiry, configuration
 from mesosctl.tasks.monitoring.access import USER
 from mesosctl.tasks.monitoring.configuration import SERVICE as PROMETHEUS
 from mesosctl.tasks.monitoring.configuration import ask_prometheus
@@ -47,6 +46,7 @@ from mesosctl.tasks.monitoring.programs import (
 )
 from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.tasks.zookeeper import service as zookeeper
+from mesosctl.tasks.zookeeper.component import COMPONENT as ZOOKEEPER
 from mesosctl.templates import render
 
 TITLE = "Monitoring"
@@ -99,9 +99,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 def _node_exporter(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     settings = cluster.settings(Monitoring)
     unit = PrometheusUnit(cluster.name, EXPORTER.program(settings.node_exporter), settings.node_port, TEXTFILES)
-    unit = unit._replace(
-        services=tuple(component.service for component in COMPONENTS if not component.service.startswith("mesos-"))
-    )
+    unit = unit._replace(services=(ZOOKEEPER.service, MARATHON.service))  # the template adds those named mesos-*
     if not settings.node_exporter:
         unit = unit._replace(mounts_flag=_mounts_flag(facts))
     if access.password(cluster):

@@ -17,9 +17,9 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import Block, Command, Directory, File, FileReverted, Resource
 from mesosctl.support.addresses import is_address
-from mesosctl.tasks import ssh_client
 from mesosctl.tasks.common import User, root, user_of
-from mesosctl.tasks.ssh_client import KNOWN_HOSTS, node_key_path
+from mesosctl.tasks.ssh import client as ssh_client
+from mesosctl.tasks.ssh.client import KNOWN_HOSTS, node_key_path
 from mesosctl.templates import render
 from mesosctl.templates.filters import environment_file, sh
 

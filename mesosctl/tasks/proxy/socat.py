@@ -5,7 +5,7 @@ from __future__ import annotations
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import Packages, Resource
-from mesosctl.tasks.proxy_url import environment
+from mesosctl.tasks.common.proxy_url import environment
 
 TITLE = "socat"
 READS_LOGIN_FILE_SINCE = {"debian": 11, "ubuntu": 22}

@@ -12,7 +12,7 @@ from mesosctl.problems import Problem
 from mesosctl.problems.documents import as_failure
 from mesosctl.shared.marathon_model.answers.set_aside import SetAside, SetAsideItems
 from mesosctl.support.text import printable
-from mesosctl.tasks.local_http import unpacked
+from mesosctl.tasks.common.local_http import unpacked
 
 CAUSE = "set-aside"
 _SHOWN_CHARACTERS = 80

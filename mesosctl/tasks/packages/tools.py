@@ -12,7 +12,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.model.distribution import MesosTarball, Tarball
 from mesosctl.resources.types import Packages, Resource
-from mesosctl.tasks.proxy_url import environment
+from mesosctl.tasks.common.proxy_url import environment
 
 TITLE = "Tools"
 

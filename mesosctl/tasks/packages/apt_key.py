@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from mesosctl.model import Cluster
 from mesosctl.resources.types import Command
-from mesosctl.tasks.proxy_url import environment
+from mesosctl.tasks.common.proxy_url import environment
 from mesosctl.templates.filters import sh
 
 FOLDER = "/etc/apt/keyrings"

@@ -5,8 +5,8 @@ from __future__ import annotations
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Packages, Resource
+from mesosctl.tasks.common.proxy_url import environment
 from mesosctl.tasks.mesos.python import runs_bundled
-from mesosctl.tasks.proxy_url import environment
 
 TITLE = "Java"
 

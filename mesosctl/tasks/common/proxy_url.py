@@ -5,8 +5,7 @@ from __future__ import annotations
 
 from mesosctl.model import Cluster, Proxy, ProxyUrl
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.tasks import no_proxy
-from mesosctl.tasks.common import endpoint
+from mesosctl.tasks.common import endpoint, no_proxy
 from mesosctl.templates.filters import percent
 
 

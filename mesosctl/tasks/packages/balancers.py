@@ -12,8 +12,8 @@ from collections.abc import Collection
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Command, Packages, Resource
-from mesosctl.tasks.proxy_url import environment
-from mesosctl.tasks.runtime_programs import INGRESS, NAMES
+from mesosctl.tasks.common.proxy_url import environment
+from mesosctl.tasks.common.runtime_programs import INGRESS, NAMES
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.templates.filters import sh
 

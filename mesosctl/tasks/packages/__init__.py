@@ -1,0 +1,1 @@
+"""OS packages and signing keys that several components need. A component's own software is in its folder."""

@@ -1,0 +1,9 @@
+"""The guide's chapter "ZooKeeper". In the order of a run:
+
+    package          installs the software
+    configuration    writes zoo.cfg, myid and the unit
+    service          starts the server, and waits until it is in the quorum
+
+`component` describes it to `status` and `doctor`. A running ensemble needs more care: `members` changes its servers,
+`place` their directories and ports, and `tls` their encryption.
+"""
