@@ -68,7 +68,8 @@ def test_ingress_serves_https_outlives_marathon_and_goes_without_a_trace(make_la
         newer, previous = replace(cluster, code=tmp_path / "next"), cluster.sh("h2", "readlink -f /opt/mesos/current")
         assert "h2 service mesos-ingress" in newer.changed("upgrade", "--yes")
         assert https(cluster, "h2", 443, "shop.apps.example") == (200, "shop\n")
-        cluster.sh("h2", f"rm -r {previous.strip()}/lib/mesosctl/lib/*/site-packages/mesosctl/runtime/ingress")
+        features = f"{previous.strip()}/lib/mesosctl/lib/*/site-packages/mesosctl/shared/features.txt"
+        cluster.sh("h2", f"sed -i /^ingress/d {features}")
         rollback = newer.mesosctl("rollback", "--yes")
         assert "the previous version has no ingress: h2" in rollback.stdout + rollback.stderr
         assert cluster.sh("h2", "systemctl is-active mesos-ingress || true") == "inactive\n"

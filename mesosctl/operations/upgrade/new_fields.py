@@ -14,7 +14,7 @@ from mesosctl.shared.marathon_model.names import is_shortened
 
 class _Feature(NamedTuple):
     came_with: str
-    """A key of `steps.FEATURES`."""
+    """A name in `mesosctl/shared/features.txt`."""
     loss: str
 
 

@@ -1,7 +1,8 @@
 # shellcheck shell=sh disable=SC2154
 # Prints reasons against restoring the files from before an upgrade. The head sets release (the link to the release
 # of Mesos in use), former_release (the copy of that link), bundled and former_bundled (the same for the bundled
-# programs), zookeeper (where its tarball is unpacked) and features (words NAME:MODULE).
+# programs), zookeeper (where its tarball is unpacked), feature_list (where a release lists its features) and features
+# (words NAME:MODULE, where MODULE is empty unless a release without a list can have the feature).
 
 # places FILE: the settings that say where data are and who votes on them. Returning to former ones would lose data.
 places() {
@@ -20,18 +21,25 @@ trust() {
 	esac 2>/dev/null
 }
 
-# is_new MODULE: whether the bundled runtime in use has this module, and the previous one does not.
+# is_new NAME MODULE: whether the bundled runtime in use has this feature, and the previous one does not.
 is_new() {
-	[ -L "$former_bundled" ] && has_module "$bundled" "$1" && ! has_module "${bundled%/*}/$(readlink "$former_bundled")" "$1"
+	[ -L "$former_bundled" ] || return 1
+	has_feature "$bundled" "$1" "$2" && ! has_feature "${bundled%/*}/$(readlink "$former_bundled")" "$1" "$2"
 }
 
-# has_module RELEASE MODULE. Before 0.5, the modules of shared/ lay directly in the package.
-has_module() {
+# has_feature RELEASE NAME MODULE
+has_feature() {
 	for _package in "$1"/lib/mesosctl/lib/python*/site-packages/mesosctl; do
-		if [ -e "$_package/$2" ] || [ -e "$_package/${2#shared/}" ]; then return 0; fi
+		if [ -f "$_package/$feature_list" ]; then
+			grep -qE "^$2([[:space:]]|\$)" "$_package/$feature_list" && return 0
+		elif [ -n "$3" ]; then
+			# Releases up to 0.5 have no list. Before 0.5, the modules of shared/ lay directly in the package.
+			if [ -e "$_package/$3" ] || [ -e "$_package/${3#shared/}" ]; then return 0; fi
+		fi
 	done
 	return 1
 }
+
 if [ -f "$S/former/paths" ]; then
 	tell kept "$(readlink "$former_release")"
 	[ ! -f "$S/former/complete" ] || tell complete "$(cat "$S/former/complete")"
@@ -44,7 +52,7 @@ if [ -f "$S/former/paths" ]; then
 		tell missing "${release%/*}/$(readlink "$former_release")"
 	fi
 	for _feature in $features; do
-		! is_new "${_feature#*:}" || tell lacks "${_feature%%:*}"
+		! is_new "${_feature%%:*}" "${_feature#*:}" || tell lacks "${_feature%%:*}"
 	done
 	while read -r _path _state _; do
 		case $_path in */zoo.cfg | */mesos-master-env.sh | */mesos-agent-env.sh | */start-marathon | */ca.pem | */truststore.pem | */mesos-prometheus.service) ;; *) continue ;; esac

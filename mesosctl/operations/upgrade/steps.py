@@ -23,6 +23,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import MesosKind
 from mesosctl.operations.agents import agent_changes
+from mesosctl.operations.upgrade import features
 from mesosctl.operations.upgrade.package_versions import SOFTWARE, HostPackages, Versions, look, turn
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, File, FileReverted, Packages, Resource, Service
@@ -48,26 +49,6 @@ FORMAT = f"{STATE_DIR}/format"
 SERVICES = tuple(tasks.stage(name) for name in ("zookeeper", "masters", "names", "agents", "marathons", "ingress"))
 """Of what is upgraded, in the order of the restarts."""
 MONITORING = tasks.stage("monitoring")
-
-FEATURES = {
-    "trash": "runtime/agent/trash.py",
-    "task_limits": "runtime/agent/image_pruning.py",
-    "fields": "shared/marathon_model/field_table.py",
-    "jobs": "shared/marathon_model/job.py",
-    "ingress": "runtime/ingress/controller.py",
-    "names": "runtime/names/controller.py",
-    "alerts": "runtime/marathon/api/alert_metrics.py",
-    "users": "shared/logins.py",
-    "limits": "shared/limits.py",
-    "serving": "runtime/marathon/core/serving.py",
-    "container_proxy": "runtime/agent/container_proxy.py",
-    "ingress_policy": "runtime/ingress/proofs.py",
-    "hostnames": "runtime/marathon/core/resident_containers.py",
-    "moves": "shared/marathon_model/answers/residents.py",
-    "resizing": "shared/marathon_model/volume_changes.py",
-    "beside_apache": "shared/marathon_model/apache_mesos.py",
-}
-"""What a previous version may lack, each with a module of the releases that have it."""
 
 IMPLICIT = "bootstrap"
 """The content of the mark of a complete upgrade, if `bootstrap` has made it."""
@@ -267,7 +248,7 @@ class Former:
     without_trash: Collection[str] = ()
     """The agents that keep destroyed volumes now, and whose previous version cannot."""
     lacks: Collection[str] = ()
-    """The keys of `FEATURES` that the current version has, and the previous one does not."""
+    """The names in `shared/features.txt` that the current version has, and the previous one does not."""
 
     def blocks(self, due: Collection[str]) -> bool:
         """Whether these hosts still keep the version before an earlier upgrade.
@@ -280,7 +261,6 @@ class Former:
 def former(run: Run) -> Former:
     """Ask the hosts of a run what they have kept."""
     run.gather()
-    features = " ".join(f"{feature}:{module}" for feature, module in FEATURES.items())
     head = script(
         "operations/upgrade/rollback.sh",
         {
@@ -289,7 +269,7 @@ def former(run: Run) -> Former:
             "bundled": bundled_release(run.cluster),
             "former_bundled": former_version.kept_copy(bundled_release(run.cluster)),
             "zookeeper": zookeeper_package.HOME,
-            "features": features,
+            **features.script_variables(),
         },
     )
     answers = ask(run, "former version", lambda host: head)

@@ -1,35 +1,60 @@
-"""`rollback` finds out from a release's modules which features it lacks."""
+"""`rollback` finds out which features the previous release lacks: from its list, or else from its modules."""
 
 import subprocess
 from pathlib import Path
 
 import pytest
 
+from mesosctl.distribution import bundled
 from mesosctl.engine.scripts import script
-from mesosctl.operations.upgrade.steps import FEATURES
+from mesosctl.model.distribution import Platform
+from mesosctl.operations.upgrade import features
+from mesosctl.tasks.earlier_releases.feature_modules import FEATURE_MODULES
 
 SITE_PACKAGES = "lib/mesosctl/lib/python3.11/site-packages"
 
 
-@pytest.mark.parametrize("folder", ["", "shared/"], ids=["before 0.5", "since 0.5"])
-def test_a_module_counts_wherever_its_release_keeps_it(tmp_path, folder):
+def lacked_by(tmp_path: Path, files: dict[str, str]) -> set[str]:
+    """What a previous release whose package has these files lacks, compared with this release."""
     current, earlier = (tmp_path / release / SITE_PACKAGES for release in ("current", "earlier"))
     current.parent.mkdir(parents=True)
     current.symlink_to(Path(__file__).parents[3])
-    logins = earlier / f"mesosctl/{folder}logins.py"
-    logins.parent.mkdir(parents=True)
-    logins.touch()
+    for name, content in files.items():
+        file = earlier / "mesosctl" / name
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(content)
     (tmp_path / "link").symlink_to("earlier")
     (tmp_path / "former").mkdir()
     (tmp_path / "former/paths").touch()
+
     variables = {
         "release": f"{tmp_path}/current",
         "former_release": f"{tmp_path}/link",
         "bundled": f"{tmp_path}/current",
         "former_bundled": f"{tmp_path}/link",
         "zookeeper": f"{tmp_path}/none",
-        "features": " ".join(f"{feature}:{module}" for feature, module in FEATURES.items()),
+        **features.script_variables(),
     }
     program = f'S={tmp_path}; tell() {{ echo "$@"; }}\n' + script("operations/upgrade/rollback.sh", variables)
     lines = subprocess.check_output(["sh", "-c", program], text=True).splitlines()
-    assert {line.split()[1] for line in lines if line.startswith("lacks ")} == FEATURES.keys() - {"users"}
+    return {line.split()[1] for line in lines if line.startswith("lacks ")}
+
+
+def test_a_release_has_what_it_lists_whatever_its_modules(tmp_path):
+    listed = "# trash\njobs  unlike names\ningress_policy\n"
+    lacked = lacked_by(tmp_path, {features.LIST: listed, FEATURE_MODULES["users"]: ""})
+    assert lacked == set(features.names()) - {"jobs", "ingress_policy"}
+
+
+@pytest.mark.parametrize("folder", ["", "shared/"], ids=["before 0.5", "0.5"])
+def test_a_release_without_a_list_has_the_features_of_its_modules(tmp_path, folder):
+    assert lacked_by(tmp_path, {f"{folder}logins.py": ""}) == set(features.names()) - {"users"}
+
+
+def test_the_list_keeps_the_features_of_earlier_releases():
+    assert FEATURE_MODULES.keys() <= set(features.names())
+
+
+def test_hosts_get_the_list_with_the_runtime():
+    platform = Platform("/usr/bin/python3", (3, 11), "x86_64", "glibc 2.36")
+    assert f"{SITE_PACKAGES}/mesosctl/{features.LIST}" in bundled.entries(platform, {})

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from mesosctl.operations.dependents.listing import Listing
+from mesosctl.operations.upgrade import features
 from mesosctl.operations.upgrade.new_fields import casualties, unfinished_changes
-from mesosctl.operations.upgrade.steps import FEATURES
 from mesosctl.shared.marathon_model.answers.residents import Resident
 from tests.unit.compatibility.stored_names import outline
 
@@ -26,7 +26,9 @@ def test_every_new_field_has_a_user_here() -> None:
 
 
 def test_a_rollback_names_who_uses_a_new_field() -> None:
-    assert [field for field, user in USERS.items() if not casualties(user, lacks=FEATURES, keeps_names=True)] == []
+    assert [
+        field for field, user in USERS.items() if not casualties(user, lacks=features.names(), keeps_names=True)
+    ] == []
 
 
 @pytest.mark.parametrize(

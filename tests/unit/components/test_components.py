@@ -15,7 +15,7 @@ from mesosctl import tasks
 from mesosctl.facts import assumed
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import GIVEN_ROLES, Role
-from mesosctl.operations.upgrade.steps import FEATURES
+from mesosctl.operations.upgrade import features
 from mesosctl.resources.types import Directory, File, FileReverted, Service, ServiceRemoved
 from mesosctl.tasks import components, ports
 from mesosctl.tasks.common import runtime_programs
@@ -75,6 +75,13 @@ class TestComponent:
         in_stage = tasks.resources_of(tasks.stage(component.stage), cluster, cluster.hosts[0], FACTS)
         assert component.service in [resource.name for resource in in_stage if isinstance(resource, Service)]
 
+    def test_the_node_exporter_watches_its_unit(self, component, cluster):
+        monitoring = tasks.resources_of(tasks.stage("monitoring"), cluster, cluster.hosts[0], FACTS)
+        files = [resource for resource in monitoring if isinstance(resource, File)]
+        (unit,) = [file for file in files if file.path.endswith("/mesos-node-exporter.service")]
+        watched = re.search(r"unit-include=(\S+)", unit.content)[1]
+        assert re.fullmatch(watched, f"{component.service}.service")
+
     def test_its_first_port_is_that_of_its_service(self, component, cluster):
         assert all(port.program == component.service for port in ports.of_role(cluster, component.role)[:1])
 
@@ -96,7 +103,7 @@ class TestComponent:
             assert "/proc belongs to the operating system" in [error.message for error in loaded(**setting).errors], key
 
     def test_rollback_names_it_if_a_release_lacks_it(self, component, cluster):
-        assert bool(component.rollback_loss(cluster)) is (component.role in FEATURES)
+        assert bool(component.rollback_loss(cluster)) is (component.role in features.names())
 
     def test_it_has_acceptance_checks(self, component):
         suite = ROOT / "mesosctl" / "verify" / "suite"

@@ -17,7 +17,7 @@ from mesosctl.operations.base import Operation, Plan
 from mesosctl.operations.hosts import remove, unlock
 from mesosctl.operations.recovery import recover_quorum, recover_vault, without_backup
 from mesosctl.operations.storage import volume_transfer, volumes
-from mesosctl.operations.upgrade import forward
+from mesosctl.operations.upgrade import features, forward
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.problems import Problem
 from tests.unit.fake_workload import FakeWorkload
@@ -91,7 +91,7 @@ ROWS = (
     Row("upgrade -y"),
     Row("upgrade --finalize -y", prepare=planned(forward.Finalize)),
     Row("rollback -y", "to 0.3.0", upgraded_from("limits", "serving", "ingress_policy", "moves")),
-    Row("rollback -y", "to 0.2.0", upgraded_from(*upgrade.FEATURES)),
+    Row("rollback -y", "to 0.2.0", upgraded_from(*features.names())),
     Row("drain a1 -y"),
     Row(
         "undrain a1",
