@@ -56,5 +56,5 @@ def test_the_list_keeps_the_features_of_earlier_releases():
 
 
 def test_hosts_get_the_list_with_the_runtime():
-    platform = Platform("/usr/bin/python3", (3, 11), "x86_64", "glibc 2.36")
+    platform = Platform(interpreter="/usr/bin/python3", python=(3, 11), architecture="x86_64", libc="glibc 2.36")
     assert f"{SITE_PACKAGES}/mesosctl/{features.LIST}" in bundled.entries(platform, {})
