@@ -37,7 +37,7 @@ from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.components import removing_lost_roles
 from mesosctl.tasks.firewall import open_cluster
 from mesosctl.tasks.identity import SERVERS
-from mesosctl.tasks.proxy import tools as proxy
+from mesosctl.tasks.proxy import advice as proxy_advice
 from mesosctl.tasks.record import cache, revision
 from mesosctl.tasks.safety_checks import identity, machines, membership
 from mesosctl.tasks.safety_checks.check import SurveyedRun
@@ -165,7 +165,7 @@ class HostComponents:
         reader = program.run(self._execute)
         if write and "mesos_master_service" in names:
             agent_logins.note_master(cluster, self._host, facts)
-        of_proxy = proxy.warnings(cluster) + proxy.login_notes(cluster) if "proxy" in names else []
+        of_proxy = proxy_advice.warnings(cluster) + proxy_advice.login_notes(cluster) if "proxy" in names else []
         notes = (*self._notes, *of_proxy, *reader.notes)
         return Done(results=tuple(reader.results.values()), notes=notes, member=rolling.member(reader))
 

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 from mesosctl.engine.scripts import script
-from mesosctl.facts import assumed, root_login
+from mesosctl.facts import root_login
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.resources.types import File
 from mesosctl.support.addresses import is_address
 from mesosctl.tasks import components, ports
 from mesosctl.tasks.common import is_named_after_foreign_address, proxy_url
 from mesosctl.tasks.mesos import interpreter
 from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.packages.balancers import acme_packages
-from mesosctl.tasks.proxy import tools as proxy
+from mesosctl.tasks.proxy import package_managers
 from mesosctl.templates.filters import sh
 
 
@@ -43,9 +42,9 @@ def _prerequisites(cluster: Cluster, host: Host) -> str:
     variables = {
         "manager_proxy": "; ".join(exports) or ":",
         "proxy_ca": "".join(cluster.proxy.authorities),
-        "apt_name": proxy.APT_CONF.rpartition("/")[2],
-        "apt_conf": _apt_conf(cluster, host),
-        "dnf_conf": proxy.dnf_conf(cluster),
+        "apt_name": package_managers.APT_CONF.rpartition("/")[2],
+        "apt_conf": package_managers.apt_conf(cluster),
+        "dnf_conf": package_managers.dnf_conf(cluster),
         "repositories": _docker_repository(cluster, host, "docker"),
         "without_apt": _docker_repository(cluster, host, "auto"),
         "from_epel": " ".join(acme_packages(cluster)) if host.has(Role.INGRESS) else "",
@@ -63,11 +62,6 @@ def data_folders(cluster: Cluster, host: Host) -> list[str]:
     for component in components.of(host):
         folders += component.folders(cluster, host).all
     return list(dict.fromkeys(folders))
-
-
-def _apt_conf(cluster: Cluster, host: Host) -> str:
-    files = [item for item in proxy.resources(cluster, host, assumed("debian")) if isinstance(item, File)]
-    return next((file.content for file in files if file.path == proxy.APT_CONF), "")
 
 
 def _docker_repository(cluster: Cluster, host: Host, source: str) -> str:

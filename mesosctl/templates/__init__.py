@@ -2,14 +2,15 @@
 
 A folder `dot-m2` stands for `.m2`, because packaging leaves out hidden names.
 
-A template gets one named tuple and sees its fields. Every value that it prints must be a number, or have passed a
-filter of `mesosctl.templates.filters` that quotes it for the file's format. Anything else is an error, so that the
-first test finds a forgotten quote, not the first unusual password.
+Every value that a template prints must be a number, or have passed a filter of `mesosctl.templates.filters` that quotes
+it for the file's format. Anything else is an error, so that the first test finds a forgotten quote, not the first
+unusual password.
 """
 
 from __future__ import annotations
 
 import functools
+from collections.abc import Hashable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -22,12 +23,14 @@ FOLDER = Path(__file__).parent
 
 
 @functools.lru_cache(maxsize=64)
-def render(template: str, values: NamedTuple) -> str:
-    """Render a template, named by its path below the templates' folder without `.j2`, with the fields of `values`.
+def render(path: str, record: NamedTuple | None = None, /, **values: Hashable) -> str:
+    """Render the template of a file, given by its path below the templates' folder without `.j2`.
 
-    Raises Unquotable if a value cannot be written in the file's format.
+    The template sees the keywords, and the fields of `record`, which suits values that several templates share. Results
+    are cached, so pass tuples instead of lists and dicts. Raises Unquotable if a value does not fit the file's format.
     """
-    return _template(template).render(values._asdict())
+    fields = record._asdict() if record else {}
+    return _template(path.removeprefix("/")).render(**fields, **values)
 
 
 @functools.cache

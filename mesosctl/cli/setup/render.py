@@ -15,7 +15,7 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster
 from mesosctl.operations.setup.file_trees import SHARED, FileTrees, write_files
 from mesosctl.support.text import plural
-from mesosctl.tasks.proxy import tools as proxy
+from mesosctl.tasks.proxy import advice as proxy_advice
 from mesosctl.tasks.safety_checks.authority import has_secrets
 
 
@@ -59,5 +59,5 @@ def _document(family: str, trees: FileTrees) -> Fields:
 def _warn(cluster: Cluster) -> None:
     if cluster.secure and not has_secrets(cluster):
         echo("warning: this machine has no certificates and passwords yet; the files contain placeholders", err=True)
-    for warning in proxy.warnings(cluster):
+    for warning in proxy_advice.warnings(cluster):
         echo(f"warning: {warning}", err=True)

@@ -12,7 +12,7 @@ from mesosctl.inspection.proxy import proxy_overrides, proxy_trial
 from mesosctl.model import Cluster
 from mesosctl.problems import Problem, Severity
 from mesosctl.tasks.common import no_proxy
-from mesosctl.tasks.proxy import tools
+from mesosctl.tasks.proxy import advice as proxy_advice
 
 
 def gather(run: Run) -> None:
@@ -44,7 +44,7 @@ def notes(cluster: Cluster) -> Iterator[Problem]:
     if cluster.proxy.configured:
         for note in (
             *no_proxy.limitations(cluster),
-            *tools.mirror_notes(cluster).values(),
-            *tools.login_notes(cluster),
+            *proxy_advice.mirror_notes(cluster).values(),
+            *proxy_advice.login_notes(cluster),
         ):
             yield Problem("proxy-notes", (), note, severity=Severity.OK)

@@ -21,7 +21,8 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyOverride
 from mesosctl.model import Cluster, Host, Proxy, Role
 from mesosctl.tasks.common.proxy_url import server, with_login
-from mesosctl.tasks.proxy import agent, maven, tools
+from mesosctl.tasks.proxy import agent, maven_settings, package_managers, shells
+from mesosctl.tasks.proxy import docker as docker_proxy
 
 VARIABLE = re.compile(r"""(?:^|[\s"'=])(https?|ftp)_proxy ?= ?["']?([^\s"';]*)""", re.IGNORECASE)
 APT = re.compile(r'^Acquire::(https?|ftp)::Proxy "(.+)";$', re.IGNORECASE | re.MULTILINE)
@@ -46,9 +47,9 @@ def program(cluster: Cluster, host: Host, root: str = "", *, with_environments: 
         "root": root,
         "tools": " ".join(name for name, is_on in switches.items() if is_on),
         "users": " ".join(cluster.proxy.users),
-        "profile": tools.PROFILE,
-        "apt_conf": tools.APT_CONF,
-        "drop_in": tools.DOCKER_DROP_IN,
+        "profile": shells.PROFILE,
+        "apt_conf": package_managers.APT_CONF,
+        "drop_in": docker_proxy.DROP_IN,
     }
     text = script("inspection/proxy/proxy_overrides.sh", variables)
     if with_environments and cluster.proxy.tools.profile:
@@ -105,13 +106,13 @@ def _daemon_json(text: str) -> list[tuple[str, str]]:
 def _maven(content: bytes) -> list[tuple[str, str]]:
     """Other proxies that stand before ours. If the file has none of ours yet, they will be put first."""
     try:
-        proxies = maven.active_proxies(content)
+        proxies = maven_settings.active_proxies(content)
     except ElementTree.ParseError:
         return []
     return [
         (scheme, f"{first.get('host', '')}:{first.get('port', '8080')}")
         for scheme, (first, *others) in proxies.items()
-        if any(other.get("id") in maven.IDS for other in others)
+        if any(other.get("id") in maven_settings.IDS for other in others)
     ]
 
 

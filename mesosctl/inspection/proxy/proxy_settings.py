@@ -19,8 +19,8 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.proxy.proxy_processes import AgentProxy
 from mesosctl.model import Cluster, Host, ProxyUrl, Role
 from mesosctl.tasks.common import no_proxy, proxy_url
-from mesosctl.tasks.proxy import docker_nodes, maven
-from mesosctl.tasks.proxy import tools as proxy
+from mesosctl.tasks.proxy import docker_nodes, maven_settings
+from mesosctl.tasks.proxy import git as git_proxy
 
 HIDDEN = "***"
 TOOLS = ("profile", "wget", "git", "apt", "dnf", "maven", "docker", "sudo")
@@ -130,7 +130,7 @@ def _declared(cluster: Cluster, host: Host, apt_hosts: Iterable[str]) -> Iterato
         yield "wget", "use_proxy", "on"
     if tools.git and (settings.https or settings.http):
         yield "git", "http.proxy", addresses["https"] or addresses["http"]
-        yield "git", "core.gitproxy", proxy.GITPROXY
+        yield "git", "core.gitproxy", git_proxy.GITPROXY
     if tools.packages:
         yield from (("apt", f"Acquire::{scheme}::Proxy", address) for scheme, address in addresses.items())
         yield "apt", "DIRECT", " ".join(no_proxy.for_apt(cluster, apt_hosts)) if settings.http else ""
@@ -161,7 +161,7 @@ def _declared_for_maven(cluster: Cluster) -> Iterator[tuple[str, str, str]]:
 def _maven(text: bytes) -> dict[str, str]:
     """The active proxies of a settings.xml, the first of each protocol as in Maven."""
     try:
-        proxies = maven.active_proxies(text)
+        proxies = maven_settings.active_proxies(text)
     except ElementTree.ParseError:
         return {"http": "settings.xml cannot be read"}
     settings: dict[str, str] = {}

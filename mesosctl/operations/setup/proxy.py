@@ -18,6 +18,7 @@ from mesosctl.operations.context import Context
 from mesosctl.settings.formats import PROXY_ADDRESS
 from mesosctl.settings.kinds import Wrong
 from mesosctl.tasks import Effect, Stage
+from mesosctl.tasks.proxy import advice as proxy_advice
 from mesosctl.tasks.proxy import agent, services, tools
 
 STEPS = (
@@ -127,11 +128,11 @@ def review(context: Context, *, overrides: bool) -> None:
 
 def _warnings(context: Context, hosts: Sequence[Host], *, is_new: bool) -> Iterator[str]:
     """Likely mistakes, and advice about what this run introduces. `check` has the advice at any time."""
-    yield from tools.warnings(context.cluster)
+    yield from proxy_advice.warnings(context.cluster)
     if is_new:
-        yield from tools.login_notes(context.cluster)
+        yield from proxy_advice.login_notes(context.cluster)
     engines = [context.facts[host.name].docker_engine for host in hosts if host.has(Role.AGENT)]
-    for mirror, note in tools.mirror_notes(context.cluster).items():
+    for mirror, note in proxy_advice.mirror_notes(context.cluster).items():
         if engines and (is_new or not any(mirror.rstrip("/") in (engine.settings or "") for engine in engines)):
             yield note
 

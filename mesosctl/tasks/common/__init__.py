@@ -5,8 +5,6 @@ This module has the small ones: users, addresses and ZooKeeper's URL.
 
 from __future__ import annotations
 
-from typing import NamedTuple
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Credentials, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
@@ -17,10 +15,6 @@ from mesosctl.support.text import bracketed
 
 TIME_SERVICES = {"debian": ("systemd-timesyncd", "systemd-timesyncd"), "redhat": ("chrony", "chronyd")}
 """Package and unit of each family's usual time service."""
-
-
-class NoInput(NamedTuple):
-    """The input of templates without any."""
 
 
 @frozen()

@@ -3,10 +3,24 @@ variables."""
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from mesosctl.model import Cluster, Proxy, ProxyUrl
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.tasks.common import endpoint, no_proxy
 from mesosctl.templates.filters import percent
+
+
+class ProxyUrls(NamedTuple):
+    """The URL of the proxy for each protocol, with its login; "" for none."""
+
+    http: str
+    https: str
+    ftp: str
+
+
+def urls(proxy: Proxy) -> ProxyUrls:
+    return ProxyUrls(with_login(proxy, proxy.http), with_login(proxy, proxy.https), with_login(proxy, proxy.ftp))
 
 
 def with_login(proxy: Proxy, url: ProxyUrl | None) -> str:

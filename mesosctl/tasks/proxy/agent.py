@@ -17,9 +17,9 @@ from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.program import without_comments
 from mesosctl.resources.types import Command, File, FileReverted, Resource
 from mesosctl.tasks.common import proxy_url, runtime_programs
+from mesosctl.tasks.proxy.shells import PROFILE
 
 SERVICE = runtime_programs.AGENT.service
-PROFILE = "/etc/profile.d/proxy.sh"
 CONTAINERS = "/etc/mesos-container-proxy.json"
 CONTAINERS_MODULE = "runtime/agent/container_proxy.py"
 """The releases that read `CONTAINERS` have this module."""
@@ -34,6 +34,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         desired.append(File(path=CONTAINERS, content=_for_containers(cluster), mode="0600", reread_by=(SERVICE,)))
     elif CONTAINERS in facts.ownership.paths:
         desired.append(FileReverted(path=CONTAINERS))
+
     if host.has(Role.AGENT) and SERVICE in facts.enabled:
         # Releases up to 0.4 changed the file without a restart. Notifying the service is all that there is to do.
         check = f'{functions()}[ -e "$S/dirty/{SERVICE}" ] || ! agent_is_outdated'

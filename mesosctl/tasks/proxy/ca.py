@@ -22,25 +22,36 @@ from mesosctl.tasks.monitoring import alertmanager
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not (cluster.proxy.authorities or facts.has_proxy_ca):
         return []
-    anchors = {
-        f"mesosctl-proxy-{hashlib.sha256(pem.encode()).hexdigest()[:16]}": pem for pem in cluster.proxy.authorities
-    }
+
+    anchors = {_anchor_name(pem): pem for pem in cluster.proxy.authorities}
     head = f"names={quote(' '.join(anchors))}\n{_functions()}"
-    writes = "".join(f"anchor {name} {quote(pem)} && " for name, pem in anchors.items())
-    readers = ["apt-lists"] if facts.package_manager == "apt" else []
-    if cluster.proxy.tools.docker and host.has(Role.AGENT):
-        readers.append(facts.docker_engine.service)  # it may keep the store that it read first
-    if alertmanager.runs_on(cluster, host):
-        readers.append(alertmanager.SERVICE)  # likewise
+    write_anchors = "".join(f"anchor {name} {quote(pem)} && " for name, pem in anchors.items())
+
     command = Command(
         name="the proxy's certificate authority" if anchors else "removal of the proxy's certificate authority",
         check=f"{head}is_as_declared",
-        apply=f"{head}{writes}update_store",
+        apply=f"{head}{write_anchors}update_store",
         revert=f"names=\n{_functions()}update_store",
         revert_if='[ -e "$S/proxy-ca" ]',
-        notify=tuple(readers),
+        notify=_readers(cluster, host, facts),
     )
     return [command]
+
+
+def _anchor_name(pem: str) -> str:
+    return f"mesosctl-proxy-{hashlib.sha256(pem.encode()).hexdigest()[:16]}"
+
+
+def _readers(cluster: Cluster, host: Host, facts: Facts) -> tuple[str, ...]:
+    """What has to read the trust store again."""
+    readers = ["apt-lists"] if facts.package_manager == "apt" else []
+
+    # These services may keep the store that they read first.
+    if cluster.proxy.tools.docker and host.has(Role.AGENT):
+        readers.append(facts.docker_engine.service)
+    if alertmanager.runs_on(cluster, host):
+        readers.append(alertmanager.SERVICE)
+    return tuple(readers)
 
 
 @functools.cache

@@ -15,6 +15,7 @@ from collections.abc import Sequence
 from mesosctl.model import Cluster
 from mesosctl.resources.types import Command, Resource
 from mesosctl.tasks.common import no_proxy
+from mesosctl.tasks.common.notes import note
 from mesosctl.templates.filters import sh
 
 WAITS = "Docker is not restarted: the change to the nodes in its NO_PROXY waits for its next restart"
@@ -48,7 +49,7 @@ def may_add_only_nodes(cluster: Cluster, entries: Sequence[str]) -> bool:
 
 
 def announcement() -> Resource:
-    return Command(name="nodes in Docker's NO_PROXY", check=f"echo {sh(f'note: {WAITS}')}", apply=":")
+    return note("nodes in Docker's NO_PROXY", WAITS)
 
 
 def unit_reload(service: str) -> Resource:

@@ -9,7 +9,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
 from mesosctl.tasks.mesos.python import python_of, runs_bundled
-from mesosctl.tasks.proxy import tools as proxy
+from mesosctl.tasks.proxy import maven
 from mesosctl.tasks.zookeeper import package
 
 SERVICES = {Role.MASTER: "mesos-master", Role.AGENT: "mesos-agent", Role.MARATHON: "marathon"}
@@ -45,7 +45,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 def maven_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     for name, system in facts.items():
-        for path, reason in proxy.unmergeable(cluster, system).items():
+        for path, reason in maven.unmergeable(cluster, system).items():
             yield Problem(
                 "maven-settings",
                 (name,),

@@ -16,6 +16,7 @@ from mesosctl.model import Cluster, Host, NoProxy, Proxy, ProxyUrl, Role, Secret
 from mesosctl.resources.program import Mode, compile_program
 from mesosctl.resources.types import Block, File
 from mesosctl.tasks.common import no_proxy
+from mesosctl.tasks.proxy import docker as docker_proxy
 from mesosctl.tasks.proxy import docker_nodes, tools
 
 URL = ProxyUrl("http", "proxy.corp", 3128)
@@ -24,7 +25,7 @@ NODES = {"a1": "10.0.0.1", "node2.corp": "10.0.0.2"}
 RUNNING = DockerFacts(path="/usr/bin/dockerd", running=True, live_restore=True)
 SYSTEMS = {
     "drop-in": replace(assumed("debian"), docker_engine=RUNNING),
-    "sysconfig": replace(assumed("redhat"), docker_engine=RUNNING, docker_unit_files=(tools.DOCKER_SYSCONFIG,)),
+    "sysconfig": replace(assumed("redhat"), docker_engine=RUNNING, docker_unit_files=(docker_proxy.SYSCONFIG,)),
     "init script": replace(assumed("debian"), docker_engine=RUNNING, init="script"),
 }
 OTHER_NODES = {
@@ -112,7 +113,7 @@ def test_a_revert_restarts_docker():
     facts = SYSTEMS["drop-in"]
     resources = planned(cluster(), facts, written(cluster(), facts))
     program = compile_program(resources, Mode(write=True, revert=True), nonce="n", step_timeout=1)
-    assert re.search(rf"(?m)^restore \d+ {tools.DOCKER_DROP_IN} \S+ docker$", program)
+    assert re.search(rf"(?m)^restore \d+ {docker_proxy.DROP_IN} \S+ docker$", program)
 
 
 @pytest.mark.parametrize(

@@ -28,7 +28,9 @@ from mesosctl.runtime.agent import container_proxy
 from mesosctl.runtime.names import records
 from mesosctl.settings.mask import Mask
 from mesosctl.tasks.common import no_proxy
-from mesosctl.tasks.proxy import maven as maven_settings
+from mesosctl.tasks.proxy import advice as proxy_advice
+from mesosctl.tasks.proxy import docker as docker_proxy
+from mesosctl.tasks.proxy import maven, maven_settings, package_managers, shells
 from mesosctl.tasks.proxy import tools as proxy
 
 PASSWORD = "p@:/%&<'\"$ \\é#;`!=,|{x}"
@@ -103,7 +105,7 @@ def test_tasks_reach_every_zone_of_the_names_directly() -> None:
 
 @pytest.mark.parametrize("change", [{}, {"http": None, "https": None, "ftp": None}])
 def test_only_agents_restart_for_the_profile(change: dict[str, object]) -> None:
-    readers = [resources(cluster(**change), host=host)[f"file {proxy.PROFILE}"].notify for host in ("a1", "m1")]
+    readers = [resources(cluster(**change), host=host)[f"file {shells.PROFILE}"].notify for host in ("a1", "m1")]
     assert readers == [("mesos-agent",), ()]
 
 
@@ -197,7 +199,9 @@ def test_apt_goes_directly_to_the_sources_in_a_domain(tmp_path: Path) -> None:
         answer.line(line)
     facts = replace(assumed("debian"), proxy_files=proxy_facts.read(answer))
 
-    direct = re.findall(r"Acquire::https::Proxy::(\S+)", content(resources(cluster(), facts), f"file {proxy.APT_CONF}"))
+    direct = re.findall(
+        r"Acquire::https::Proxy::(\S+)", content(resources(cluster(), facts), f"file {package_managers.APT_CONF}")
+    )
     in_domain = {"One.corp.example", "two.corp.example", "three.corp.example", "corp.example"}
     assert set(direct) == {*no_proxy.exact(cluster()), *in_domain}
     assert "hush" not in printed
@@ -275,7 +279,7 @@ def test_maven_merge_keeps_what_is_foreign(existing: str) -> None:
 def test_maven_settings_that_cannot_be_read_are_left_alone(existing: str) -> None:
     facts = replace(assumed("debian"), files={"/root/.m2/settings.xml": existing})
     assert "file /root/.m2/settings.xml" not in resources(cluster(), facts)
-    assert list(proxy.unmergeable(cluster(), facts)) == ["/root/.m2/settings.xml"]
+    assert list(maven.unmergeable(cluster(), facts)) == ["/root/.m2/settings.xml"]
 
 
 @pytest.mark.needs("git")
@@ -384,16 +388,18 @@ def test_every_spelling_of_the_password_is_masked() -> None:
 
 
 def test_correct_settings_get_no_warning() -> None:
-    assert proxy.warnings(cluster(password=Secret("env:PROXY", "ascii"))) == []
+    assert proxy_advice.warnings(cluster(password=Secret("env:PROXY", "ascii"))) == []
 
 
 def test_only_mirrors_behind_the_proxy_get_a_note() -> None:
     docker = replace(cluster().docker, mirrors=("https://hub.corp.example", "https://hub.example:5000"))
-    assert list(proxy.mirror_notes(replace(cluster(), docker=docker))) == ["https://hub.example:5000"]
+    assert list(proxy_advice.mirror_notes(replace(cluster(), docker=docker))) == ["https://hub.example:5000"]
 
 
 def test_advice_names_what_tools_cannot_express() -> None:
-    text = "\n".join([*proxy.warnings(cluster()), *proxy.login_notes(cluster()), *no_proxy.limitations(cluster())])
+    text = "\n".join(
+        [*proxy_advice.warnings(cluster()), *proxy_advice.login_notes(cluster()), *no_proxy.limitations(cluster())]
+    )
     for part in (
         "urllib",
         "every user of the hosts can read",
@@ -401,15 +407,17 @@ def test_advice_names_what_tools_cannot_express() -> None:
         "socat",
     ):
         assert part in text
-    assert proxy.warnings(cluster(http=None, https=None, ftp=None)) == []
+    assert proxy_advice.warnings(cluster(http=None, https=None, ftp=None)) == []
 
 
 def test_a_proxy_for_http_alone_gets_a_warning():
-    assert "proxy.https is not set" in "\n".join(proxy.warnings(cluster(https=None)))
-    assert "proxy.https is not set" not in "\n".join(proxy.warnings(cluster()))
+    assert "proxy.https is not set" in "\n".join(proxy_advice.warnings(cluster(https=None)))
+    assert "proxy.https is not set" not in "\n".join(proxy_advice.warnings(cluster()))
 
 
-@pytest.mark.parametrize("path", [proxy.PROFILE, proxy.APT_CONF, proxy.DOCKER_DROP_IN, str(container_proxy.FILE)])
+@pytest.mark.parametrize(
+    "path", [shells.PROFILE, package_managers.APT_CONF, docker_proxy.DROP_IN, str(container_proxy.FILE)]
+)
 def test_the_present_proxy_is_read_back_from_each_file(path: str) -> None:
     present = proxy_present.read(content(resources(cluster(tools=ProxyTools(containers=True))), f"file {path}"))
     assert (present.http, present.https, present.username) == (URL, URL, "ann o'hara")
@@ -426,5 +434,5 @@ def test_a_binary_authority_gets_the_command_that_converts_it(tmp_path: Path) ->
 
 @pytest.mark.parametrize(("password", "is_misread"), [("p%40ss", True), ("%aB", True), ("100%", False), ("%4g", False)])
 def test_a_password_that_git_decodes_twice_gets_a_warning(password: str, is_misread: bool) -> None:
-    warnings = proxy.warnings(cluster(password=Secret("env:PROXY", password)))
+    warnings = proxy_advice.warnings(cluster(password=Secret("env:PROXY", password)))
     assert any("git with libcurl before 8.8 misreads" in warning for warning in warnings) is is_misread
