@@ -14,6 +14,7 @@ from __future__ import annotations
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, SelinuxMode
 from mesosctl.resources.types import Command, Resource, SettingLine
+from mesosctl.tasks.common.notes import note
 from mesosctl.templates.filters import sh
 
 TITLE = "SELinux"
@@ -28,22 +29,27 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     mode = cluster.selinux
     if is_left_alone(cluster, facts):
         return []
-    if _stays_disabled(cluster, facts.selinux_config):  # from its next boot on
-        return [_now(mode)]
+    if _stays_disabled(cluster, facts.selinux_config):
+        # SELinux is on now, but somebody has disabled it from the next boot on.
+        return [_set_running_mode(mode)]
+
+    wants_disabled = mode is SelinuxMode.DISABLED
+    is_disabled = facts.selinux == "disabled"
+    needs_labels_first = is_disabled and mode is SelinuxMode.ENFORCING
+    boot_mode = SelinuxMode.PERMISSIVE if needs_labels_first else mode
 
     desired: list[Resource] = []
-    if facts.selinux != "disabled":
-        desired.append(_now(SelinuxMode.PERMISSIVE if mode is SelinuxMode.DISABLED else mode))
-    if SelinuxMode.DISABLED in (mode, facts.selinux) and _kernel_argument_counts(facts):
-        desired.append(_kernel_argument(mode))
-    later = SelinuxMode.PERMISSIVE if mode is SelinuxMode.ENFORCING and facts.selinux == "disabled" else mode
-    desired.append(SettingLine(path=CONFIG, key="SELINUX", value=later.value))
-    if (mode is SelinuxMode.DISABLED) != (facts.selinux == "disabled"):
-        until = SelinuxMode.PERMISSIVE if mode is SelinuxMode.DISABLED else SelinuxMode.DISABLED
-        note = f"reboot required: SELinux is {until.value} until then, and {later.value} after it"
-        if later is not mode:
-            note += f"; relabel all files during that reboot ({LABEL_ALL}), then run this again to make it {mode.value}"
-        desired.append(Command(name="SELinux in the running kernel", check=f"echo {sh(f'note: {note}')}", apply=":"))
+    if not is_disabled:
+        # setenforce cannot disable SELinux. Permissive mode comes closest.
+        desired.append(_set_running_mode(SelinuxMode.PERMISSIVE if wants_disabled else mode))
+
+    if (wants_disabled or is_disabled) and _needs_kernel_argument(facts):
+        desired.append(_kernel_argument(wants_disabled=wants_disabled))
+    desired.append(SettingLine(path=CONFIG, key="SELINUX", value=boot_mode.value))
+
+    # The kernel turns SELinux on or off only at boot.
+    if wants_disabled != is_disabled:
+        desired.append(_reboot_notice(mode, boot_mode))
     return desired
 
 
@@ -60,38 +66,59 @@ def leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return [SettingLine(path=CONFIG, key="SELINUX", value=facts.selinux_config)]
 
 
-def _stays_disabled(cluster: Cluster, present: str) -> bool:
-    return cluster.origins.omits_selinux and present == SelinuxMode.DISABLED
+def _stays_disabled(cluster: Cluster, present_mode: str) -> bool:
+    """Only a mode that the inventory states turns SELinux on. The default does not."""
+    return cluster.origins.omits_selinux and present_mode == SelinuxMode.DISABLED
 
 
-def _now(mode: SelinuxMode) -> Command:
-    """The mode of the running kernel. It is undone after the configuration file, and then becomes what that file
-    says."""
-    value = "1" if mode is SelinuxMode.ENFORCING else "0"
-    apply = f"setenforce {value}"
+def _set_running_mode(mode: SelinuxMode) -> Command:
+    """The guide's `setenforce`."""
+    enforce = "1" if mode is SelinuxMode.ENFORCING else "0"
+    apply = f"setenforce {enforce}"
+
     if mode is SelinuxMode.ENFORCING:
+        # Enforcing on files without labels would lock everybody out.
         refuse = f"echo {sh(f'files have no label: {LABEL_ALL}, then reboot')}; false"
         apply = f"case $(stat -c %C {CONFIG}) in *:unlabeled_t*) {refuse} ;; *) {apply} ;; esac"
-    configured = f"$(sed -n 's/^SELINUX=//p' {CONFIG})"
+
+    # Resources are undone in reverse order, so by then the file has the host's original mode again.
+    configured_mode = f"$(sed -n 's/^SELINUX=//p' {CONFIG})"
     return Command(
         name=f"SELinux {mode.value} now",
-        check=f'[ "$(cat /sys/fs/selinux/enforce)" = {value} ]',
+        check=f'[ "$(cat /sys/fs/selinux/enforce)" = {enforce} ]',
         apply=apply,
-        revert=f"case {configured} in enforcing) setenforce 1 ;; permissive) setenforce 0 ;; esac",
+        revert=f"case {configured_mode} in enforcing) setenforce 1 ;; permissive) setenforce 0 ;; esac",
     )
 
 
-def _kernel_argument_counts(facts: Facts) -> bool:
+def _needs_kernel_argument(facts: Facts) -> bool:
     release = facts.os_version.partition(".")[0]
     return facts.family == "redhat" and release.isdigit() and int(release) >= KERNEL_ARGUMENT_SINCE
 
 
-def _kernel_argument(mode: SelinuxMode) -> Command:
+def _kernel_argument(*, wants_disabled: bool) -> Command:
     """`selinux=0` for every kernel that the boot loader knows, or for none. Does nothing without grubby."""
-    add, remove = ("grubby --update-kernel=ALL --args=selinux=0", "grubby --update-kernel=ALL --remove-args=selinux=0")
-    arguments, known = "grubby --info=ALL | grep '^args='", "command -v grubby >/dev/null"
-    if mode is SelinuxMode.DISABLED:
-        check = f"! {known} || ! {arguments} | grep -qv 'selinux=0'"
-        return Command(name="kernel argument selinux=0", check=check, apply=add, revert=f"! {known} || {remove}")
-    check = f"! {known} || ! {arguments} | grep -q 'selinux=0'"
-    return Command(name="removal of the kernel argument selinux=0", check=check, apply=remove)
+    lacks_grubby = "! command -v grubby >/dev/null"
+    list_arguments = "grubby --info=ALL | grep '^args='"
+    remove = "grubby --update-kernel=ALL --remove-args=selinux=0"
+
+    if wants_disabled:
+        return Command(
+            name="kernel argument selinux=0",
+            check=f"{lacks_grubby} || ! {list_arguments} | grep -qv 'selinux=0'",
+            apply="grubby --update-kernel=ALL --args=selinux=0",
+            revert=f"{lacks_grubby} || {remove}",
+        )
+    return Command(
+        name="removal of the kernel argument selinux=0",
+        check=f"{lacks_grubby} || ! {list_arguments} | grep -q 'selinux=0'",
+        apply=remove,
+    )
+
+
+def _reboot_notice(mode: SelinuxMode, boot_mode: SelinuxMode) -> Command:
+    until_reboot = SelinuxMode.PERMISSIVE if mode is SelinuxMode.DISABLED else SelinuxMode.DISABLED
+    text = f"reboot required: SELinux is {until_reboot.value} until then, and {boot_mode.value} after it"
+    if boot_mode is not mode:
+        text += f"; relabel all files during that reboot ({LABEL_ALL}), then run this again to make it {mode.value}"
+    return note("SELinux in the running kernel", text)
