@@ -8,7 +8,6 @@ OpenSSH reads that after root's own, and does not warn of keys in it that do not
 from __future__ import annotations
 
 import textwrap
-from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.model import NODE_KEY, SCRIPTS_SSH_CONFIG, Cluster, Host, Role
@@ -28,50 +27,39 @@ _NAMES_WIDTH = 900
 """Old versions of OpenSSH refuse a line of more than 1,024 characters."""
 
 
-class Node(NamedTuple):
-    address: str
-    port: int
+def resources(cluster: Cluster, host: Host, facts: Facts, *, has_key: bool) -> list[Resource]:
+    """`has_key`: whether the masters have the nodes' private key."""
+    reaches_nodes = has_key and host.has(Role.MASTER)
+    return [
+        _scripts_config(cluster, facts, reaches_nodes=reaches_nodes),
+        *_system_config(cluster, facts, reaches_nodes=reaches_nodes),
+        root_ssh_config.removed(facts),
+    ]
 
 
-class ScriptsConfig(NamedTuple):
-    nodes: tuple[Node, ...]
-    """Those whose port is not the usual one."""
-    known_hosts: str
-    system_config: str
+def _scripts_config(cluster: Cluster, facts: Facts, *, reaches_nodes: bool) -> Resource:
+    path = f"{root(facts).home}/{SCRIPTS_SSH_CONFIG}"
+    if not reaches_nodes:
+        return FileReverted(path=path)
+    return File(path=path, content=_scripts_text(cluster), mode="0600")
 
 
-class NodeGroup(NamedTuple):
-    names: str
-    """Separated by commas."""
-    port: int
+def _system_config(cluster: Cluster, facts: Facts, *, reaches_nodes: bool) -> list[Resource]:
+    """Our block: in a drop-in if OpenSSH reads those, or else in the main file. It is removed from the other."""
+    # sshd accepts a restricted key, and then refuses the command. Root's password would never be asked for.
+    key = "" if cluster.hardening.restrict_node_key else node_key_path(facts)
+    text = _system_text(cluster, key) if reaches_nodes else ""
 
-
-class SystemConfig(NamedTuple):
-    groups: tuple[NodeGroup, ...]
-    key: str
-    """Empty if root's logins are not to use the nodes' key."""
-    default_keys: tuple[str, ...]
+    has_drop_ins = facts.ssh.has_client_drop_ins
+    return [
+        Block(path=DROP_IN, name="nodes", content=text if has_drop_ins else ""),
+        Block(path=SYSTEM_CONFIG, name="nodes", content="" if has_drop_ins else text),
+    ]
 
 
 def node_key_path(facts: Facts) -> str:
     """The path of the nodes' private key on a master."""
     return f"{root(facts).home}/{NODE_KEY}"
-
-
-def resources(cluster: Cluster, host: Host, facts: Facts, *, has_key: bool) -> list[Resource]:
-    """`has_key`: whether a master has the nodes' private key."""
-    scripts_config = f"{root(facts).home}/{SCRIPTS_SSH_CONFIG}"
-    of_scripts: Resource = FileReverted(path=scripts_config)
-    of_system = dict.fromkeys((DROP_IN, SYSTEM_CONFIG), "")
-
-    if has_key and host.has(Role.MASTER):
-        of_scripts = File(path=scripts_config, content=_scripts_config(cluster), mode="0600")
-        # sshd accepts a restricted key, and then refuses the command. Root's password would never be asked for.
-        key = "" if cluster.hardening.restrict_node_key else node_key_path(facts)
-        of_system[DROP_IN if facts.ssh.has_client_drop_ins else SYSTEM_CONFIG] = _system_config(cluster, key)
-
-    blocks = [Block(path=path, name="nodes", content=content) for path, content in of_system.items()]
-    return [of_scripts, *blocks, root_ssh_config.removed(facts)]
 
 
 def names_among_peers(host: Host) -> list[str]:
@@ -91,21 +79,29 @@ def _is_named_after_gateway(host: Host) -> bool:
 
 
 @once_per_cluster
-def _scripts_config(cluster: Cluster) -> str:
-    nodes = tuple(Node(host.address, host.sshd_port) for host in cluster.hosts if host.sshd_port != USUAL_PORT)
-    return render("root/dot-ssh/config_mesosctl", ScriptsConfig(nodes, KNOWN_HOSTS, SYSTEM_CONFIG))
+def _scripts_text(cluster: Cluster) -> str:
+    return render(
+        "/root/dot-ssh/config_mesosctl",
+        unusual_ports=tuple((host.address, host.sshd_port) for host in cluster.hosts if host.sshd_port != USUAL_PORT),
+        known_hosts=KNOWN_HOSTS,
+        system_config=SYSTEM_CONFIG,
+    )
 
 
 @once_per_cluster
-def _system_config(cluster: Cluster, key: str) -> str:
+def _system_text(cluster: Cluster, key: str) -> str:
+    """`key` is empty if root's logins are not to use the nodes' key."""
     names_by_port: dict[int, list[str]] = {}
     for host in cluster.hosts:
-        if key or host.sshd_port != USUAL_PORT:
+        needs_settings = bool(key) or host.sshd_port != USUAL_PORT
+        if needs_settings:
             names_by_port.setdefault(host.sshd_port, []).extend(names_among_peers(host))
 
-    groups = tuple(
-        NodeGroup(line.replace(" ", ","), port)
-        for port, names in names_by_port.items()
-        for line in textwrap.wrap(" ".join(names), _NAMES_WIDTH, break_on_hyphens=False)
-    )
-    return render("etc/ssh/ssh_config.d/90-mesosctl.conf", SystemConfig(groups, key, DEFAULT_KEYS)) if groups else ""
+    groups = []
+    for port, names in names_by_port.items():
+        lines = textwrap.wrap(" ".join(names), _NAMES_WIDTH, break_on_hyphens=False)
+        groups += [(line.replace(" ", ","), port) for line in lines]
+
+    if not groups:
+        return ""
+    return render(DROP_IN, groups=tuple(groups), key=key, default_keys=DEFAULT_KEYS)

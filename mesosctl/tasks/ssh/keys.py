@@ -2,7 +2,7 @@
 
 Every operator has their own key, and a host accepts the keys of all of them. There is one nodes' key. Only the masters
 have its private half, because the start scripts run there. Host keys come from the inventory into the system's known
-hosts, so that nothing has to be trusted on first use. `ssh_client` has the masters' client configuration. Formats:
+hosts, so that nothing has to be trusted on first use. `client` has the masters' client configuration. Formats:
 sshd(8) "AUTHORIZED_KEYS FILE FORMAT" and "SSH_KNOWN_HOSTS FILE FORMAT".
 """
 
@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
@@ -18,50 +17,55 @@ from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import Block, Command, Directory, File, FileReverted, Resource
 from mesosctl.support.addresses import is_address
 from mesosctl.tasks.common import User, root, user_of
-from mesosctl.tasks.ssh import client as ssh_client
-from mesosctl.tasks.ssh.client import KNOWN_HOSTS, node_key_path
+from mesosctl.tasks.ssh import client
 from mesosctl.templates import render
 from mesosctl.templates.filters import environment_file, sh
 
 TITLE = "SSH"
 
 
-class KnownHost(NamedTuple):
-    """The names of a host, separated by commas, and one of its keys."""
-
-    names: str
-    key: str
-
-
-class KnownHostsFile(NamedTuple):
-    entries: tuple[KnownHost, ...]
-
-
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    keys, superuser = cluster.keys, root(facts)
     login = user_of(facts, facts.ssh.login or host.ssh.user)
-    desired: list[Resource] = [_folder(superuser)]
-    if login.name != superuser.name:
-        desired.append(_folder(login))
+    folders = [_ssh_folder(user) for user in dict.fromkeys([root(facts), login])]
+    operator_access = _operator_access(cluster, facts, login)
+    known_hosts = Block(path=client.KNOWN_HOSTS, name="nodes", content=_known_hosts(cluster))
+
+    if cluster.keys.leaves_node_key:
+        # This control machine does not know the nodes' key, so the host keeps what it has of it.
+        client_config = client.resources(cluster, host, facts, has_key=facts.ssh.has_node_key)
+        return [*folders, *operator_access, known_hosts, *client_config]
+
+    return [
+        *folders,
+        *operator_access,
+        *_authorized_keys(root(facts), facts, name="nodes", lines=_node_key_lines(cluster)),
+        known_hosts,
+        _private_node_key(cluster, host, facts),
+        *client.resources(cluster, host, facts, has_key=bool(cluster.keys.node_private)),
+    ]
+
+
+def _ssh_folder(user: User) -> Directory:
+    return Directory(path=f"{user.home}/.ssh", mode="0700", owner=user.name, group=user.group)
+
+
+def _operator_access(cluster: Cluster, facts: Facts, login: User) -> list[Resource]:
+    keys = cluster.keys
+
+    # The host's present keys stay, so that one operator's run does not lock out another.
     present = (*facts.ssh.operator_keys.get(login.name, ()), *keys.colleagues)
-    operators = operator_keys(present, keys.operator_public, keys.replaced)
-    desired += _authorized(login, "operator", operators, facts)
-    known_hosts = Block(path=KNOWN_HOSTS, name="nodes", content=_known_hosts(cluster))
-    if keys.leaves_node_key:
-        return [*desired, known_hosts, *ssh_client.resources(cluster, host, facts, has_key=facts.ssh.has_node_key)]
-    of_nodes = _authorized(superuser, "nodes", _node_keys(cluster), facts)
-    client = ssh_client.resources(cluster, host, facts, has_key=bool(keys.node_private))
-    return [*desired, *of_nodes, known_hosts, _private_half(cluster, host, facts), *client]
+    lines = operator_keys(present, keys.operator_public, keys.replaced)
+    return _authorized_keys(login, facts, name="operator", lines=lines)
 
 
 def operator_keys(present: Iterable[str], own: str, replaced: str) -> str:
-    """The lines of all operators' keys: those that the host has, except replaced ones, and this control machine's
-    own."""
-    gone = {key_of(line) for line in replaced.splitlines()}
-    lines: dict[str, str] = {}
+    """The lines of the present keys and of this control machine's own, each key once, without the replaced ones."""
+    lines_by_key: dict[str, str] = {}
     for line in (*present, *own.strip().splitlines()):
-        lines.setdefault(key_of(line), line)
-    return "\n".join(line for key, line in lines.items() if key not in gone)
+        lines_by_key.setdefault(key_of(line), line)
+
+    replaced_keys = {key_of(line) for line in replaced.splitlines()}
+    return "\n".join(line for key, line in lines_by_key.items() if key not in replaced_keys)
 
 
 def key_of(line: str) -> str:
@@ -70,71 +74,85 @@ def key_of(line: str) -> str:
     return match[1] if match else line.strip()
 
 
+def _authorized_keys(user: User, facts: Facts, *, name: str, lines: str) -> list[Resource]:
+    """A block of keys in the file from which sshd reads the user's keys. Other people's keys stay."""
+    usual_path = f"{user.home}/.ssh/authorized_keys"
+    path = facts.ssh.authorized_keys.get(user.name, usual_path)
+
+    # Earlier releases wrote to the usual file even if sshd does not read it.
+    cleanup = [Block(path=usual_path, name=name, content="")] if path != usual_path else []
+
+    if path == "none":
+        note = f"note: sshd reads no keys of {user.name} (AuthorizedKeysFile none): the {name} key was not installed"
+        return [*cleanup, Command(name=f"{name} key of {user.name}", check=f"echo {sh(note)}", apply="false")]
+
+    content = f"{lines}\n" if lines else ""
+    is_in_home = path.startswith(f"{user.home}/")
+    if is_in_home:
+        block = Block(path=path, name=name, content=content, mode="0600", owner=user.name, group=user.group)
+    else:
+        # sshd reads the file as the user, and accepts it only if nobody but root can change it.
+        block = Block(path=path, name=name, content=content, mode="0644", owner="root", group="root")
+    return [*cleanup, block]
+
+
 @once_per_cluster
-def _node_keys(cluster: Cluster) -> str:
-    """The lines of the nodes' key; there are two while it is replaced."""
+def _node_key_lines(cluster: Cluster) -> str:
+    """The nodes' key, for authorized_keys. There are two lines while it is being replaced."""
     lines = cluster.keys.node_public.strip().splitlines()
-    return "\n".join(
-        f"{_restrictions(cluster)} {line}" if cluster.hardening.restrict_node_key else line for line in lines
-    )
+    if cluster.hardening.restrict_node_key:
+        lines = [f"{_restrictions(cluster)} {line}" for line in lines]
+    return "\n".join(lines)
 
 
 def _restrictions(cluster: Cluster) -> str:
-    """The options of authorized_keys that allow only what the start scripts run, and `true` to test the login.
+    """The options of authorized_keys that limit a key to the start scripts of the masters."""
+    # sshd compares `from` with the client's IP address, so masters that are addressed by name cannot be listed.
+    masters = [host.address for host in cluster.with_role(Role.MASTER)]
+    can_list_masters = bool(masters) and all(is_address(master) for master in masters)
+    source = f'from="{",".join(masters)}",' if can_list_masters else ""
 
-    sshd compares `from` with the client's IP address, so masters that the inventory addresses by name cannot be listed.
-    """
+    # sshd hands the command to root's login shell, which may not split words as sh does.
+    forced_command = f"/bin/sh -c {sh(_command_filter(cluster))}".replace('"', r"\"")
+    return f'restrict,{source}command="{forced_command}"'
+
+
+def _command_filter(cluster: Cluster) -> str:
+    """A script that runs the requested command only if it starts or stops Mesos, or tests the login."""
     daemon = f"{cluster.mesos.prefix}/sbin/mesos-daemon.sh"
-    allowed = [f"{daemon} {stop}mesos-{program}" for stop in ("", "--stop ") for program in ("master", "agent")]
-    patterns = "|".join(map(environment_file, ("true", *allowed)))  # in double quotes, within the script's single ones
-    script = (
+    allowed = (
+        "true",
+        f"{daemon} mesos-master",
+        f"{daemon} mesos-agent",
+        f"{daemon} --stop mesos-master",
+        f"{daemon} --stop mesos-agent",
+    )
+
+    patterns = "|".join(map(environment_file, allowed))  # in double quotes, because the script will be in single ones
+    return (
         f"case $SSH_ORIGINAL_COMMAND in {patterns}) exec $SSH_ORIGINAL_COMMAND;; esac; "
         "echo This key can only start and stop Mesos, because of hardening.restrict_node_key >&2; exit 1"
     )
-    masters = [host.address for host in cluster.with_role(Role.MASTER)]
-    source = f'from="{",".join(masters)}",' if masters and all(map(is_address, masters)) else ""
-    # sshd hands the command to root's login shell, which may not split words as sh does.
-    forced = f"/bin/sh -c {sh(script)}".replace('"', r"\"")
-    return f'restrict,{source}command="{forced}"'
 
 
-def _folder(user: User) -> Directory:
-    return Directory(path=f"{user.home}/.ssh", mode="0700", owner=user.name, group=user.group)
+def _private_node_key(cluster: Cluster, host: Host, facts: Facts) -> Resource:
+    path = client.node_key_path(facts)
+    private_key = cluster.keys.node_private
 
-
-def _authorized(user: User, name: str, keys: str, facts: Facts) -> list[Resource]:
-    """The keys in the file that sshd reads. What an earlier release wrote to a file that sshd does not read is
-    removed."""
-    usual = f"{user.home}/.ssh/authorized_keys"
-    path = facts.ssh.authorized_keys.get(user.name, usual)
-    unread = [Block(path=usual, name=name, content="")] if path != usual else []
-    if path == "none":
-        note = f"note: sshd reads no keys of {user.name} (AuthorizedKeysFile none): the {name} key was not installed"
-        return [*unread, Command(name=f"{name} key of {user.name}", check=f"echo {sh(note)}", apply="false")]
-    mode, owner, group = "0600", user.name, user.group
-    if not path.startswith(f"{user.home}/"):
-        # sshd reads it as the user, and accepts it only if nobody but root can change it
-        mode, owner, group = "0644", "root", "root"
-    content = f"{keys}\n" if keys else ""
-    return [*unread, Block(path=path, name=name, content=content, mode=mode, owner=owner, group=group)]
-
-
-def _private_half(cluster: Cluster, host: Host, facts: Facts) -> Resource:
-    path, secret = node_key_path(facts), cluster.keys.node_private
-    if not secret or not host.has(Role.MASTER):
+    if not private_key or not host.has(Role.MASTER):
         return FileReverted(path=path)
-    return File(path=path, content=f"{secret.reveal().strip()}\n", mode="0600", secret=True)
+    return File(path=path, content=f"{private_key.reveal().strip()}\n", mode="0600", secret=True)
 
 
 @once_per_cluster
 def _known_hosts(cluster: Cluster) -> str:
-    entries = tuple(KnownHost(_known_names(host), key) for host in cluster.hosts for key in host.host_keys)
-    return render("etc/ssh/ssh_known_hosts", KnownHostsFile(entries)) if entries else ""
+    entries = tuple((_known_names(host), key) for host in cluster.hosts for key in host.host_keys)
+    return render(client.KNOWN_HOSTS, entries=entries)
 
 
 def _known_names(host: Host) -> str:
     """The first field of a host's line in the known hosts."""
-    names = ssh_client.names_among_peers(host)
-    if host.sshd_port == ssh_client.USUAL_PORT:
+    names = client.names_among_peers(host)
+    if host.sshd_port == client.USUAL_PORT:
         return ",".join(names)
     return ",".join(f"[{name}]:{host.sshd_port}" for name in names)
