@@ -3,6 +3,9 @@
 The ids of `server.N` and `myid` come from the inventory, never from the order of hosts. Reconfiguration at run time is
 off, so that ZooKeeper does not rewrite zoo.cfg. Format and defaults: ZooKeeper Administrator's Guide 3.8,
 "Configuration Parameters".
+
+A setting of zoo.cfg that has its own key in the inventory is a line of `templates/etc/zookeeper/conf/zoo.cfg.j2`, and
+gets its value in `_zoo_cfg`. The others are `DEFAULTS`, or come from `zookeeper.settings`.
 """
 
 from __future__ import annotations
@@ -15,33 +18,30 @@ from mesosctl.facts.zookeeper import CONF
 from mesosctl.model import Cluster, Host, Role, TlsPhase
 from mesosctl.resources.types import Account, Directory, File, FileReverted, Resource, ServiceRemoved
 from mesosctl.support.text import bracketed
-from mesosctl.tasks.zookeeper import place as zookeeper_place
-from mesosctl.tasks.zookeeper import snapshots, tls
+from mesosctl.tasks.zookeeper import place, snapshots, tls
 from mesosctl.tasks.zookeeper.package import class_path
-from mesosctl.tasks.zookeeper.place import DATA_ENTRIES, LOG_ENTRIES
 from mesosctl.templates import render
 
 TITLE = "ZooKeeper"
 
+SERVICE = "zookeeper"
+ZOO_CFG = f"{CONF}/zoo.cfg"
+NEXT_ZOO_CFG = f"{ZOO_CFG}.next"
+"""Replaces zoo.cfg when a server moves to other directories or another port."""
+JAVA_FILES = (f"{CONF}/java.env", f"{CONF}/log4j.properties", f"{CONF}/logback.xml")
 LAUNCHER = "/usr/local/sbin/zookeeper-server"
 UNIT = "/etc/systemd/system/zookeeper.service"
-SCRIPT = "/etc/init.d/zookeeper"
-ADDRESS = "clientPortAddress"
-"""The only setting among `zookeeper.settings` that says where a server listens."""
+INIT_SCRIPT = "/etc/init.d/zookeeper"
 
-
-class ServerLine(NamedTuple):
-    """A line `server.N`."""
-
-    id: int
-    address: str
-    peer_port: int
-    election_port: int
-
-
-class ZooCfgFile(NamedTuple):
-    settings: tuple[tuple[str, str], ...]
-    servers: tuple[ServerLine, ...]
+DEFAULTS = {
+    # One server is an ensemble of one: a standalone server could never grow.
+    "standaloneEnabled": "false",
+    "reconfigEnabled": "false",
+    # A follower tries five times to reach a new leader, by default every 100 ms. A busy machine does not listen by
+    # then, and if nobody can be spared for the quorum, the next election takes 20 seconds to come.
+    "leaderConnectDelayDuringRetryMs": "500",
+}
+"""Settings of zoo.cfg that `zookeeper.settings` can override. Any change restarts the servers of existing clusters."""
 
 
 class ProcessSettings(NamedTuple):
@@ -60,10 +60,133 @@ class ProcessSettings(NamedTuple):
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not host.has(Role.ZOOKEEPER):
-        return [*_retired(facts), *tls.removed(facts)]
+        return [*_retired_server(facts), *tls.removed(facts)]
+
     zookeeper = cluster.zookeeper
-    folders = (zookeeper.data_dir, zookeeper.data_log_dir or zookeeper.data_dir, zookeeper.log_dir)
-    process = ProcessSettings(
+    # A server that has to move keeps its present place until its turn to restart. None if it stays where it is.
+    place_before_move = place.present(cluster, facts)
+    unused_tls_files = tls.removed(facts) if tls.phase_of(cluster) is TlsPhase.OFF else []
+
+    return [
+        Account(name=zookeeper.user, home=zookeeper.data_dir),
+        *_directories(cluster, facts, will_move=place_before_move is not None),
+        *snapshots.resources(facts),
+        *tls.files(cluster, host),
+        *_zoo_cfg_files(cluster, facts, place_before_move),
+        *unused_tls_files,
+        *_java_files(cluster, facts),
+        _myid(host, place_before_move or place.declared(cluster)),
+        *_service_files(cluster, facts),
+    ]
+
+
+def _zoo_cfg_files(cluster: Cluster, facts: Facts, place_before_move: Mapping[str, str] | None) -> list[Resource]:
+    """zoo.cfg, and the future one if the server has to move."""
+    declared = _zoo_cfg(cluster, place.declared(cluster))
+    current = _zoo_cfg(cluster, place_before_move) if place_before_move else declared
+    files: list[Resource] = [File(path=ZOO_CFG, content=current, notify=(SERVICE,), reread_by=("mesos-metrics",))]
+
+    if place_before_move:
+        files.append(File(path=NEXT_ZOO_CFG, content=declared, notify=(SERVICE,)))
+    elif NEXT_ZOO_CFG in facts.zookeeper.records:
+        files.append(FileReverted(path=NEXT_ZOO_CFG))  # a move was prepared, but is no longer wanted
+    return files
+
+
+def _zoo_cfg(cluster: Cluster, server_place: Mapping[str, str]) -> str:
+    """The text of zoo.cfg for a server with these directories, port and address."""
+    zookeeper = cluster.zookeeper
+    members = sorted(cluster.with_role(Role.ZOOKEEPER), key=lambda host: host.zookeeper_id or 0)
+
+    return render(
+        ZOO_CFG,
+        tick_time=zookeeper.tick_time,
+        init_limit=zookeeper.init_limit,
+        sync_limit=zookeeper.sync_limit,
+        data_dir=server_place["dataDir"],
+        data_log_dir=server_place.get("dataLogDir"),
+        client_port=server_place.get("clientPort"),
+        max_client_connections=zookeeper.max_client_connections,
+        admin_port=zookeeper.admin_port or 0,
+        commands=tuple(dict.fromkeys(["srvr", *zookeeper.commands])),  # mesosctl itself needs srvr
+        autopurge=zookeeper.autopurge,
+        further_settings=tuple(_further_settings(cluster, server_place).items()),
+        servers=tuple((host.zookeeper_id or 0, bracketed(host.address)) for host in members),
+        peer_port=zookeeper.peer_port,
+        election_port=zookeeper.election_port,
+    )
+
+
+def _further_settings(cluster: Cluster, server_place: Mapping[str, str]) -> dict[str, str]:
+    settings = {**DEFAULTS, **cluster.zookeeper.settings, **tls.settings(cluster)}
+
+    # The operator sets the address among these settings, but like the port it changes only when the server moves.
+    if "clientPortAddress" in server_place:
+        settings["clientPortAddress"] = server_place["clientPortAddress"]
+    else:
+        settings.pop("clientPortAddress", None)
+    return settings
+
+
+def _myid(host: Host, server_place: Mapping[str, str]) -> File:
+    content = render("/var/lib/zookeeper/myid", zookeeper_id=host.zookeeper_id or 0)
+    return File(path=f"{server_place['dataDir']}/myid", content=content, notify=(SERVICE,))
+
+
+def _directories(cluster: Cluster, facts: Facts, *, will_move: bool) -> list[Directory]:
+    zookeeper = cluster.zookeeper
+    data_paths = (zookeeper.data_dir, zookeeper.data_log_dir)
+    paths_in_use = (facts.zookeeper.data_dir, facts.zookeeper.log_dir, zookeeper.log_dir)
+
+    # If the user changes, the running server must keep its access. The move changes the owner while it is stopped.
+    running_user = zookeeper.user
+    if will_move:
+        running_user = place.owner(facts) or zookeeper.user
+
+    directories = []
+    for path, key in _keys_by_directory(cluster).items():
+        owner = running_user if path in paths_in_use else zookeeper.user
+        entries: tuple[str, ...] = ()
+        if path in data_paths:
+            entries += place.DATA_ENTRIES
+        if path == zookeeper.log_dir:
+            entries += place.LOG_ENTRIES
+
+        directories.append(
+            Directory(path=path, mode="0750", owner=owner, group=owner, service=SERVICE, key=key, entries=entries)
+        )
+    return directories
+
+
+def _keys_by_directory(cluster: Cluster) -> dict[str, str]:
+    """The server's directories, each with the first key of the inventory that names it."""
+    zookeeper = cluster.zookeeper
+    keys = {zookeeper.data_dir: "zookeeper.data_dir"}
+    if zookeeper.data_log_dir:
+        keys.setdefault(zookeeper.data_log_dir, "zookeeper.data_log_dir")
+    keys.setdefault(zookeeper.log_dir, "zookeeper.log_dir")
+    return keys
+
+
+def _java_files(cluster: Cluster, facts: Facts) -> list[File]:
+    """The JVM's options, and rotating logs for both logging libraries that ZooKeeper's releases use."""
+    process = _process_settings(cluster, facts)
+    return [_templated(path, process) for path in JAVA_FILES]
+
+
+def _service_files(cluster: Cluster, facts: Facts) -> list[File]:
+    """The launcher, which takes the place of the guide's `zkServer.sh start`, and the unit or script that runs it."""
+    process = _process_settings(cluster, facts)
+    launcher = _templated(LAUNCHER, process, mode="0755")
+
+    if facts.init == "systemd":
+        return [launcher, _templated(UNIT, process)]
+    return [launcher, _templated(INIT_SCRIPT, process, mode="0755")]
+
+
+def _process_settings(cluster: Cluster, facts: Facts) -> ProcessSettings:
+    zookeeper = cluster.zookeeper
+    return ProcessSettings(
         cluster=cluster.name,
         user=zookeeper.user,
         heap=zookeeper.heap,
@@ -71,101 +194,19 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         class_path=class_path(cluster, facts),
         launcher=LAUNCHER,
         nofile=cluster.limits.nofile,
-        directories=tuple(dict.fromkeys(folders)),
+        directories=tuple(_keys_by_directory(cluster)),
     )
 
-    def file(path: str, content: str, mode: str = "0644") -> File:
-        return File(path=path, content=content, mode=mode, notify=("zookeeper",))
 
-    present = zookeeper_place.present(cluster, facts)
-    # Files of another user change their owner while the server is stopped.
-    user = zookeeper.user if present is None else zookeeper_place.owner(facts) or zookeeper.user
-
-    log_dir = zookeeper.data_log_dir or zookeeper.data_dir
-    keys = {zookeeper.log_dir: "log_dir", log_dir: "data_log_dir", zookeeper.data_dir: "data_dir"}
-
-    def folder(path: str) -> Directory:
-        in_use = path in (facts.zookeeper.data_dir, facts.zookeeper.log_dir, zookeeper.log_dir)
-        owner = user if in_use else zookeeper.user
-        entries: tuple[str, ...] = DATA_ENTRIES if path in (zookeeper.data_dir, log_dir) else ()
-        entries += LOG_ENTRIES if path == zookeeper.log_dir else ()
-        key = f"zookeeper.{keys[path]}"
-        return Directory(
-            path=path, mode="0750", owner=owner, group=owner, service="zookeeper", key=key, entries=entries
-        )
-
-    service = (UNIT, "0644") if facts.init == "systemd" else (SCRIPT, "0755")
-    return [
-        Account(name=zookeeper.user, home=zookeeper.data_dir),
-        *(folder(path) for path in dict.fromkeys(folders)),
-        *snapshots.resources(facts),
-        *tls.files(cluster, host),
-        *_zoo_cfgs(cluster, facts, present),
-        *(tls.removed(facts) if tls.phase_of(cluster) is TlsPhase.OFF else ()),
-        file(f"{CONF}/java.env", render("etc/zookeeper/conf/java.env", process)),
-        file(f"{CONF}/log4j.properties", render("etc/zookeeper/conf/log4j.properties", process)),
-        file(f"{CONF}/logback.xml", render("etc/zookeeper/conf/logback.xml", process)),
-        file(f"{(present or {}).get('dataDir', zookeeper.data_dir)}/myid", f"{host.zookeeper_id}\n"),
-        file(LAUNCHER, render(LAUNCHER[1:], process), "0755"),
-        file(service[0], render(service[0][1:], process), service[1]),
-    ]
+def _templated(path: str, process: ProcessSettings, mode: str = "0644") -> File:
+    return File(path=path, content=render(path, process), mode=mode, notify=(SERVICE,))
 
 
-def _retired(facts: Facts) -> list[Resource]:
+def _retired_server(facts: Facts) -> list[Resource]:
     """Removes the server from a host that is no longer a member. Its data stay."""
     if not facts.zookeeper.ours:
         return []
-    files = ("zoo.cfg", "zoo.cfg.next", "java.env", "log4j.properties", "logback.xml")
-    paths = [*(f"{CONF}/{name}" for name in files), LAUNCHER, UNIT if facts.init == "systemd" else SCRIPT]
-    return [ServiceRemoved(name="zookeeper", manager=facts.init), *(FileReverted(path=path) for path in paths)]
 
-
-def _zoo_cfgs(cluster: Cluster, facts: Facts, present: Mapping[str, str] | None) -> list[Resource]:
-    """The configuration, and the future one if the server has to move."""
-    path, template, notify = f"{CONF}/zoo.cfg", "etc/zookeeper/conf/zoo.cfg", ("zookeeper",)
-    askers = ("mesos-metrics",)
-    declared = zookeeper_place.declared(cluster)
-    final = render(template, _zoo_cfg(cluster, declared))
-    if present is None:
-        given_up = [FileReverted(path=f"{path}.next")] if f"{path}.next" in facts.zookeeper.records else []
-        return [File(path=path, content=final, notify=notify, reread_by=askers), *given_up]
-    now = render(template, _zoo_cfg(cluster, present))
-    return [
-        File(path=path, content=now, notify=notify, reread_by=askers),
-        File(path=f"{path}.next", content=final, notify=notify),
-    ]
-
-
-def _zoo_cfg(cluster: Cluster, place: Mapping[str, str]) -> ZooCfgFile:
-    zookeeper = cluster.zookeeper
-    admin = zookeeper.admin_port
-    settings = {
-        "tickTime": str(zookeeper.tick_time),
-        "initLimit": str(zookeeper.init_limit),
-        "syncLimit": str(zookeeper.sync_limit),
-        **{key: value for key, value in place.items() if key != ADDRESS},
-        "maxClientCnxns": str(zookeeper.max_client_connections),
-        # Both lines for every version: by default the server is on, at 8080, which is Marathon's port.
-        "admin.enableServer": "true" if admin else "false",
-        "admin.serverPort": str(admin or 0),
-        "4lw.commands.whitelist": ", ".join(dict.fromkeys(["srvr", *zookeeper.commands])),
-        "autopurge.purgeInterval": str(zookeeper.autopurge.interval),
-        "autopurge.snapRetainCount": str(zookeeper.autopurge.retain),
-        # One server is an ensemble of one: a standalone server could never grow.
-        "standaloneEnabled": "false",
-        "reconfigEnabled": "false",
-        # A follower tries five times to reach a new leader, by default every 100 ms. A busy machine does not listen by
-        # then, and if nobody can be spared for the quorum, the next election takes 20 seconds to come.
-        "leaderConnectDelayDuringRetryMs": "500",
-        **zookeeper.settings,
-        **tls.settings(cluster),
-    }
-    if ADDRESS in place:
-        settings[ADDRESS] = place[ADDRESS]
-    else:
-        settings.pop(ADDRESS, None)
-    servers = tuple(
-        ServerLine(host.zookeeper_id or 0, bracketed(host.address), zookeeper.peer_port, zookeeper.election_port)
-        for host in sorted(cluster.with_role(Role.ZOOKEEPER), key=lambda host: host.zookeeper_id or 0)
-    )
-    return ZooCfgFile(tuple(settings.items()), servers)
+    service_file = UNIT if facts.init == "systemd" else INIT_SCRIPT
+    paths = (ZOO_CFG, NEXT_ZOO_CFG, *JAVA_FILES, LAUNCHER, service_file)
+    return [ServiceRemoved(name=SERVICE, manager=facts.init), *(FileReverted(path=path) for path in paths)]

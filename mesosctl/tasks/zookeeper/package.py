@@ -27,16 +27,22 @@ PINNED_SHA256 = "d87db41fc53cf06966497489be6ee604b9bbd5f53871183a252371db75f7617
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not host.has(Role.ZOOKEEPER):
         return []
+
     if tarball := release(cluster, facts):
         source = archive_file(cluster, tarball)
         return [Archive(source=source, sha256=tarball.sha256, path=HOME, notify=("zookeeper",))]
+
     proxy = environment(cluster)
     return [Packages(names=(PACKAGE,), manager="apt", proxy=proxy, notify=("zookeeper",), may_go_early=True)]
 
 
 def release(cluster: Cluster, facts: Facts) -> Tarball | None:
     """The tarball that a server is installed from; None if it comes from the OS package."""
-    return cluster.zookeeper.tarball or (None if facts.package_manager == "apt" else pinned(cluster))
+    if cluster.zookeeper.tarball:
+        return cluster.zookeeper.tarball
+
+    has_os_package = facts.package_manager == "apt"
+    return None if has_os_package else pinned(cluster)
 
 
 def pinned(cluster: Cluster) -> Tarball:
@@ -61,6 +67,7 @@ def class_path(cluster: Cluster, facts: Facts) -> str:
     """
     if release(cluster, facts):
         return f"/etc/zookeeper/conf:{HOME}/lib/*:{HOME}/*"
+
     jars = ["zookeeper", "slf4j-api", "slf4j-log4j12", "log4j-1.2", "logback-classic", "logback-core"]
     if tls.phase_of(cluster) is not TlsPhase.OFF:
         jars += TLS_JARS

@@ -23,13 +23,12 @@ LOG_ENTRIES = ("zookeeper.log", "zookeeper.log.*", "zookeeper_audit.log*", "zook
 def declared(cluster: Cluster) -> dict[str, str]:
     """The declared place of the servers, as settings of zoo.cfg."""
     zookeeper = cluster.zookeeper
-    address = zookeeper.settings.get("clientPortAddress")
-    return {
-        "dataDir": zookeeper.data_dir,
-        **({"dataLogDir": zookeeper.data_log_dir} if zookeeper.data_log_dir else {}),
-        "clientPort": str(zookeeper.client_port),
-        **({"clientPortAddress": address} if address else {}),
-    }
+    place = {"dataDir": zookeeper.data_dir, "clientPort": str(zookeeper.client_port)}
+    if zookeeper.data_log_dir:
+        place["dataLogDir"] = zookeeper.data_log_dir
+    if address := zookeeper.settings.get("clientPortAddress"):
+        place["clientPortAddress"] = address
+    return place
 
 
 def present(cluster: Cluster, facts: Facts) -> dict[str, str] | None:
@@ -37,15 +36,18 @@ def present(cluster: Cluster, facts: Facts) -> dict[str, str] | None:
     server = facts.zookeeper
     if server.config != "read" or not has_data(server):
         return None
-    settings = {
-        "dataDir": server.data_dir,
-        **({"dataLogDir": server.log_dir} if server.log_dir != server.data_dir else {}),
-    }
-    settings |= {key: server.settings[key] for key in ("clientPort", "clientPortAddress") if key in server.settings}
-    return None if _compared(settings) == _compared(declared(cluster)) and _keeps_owner(cluster, facts) else settings
+
+    place = {"dataDir": server.data_dir}
+    if server.log_dir != server.data_dir:
+        place["dataLogDir"] = server.log_dir
+    place |= {key: server.settings[key] for key in ("clientPort", "clientPortAddress") if key in server.settings}
+
+    is_in_place = _with_log_dir(place) == _with_log_dir(declared(cluster))
+    return None if is_in_place and _keeps_owner(cluster, facts) else place
 
 
-def _compared(place: dict[str, str]) -> dict[str, str]:
+def _with_log_dir(place: dict[str, str]) -> dict[str, str]:
+    """Without a directory of its own, the transaction log is in the data directory."""
     return {"dataLogDir": place["dataDir"], **place}
 
 
@@ -71,7 +73,8 @@ def move(cluster: Cluster, host: Host, facts: Facts) -> Command | None:
     current = present(cluster, facts)
     if current is None and not server.moved:
         return None
-    head = {
+
+    variables = {
         "conf": CONF,
         "from_data": server.data_dir,
         "from_log": server.log_dir,
@@ -85,7 +88,8 @@ def move(cluster: Cluster, host: Host, facts: Facts) -> Command | None:
         "id": str(host.zookeeper_id),
         "manager": facts.init,
     }
-    script = "".join(f"{name}={sh(value)}\n" for name, value in head.items()) + _script()
+    script = "".join(f"{name}={sh(value)}\n" for name, value in variables.items()) + _script()
+
     return Command(
         name=_title(cluster, facts, current), check=f"{script}zk_moved", apply=f"{script}zk_move", notify=("zookeeper",)
     )
@@ -95,9 +99,12 @@ def _title(cluster: Cluster, facts: Facts, current: dict[str, str] | None) -> st
     """The title of the move, as `plan` shows it."""
     if current is None:
         return "end of an interrupted move of ZooKeeper's data"
-    old, new = _compared(current), _compared(declared(cluster))
-    if old["dataLogDir"] == old["dataDir"] and new["dataLogDir"] == new["dataDir"]:
+
+    old, new = _with_log_dir(current), _with_log_dir(declared(cluster))
+    log_moves_with_data = old["dataLogDir"] == old["dataDir"] and new["dataLogDir"] == new["dataDir"]
+    if log_moves_with_data:
         del old["dataLogDir"], new["dataLogDir"]
+
     words = {"dataDir": "data", "dataLogDir": "transaction log", "clientPort": "port", "clientPortAddress": "address"}
     changes = [
         f"{word} from {old.get(key, 'the default')} to {new.get(key, 'the default')}"

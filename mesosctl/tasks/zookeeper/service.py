@@ -11,8 +11,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import CONF
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Resource, Service
-from mesosctl.tasks.zookeeper import place as zookeeper_place
-from mesosctl.tasks.zookeeper import session
+from mesosctl.tasks.zookeeper import place, session
 from mesosctl.tasks.zookeeper.tls import KEYSTORE
 from mesosctl.templates.filters import sh
 
@@ -21,7 +20,7 @@ TITLE = "ZooKeeper service"
 READY_TIMEOUT = 300
 """Seconds until a restarted member takes part again, with room for a slow machine and a large snapshot."""
 
-_PLACE = (
+_FIND_ADDRESS = (
     "address=127.0.0.1",
     f"while read -r line; do line=${{line//\\\\/}}; case $line in clientPort=*) port=${{line#*=}} ;; "
     f"clientPortAddress=*) address=${{line#*=}} ;; esac; done <{CONF}/zoo.cfg",
@@ -33,8 +32,7 @@ _PLACE = (
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not host.has(Role.ZOOKEEPER):
         return []
-    ask = srvr(cluster)
-    move = zookeeper_place.move(cluster, host, facts)
+
     service = Service(
         name="zookeeper",
         manager=facts.init,
@@ -42,8 +40,10 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         ready_timeout=READY_TIMEOUT,
         log=log_file(cluster),
         port=cluster.zookeeper.client_port,
-        member=f"{ask} | sed -n -e 's/^Mode: //p' -e 's/.*not in the whitelist.*/unknown/p'",
+        member=f"{srvr(cluster)} | sed -n -e 's/^Mode: //p' -e 's/.*not in the whitelist.*/unknown/p'",
     )
+
+    move = place.move(cluster, host, facts)
     return [move, service] if move else [service]
 
 
@@ -59,7 +59,8 @@ def srvr(cluster: Cluster) -> str:
 def answer(cluster: Cluster, word: str) -> str:
     """A sh command that prints the answer of the host's own server to a four-letter word."""
     connect = f"exec 3<>/dev/tcp/$address/$port && printf {word} >&3 && cat <&3"
-    return f"timeout 5 bash -c {sh('; '.join([f'port={cluster.zookeeper.client_port}', *_PLACE, connect]))} 2>/dev/null"
+    script = "; ".join([f"port={cluster.zookeeper.client_port}", *_FIND_ADDRESS, connect])
+    return f"timeout 5 bash -c {sh(script)} 2>/dev/null"
 
 
 def refuses_sessions(cluster: Cluster, variable: str, *, tls_unless: str = "") -> str:
@@ -68,10 +69,11 @@ def refuses_sessions(cluster: Cluster, variable: str, *, tls_unless: str = "") -
     `variable` holds that answer.
     `tls_unless`: a file whose existence means that the server may not have read its zoo.cfg yet.
     """
-    tls = f"tls=; ! grep -qs '^ssl.keyStore.location={KEYSTORE}$' {CONF}/zoo.cfg || tls=1"
-    place = "; ".join((f"port={cluster.zookeeper.client_port}", *_PLACE, tls))
-    place += f"; [ ! -e {sh(tls_unless)} ] || tls=" if tls_unless else ""
-    return f"{{ {session.is_in_use(variable)} && ! {session.opens(place)}; }}"
+    detect_tls = f"tls=; ! grep -qs '^ssl.keyStore.location={KEYSTORE}$' {CONF}/zoo.cfg || tls=1"
+    find_server = "; ".join((f"port={cluster.zookeeper.client_port}", *_FIND_ADDRESS, detect_tls))
+    if tls_unless:
+        find_server += f"; [ ! -e {sh(tls_unless)} ] || tls="
+    return f"{{ {session.is_in_use(variable)} && ! {session.opens(find_server)}; }}"
 
 
 def _ready(cluster: Cluster, host: Host) -> str:
@@ -82,10 +84,13 @@ def _ready(cluster: Cluster, host: Host) -> str:
     """
     refuses = refuses_sessions(cluster, "_srvr")
     ready = f"""{{ _srvr=$({srvr(cluster)}); printf '%s\\n' "$_srvr" | grep -q '^Mode: ' && ! {refuses}; }}"""
+
     others = [other for other in cluster.with_role(Role.ZOOKEEPER) if other is not host]
-    if len(others) != 1:
+    is_one_of_two = len(others) == 1
+    if not is_one_of_two:
         return ready
-    address, port = others[0].address, cluster.zookeeper.client_port
-    connect = f"exec 3<>/dev/tcp/{address}/{port} && printf srvr >&3 && cat <&3"
-    serves = f"timeout 5 bash -c {sh(connect)} 2>/dev/null | grep -q '^Mode: '"
-    return f"{ready} || {{ {srvr(cluster)} | grep -q 'not currently serving' && {serves}; }}"
+
+    ask_other = f"exec 3<>/dev/tcp/{others[0].address}/{cluster.zookeeper.client_port} && printf srvr >&3 && cat <&3"
+    other_serves = f"timeout 5 bash -c {sh(ask_other)} 2>/dev/null | grep -q '^Mode: '"
+    waits_for_quorum = f"{srvr(cluster)} | grep -q 'not currently serving'"
+    return f"{ready} || {{ {waits_for_quorum} && {other_serves}; }}"
