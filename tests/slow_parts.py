@@ -10,6 +10,7 @@ from fnmatch import fnmatch
 FEATURES = {
     "apps": (
         "cluster/test_marathon",
+        "cluster/test_shares",
         "cluster/test_shop",
         "integration/test_cli_apply",
         "integration/test_cli_exec",

@@ -105,7 +105,7 @@ FIELDS: dict[type[WireMessage], dict[str, FieldRule]] = {
         executor="a framework's own executor gets the task as it is, and decides what the other fields mean",
         data="passed to the executor",
         discovery=_SHOWN,
-        limits="enforced in Docker, and on the host by the isolators `cgroups/cpu` and `cgroups/mem`",
+        limits="enforced in Docker, and on the host by `tasks.enforce_cpus` and `tasks.enforce_mem`",
     ),
     ExecutorInfo: _implemented(
         *("executor_id", "type", "framework_id", "command", "container", "resources", "name", "source", "labels"),

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.runtime.agent.containerizer.cgroups import host_hierarchies
+from mesosctl.runtime.agent.containerizer.task_slice import slice_name
 from mesosctl.runtime.protocol.containers import ContainerInfo
 from mesosctl.runtime.protocol.resources import Resource, Value
 from mesosctl.runtime.protocol.tasks import TaskStatus
@@ -17,6 +18,7 @@ from tests.integration.fake_master import FakeMaster
 
 CGROUPS = "/sys/fs/cgroup"
 ROOT = f"mesosctl-test-{os.getpid()}"
+SLICE = slice_name(ROOT)
 HAS_CGROUPS = os.geteuid() == 0 and {"cpu", "memory", "pids"} <= host_hierarchies(CGROUPS).keys()
 needs_cgroups = pytest.mark.skipif(not HAS_CGROUPS, reason="no cgroups here")
 
@@ -36,10 +38,14 @@ def ended(master: FakeMaster) -> TaskStatus:
 
 
 def groups() -> list[Path]:
-    found = {hierarchy.path for hierarchy in host_hierarchies(CGROUPS).values()}
-    return [group for path in found for group in path.glob(f"{ROOT}/*/*") if group.is_dir()]
+    patterns = (f"{ROOT}/*/*", f"{SLICE}/*-*")
+    return [group for path in _mounted() for pattern in patterns for group in path.glob(pattern) if group.is_dir()]
 
 
 def remove_groups() -> None:
-    for path in {hierarchy.path / ROOT for hierarchy in host_hierarchies(CGROUPS).values()}:
+    for path in {hierarchy / name for hierarchy in _mounted() for name in (ROOT, SLICE)}:
         subprocess.run(["find", str(path), "-depth", "-type", "d", "-delete"], check=False, capture_output=True)
+
+
+def _mounted() -> set[Path]:
+    return {hierarchy.path for hierarchy in host_hierarchies(CGROUPS).values()}

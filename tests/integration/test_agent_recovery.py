@@ -30,7 +30,7 @@ from mesosctl.runtime.resources import Resources
 from tests import processes
 from tests.integration.agent import TERMINAL
 from tests.integration.fake_master import AGENT_ID, FRAMEWORK, FRAMEWORK_ID, FakeMaster
-from tests.integration.isolation import ROOT, groups, needs_cgroups, remove_groups
+from tests.integration.isolation import ROOT, SLICE, groups, needs_cgroups, remove_groups
 from tests.integration.restarting_agent import CHECKPOINTED, SLEEP, Site, site
 from tests.logs import assert_no_traceback
 from tests.processes import processes_of, wait_for_processes
@@ -277,6 +277,41 @@ def test_changed_isolation(site: Site, request: pytest.FixtureRequest) -> None:
     eventually(lambda: processes_of(f"{SLEEP}54") == [])
     site.kill()
     site.start(held, root)
+    eventually(lambda: groups() == [])
+    assert_no_traceback(site.agent.log.read_text())
+
+
+@pytest.mark.slow
+@needs_cgroups
+def test_tasks_stay_in_their_groups_when_cpu_weights_come_and_go(site: Site, request: pytest.FixtureRequest) -> None:
+    def groups_of(pid: int) -> str:
+        return Path(f"/proc/{pid}/cgroup").read_text()
+
+    without = (f"--cgroups_root={ROOT}", "--enforce_container_mem")
+    weighted = (*without, "--enforce_container_cpus", "--limit_container_swap")
+    request.addfinalizer(remove_groups)
+    site.start(*without)
+    site.running("a", f"exec {SLEEP}55")
+    (earlier,) = wait_for_processes(f"{SLEEP}55")
+    places = {earlier: groups_of(earlier)}
+
+    site.kill()
+    site.start(*weighted)
+    site.running("b", f"exec {SLEEP}56")
+    (later,) = wait_for_processes(f"{SLEEP}56")
+    places[later] = groups_of(later)
+    assert [SLICE in places[pid] for pid in (earlier, later)] == [False, True]
+    assert os.getpriority(os.PRIO_PROCESS, later) == 0, "only its executor has a higher priority"
+
+    for flags in (without, weighted):
+        site.kill()
+        assert {running.task.task_id.value for running in site.start(*flags).tasks} == {"a", "b"}
+        assert {pid: groups_of(pid) for pid in places} == places
+        assert all(entry["statistics"]["mem_total_bytes"] for entry in site.agent.get("/monitor/statistics"))
+
+    for name in ("a", "b"):
+        site.master.send(agent_protocol.KillTask(FRAMEWORK_ID, TaskID(name)))
+        site.master.states_until("KILLED", name)
     eventually(lambda: groups() == [])
     assert_no_traceback(site.agent.log.read_text())
 

@@ -138,6 +138,9 @@ def _lost_settings(cluster: Cluster, lacks: Collection[str]) -> Iterator[str]:
             "the previous version lacks the inventory's `tasks`: it will not limit memory, rotate logs or remove "
             "images (docs/inventory.md#defaults)"
         )
+    if "cpu_weights" in lacks:
+        limits = cluster.tasks
+        yield from _without_effect({"tasks.enforce_cpus": limits.enforce_cpus, "tasks.limit_swap": limits.limit_swap})
     if "limits" in lacks:
         yield from _lost_protections(cluster)
 

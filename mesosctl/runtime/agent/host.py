@@ -24,12 +24,22 @@ def resources(given: str | None, work_dir: str) -> Resources:
     named = Resources.parse(given or "")
     detected = {
         "cpus": str(os.cpu_count() or 1),
-        "mem": str(_left(os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") // _MB, _KEPT_MEMORY_MB)),
+        "mem": str(_detected_memory()),
         "disk": str(_left(shutil.disk_usage(work_dir).total // _MB, _KEPT_DISK_MB)),
         "ports": _PORTS,
     }
     missing = [f"{name}:{amount}" for name, amount in detected.items() if name not in named.names()]
     return named + Resources.parse(";".join(missing))
+
+
+def offered_memory(given: str | None) -> int:
+    """Return the `mem` of `resources`, in bytes."""
+    named = Resources.parse(given or "")
+    return int((named.scalar("mem") if "mem" in named.names() else _detected_memory()) * _MB)
+
+
+def _detected_memory() -> int:
+    return _left(os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") // _MB, _KEPT_MEMORY_MB)
 
 
 def _left(total: int, kept: int) -> int:

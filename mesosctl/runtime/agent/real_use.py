@@ -15,7 +15,7 @@ from mesosctl.runtime.agent.authorized_view import sees_container
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.nested import NestedContainers
 from mesosctl.runtime.agent.records import ExecutorRecord
-from mesosctl.runtime.agent.statistics import Usage, running, usages_of_processes
+from mesosctl.runtime.agent.statistics import Usage, running
 from mesosctl.runtime.authorization import Permit
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
 
@@ -34,8 +34,7 @@ async def real_use(
 
     async def sample() -> tuple[float, tuple[int, int], Mapping[str, ResourceStatistics]]:
         now, ticks = time.monotonic(), _cpu_ticks()
-        by_pid = await asyncio.to_thread(usages_of_processes, [child.pid for child in inner])
-        used = {child.id.value: by_pid[child.pid] for child in inner if child.pid in by_pid}
+        used = await asyncio.to_thread(nested.usage, inner)
         return now, ticks, used | dict(await usage(list(executors.values())))
 
     began, (busy_before, all_before), before = await sample()
@@ -66,7 +65,11 @@ async def real_use(
 
 
 def _task_memory(executor: ExecutorRecord, used: ResourceStatistics) -> int | None:
-    """Without a control group the sum has the command executor too, whose pages are mostly shared with others."""
+    """Return what counts against the limit, without the cache of files, which the kernel drops to keep it."""
+    if used.mem_anon_bytes is not None:
+        return used.mem_anon_bytes + (used.mem_swap_bytes or 0)
+
+    # Without a control group the sum has the command executor too, whose pages are mostly shared with others.
     if executor.is_command and used.mem_rss_bytes and used.mem_total_bytes is None:
         with suppress(OSError):
             pages = int(Path(f"/proc/{executor.pid}/statm").read_text().split()[1])

@@ -15,6 +15,7 @@ from typing import Any
 
 import msgspec
 
+from mesosctl.runtime.docker.cpu_weight import correct_weight
 from mesosctl.runtime.docker.create import ContainerPlace
 from mesosctl.runtime.docker.engine import Engine, EngineError
 from mesosctl.runtime.docker.shell_stop import freeze_shell, signal_number, stop_programs
@@ -81,6 +82,9 @@ class DockerContainer:
             networks = about.container_status.network_infos
             self.address = networks[0].ip_addresses[0].ip_address if networks else None
             started(about)
+            if self._place.has_cpu_weight:
+                with suppress(EngineError, OSError):  # it may have ended already
+                    await correct_weight(self._engine, details, self._place.weighed_cpus)
             await self._wait()
             with suppress(EngineError):
                 await output

@@ -16,6 +16,7 @@ from typing import Any
 import msgspec
 
 from mesosctl.runtime.container_info import BRIDGE_NETWORK, docker_image
+from mesosctl.runtime.docker.cpu_weight import shares_for_line
 from mesosctl.runtime.docker.parameters import apply, publish
 from mesosctl.runtime.names.published import RESOLV_CONF, ContainerResolver
 from mesosctl.runtime.process.task_process import with_environment
@@ -29,6 +30,8 @@ LABEL_AGENT = "mesos.agent.work_dir"
 """Label that marks the containers of an agent, because others may use the same engine."""
 CPU_SHARES_PER_CPU = 1024
 MIN_CPU_SHARES = 2
+_CPUS_FOR_NONE = 0.1
+"""What a task without `cpus` weighs beside commands. Such a command has the weight of its executor."""
 CFS_PERIOD_MICROSECONDS = 100_000
 MIN_CFS_QUOTA_MICROSECONDS = 1000
 MIN_MEMORY_BYTES = 32 * 2**20
@@ -37,6 +40,14 @@ _UNBOUNDED_DRIVER = "json-file"
 _Network = ContainerInfo.DockerInfo.Network
 _FROM_HOST = MountPropagation(MountPropagation.Mode.HOST_TO_CONTAINER)
 _MODES = {_Network.HOST: "host", _Network.BRIDGE: "bridge", _Network.NONE: "none"}
+
+
+class SharedGroup(msgspec.Struct, frozen=True):
+    """The control group in which containers compete with commands."""
+
+    parent: str
+    """As `docker run --cgroup-parent` takes it."""
+    version: int
 
 
 class ContainerPlace(msgspec.Struct, frozen=True):
@@ -71,6 +82,18 @@ class ContainerPlace(msgspec.Struct, frozen=True):
     """None: the host has no names."""
     process_limit: int | None = None
     """The task's parameter `pids-limit` takes precedence."""
+    shared_group: SharedGroup | None = None
+    """None: the engine chooses the control group. The task's parameter `cgroup-parent` takes precedence."""
+
+    @property
+    def weighed_cpus(self) -> float:
+        """Those that count in the shared group."""
+        return self.cpus or _CPUS_FOR_NONE
+
+    @property
+    def has_cpu_weight(self) -> bool:
+        """Whether its shares stand for a weight of cgroup v2 (see `cpu_weight`)."""
+        return self.shared_group is not None and self.shared_group.version == 2
 
 
 class RequestError(ValueError):
@@ -136,6 +159,8 @@ def create_request(
             **limits_of(place, *limits),
         },
     }
+    if place.shared_group:
+        body["HostConfig"]["CgroupParent"] = place.shared_group.parent
     if place.process_limit:
         body["HostConfig"]["PidsLimit"] = place.process_limit
     if drivers := _volume_drivers(container):
@@ -218,8 +243,11 @@ def _process_settings(body: Json, container: ContainerInfo) -> None:
 def limits_of(place: ContainerPlace, cpus_limit: float | None = None, mem_limit: float | None = None) -> Json:
     """Return the part of the body with the container's limits."""
     limits: Json = {}
-    if place.cpus > 0:
-        limits["CpuShares"] = max(int(CPU_SHARES_PER_CPU * place.cpus), MIN_CPU_SHARES)
+    cpus = place.weighed_cpus if place.shared_group else place.cpus
+    if place.has_cpu_weight:
+        limits["CpuShares"] = shares_for_line(cpus)
+    elif cpus > 0:
+        limits["CpuShares"] = max(int(CPU_SHARES_PER_CPU * cpus), MIN_CPU_SHARES)
     default_ceiling = place.cpus if place.enable_cfs else math.inf
     ceiling = default_ceiling if cpus_limit is None else cpus_limit
     if 0 < ceiling < math.inf:

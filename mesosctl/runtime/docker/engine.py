@@ -61,9 +61,10 @@ class Engine:
             api_version is not None and (int(api_version[1]), int(api_version[2])) >= open_files.LOWERED_SINCE
         )
 
-    async def log_driver(self) -> str:
-        """Return the logging driver of containers that name none."""
-        return str((await self._call("GET", "/info")).get("LoggingDriver", ""))
+    async def info(self) -> Json:
+        """Return what `docker info` shows, such as the drivers for logs and for control groups."""
+        info: Json = await self._call("GET", "/info")
+        return info
 
     # Images
 

@@ -49,6 +49,8 @@ class Preparation(msgspec.Struct, frozen=True):
     pid_namespace: bool = False
     """Whether the container has its own process ids, and a /proc that shows them."""
     no_new_privileges: bool = False
+    runs_first: bool = False
+    """Whether it has priority over the processes that it starts. Only for a process with a CPU group of its own."""
 
 
 class SpawnRequest(msgspec.Struct, frozen=True):
@@ -82,6 +84,7 @@ _MS_RDONLY, _MS_REMOUNT, _MS_BIND, _MS_REC = 1, 32, 4096, 16384
 _MS_NOSUID, _MS_NODEV, _MS_NOEXEC = 2, 4, 8
 _MS_SLAVE = 1 << 19
 _PR_SET_PDEATHSIG = 1
+_HIGHEST_PRIORITY = -20
 
 
 def enter(preparation: Preparation) -> None:
@@ -101,6 +104,14 @@ def enter(preparation: Preparation) -> None:
         resource.setrlimit(which, (soft, hard))
     if preparation.no_new_privileges:
         forgo_new_privileges()
+    if preparation.runs_first:
+        _run_first()
+
+
+def _run_first() -> None:
+    with suppress(OSError):  # it needs CAP_SYS_NICE
+        os.sched_setscheduler(0, os.SCHED_OTHER | os.SCHED_RESET_ON_FORK, os.sched_param(0))
+        os.setpriority(os.PRIO_PROCESS, 0, _HIGHEST_PRIORITY)
 
 
 def _join(group: str) -> None:

@@ -66,7 +66,9 @@ _LINUX = RefusedField(
     "and shm-size"
 )
 _PROFILE = RefusedField("storage profiles are not supported; choose the disk with type and constraints")
-_LIMIT = Implemented("At least the request, or `unlimited`. Outside Docker it needs cgroups isolation.")
+_LIMIT = Implemented(
+    "At least the request, or `unlimited`. Outside Docker it needs `tasks.enforce_cpus` or `tasks.enforce_mem`."
+)
 _GPUS = Implemented("Needs the feature `gpu_resources`.")
 _PERSISTENT = "type size maxSize constraints"
 _MAPPING = "containerPort hostPort labels.* name protocol servicePort networkNames"

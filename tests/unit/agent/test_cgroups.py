@@ -10,6 +10,7 @@ import pytest
 from mesosctl.runtime.agent.containerizer.base import MB, Holding
 from mesosctl.runtime.agent.containerizer.cgroup_isolators import CpuIsolator, MemoryIsolator
 from mesosctl.runtime.agent.containerizer.cgroups import ContainerGroups, Hierarchy, hierarchies
+from mesosctl.runtime.process.control_groups import memory_statistics
 from mesosctl.runtime.protocol.tasks import TaskStatus
 
 HELD = Holding(cpus=0.5, memory=64 * MB, disk=0)
@@ -109,3 +110,94 @@ def test_out_of_memory_kills_are_reported(tmp_path: Path) -> None:
     assert ending is not None
     assert ending.reason is TaskStatus.Reason.REASON_CONTAINER_LIMITATION_MEMORY
     assert ending.message == "Memory limit exceeded: Requested: 64MB Maximum Used: 63MB"
+
+
+def sliced(tmp_path: Path, version: int, controller: str) -> ContainerGroups:
+    return ContainerGroups(Hierarchy(tmp_path, version), "mesos", "/work", controller, use_slice=True)
+
+
+def test_groups_are_found_where_they_were_made_whatever_the_flags(tmp_path: Path) -> None:
+    before, after = groups(tmp_path, 2), sliced(tmp_path, 2, "memory")
+    after.create("new")
+    tmp_path.joinpath("mesos.slice", "docker-0123.scope").mkdir()
+    tmp_path.joinpath("mesos.slice", "0123456789abcdef").mkdir()  # as the driver cgroupfs names a container
+
+    for agent in (before, after):
+        assert agent.names() == {"c", "new"}
+        assert agent.path("c").parent.parent == tmp_path / "mesos"
+        assert agent.path("new").parent == tmp_path / "mesos.slice"
+        assert agent.path("new/nested-a").parent == agent.path("new")
+
+
+@pytest.mark.parametrize("version", [1, 2])
+def test_a_container_that_started_without_a_weight_gets_none(tmp_path: Path, version: int) -> None:
+    earlier = groups(tmp_path, version) if version == 2 else groups(tmp_path / "memory", version)
+    isolator = CpuIsolator(sliced(tmp_path, version, "cpu"), enable_cfs=False)
+
+    isolator.update("c", HELD)
+    isolator.nest("c/nested-a", HELD)
+
+    assert not list(earlier.path("c").iterdir())
+    assert not list(tmp_path.glob("mesos.slice/*-c"))
+
+
+@pytest.mark.parametrize(
+    ("held", "weight", "quota"),
+    [
+        (Holding(0.2, 0, 0, cpus_limit=0.2, executor_cpus=0.1), "10", "10000"),
+        (Holding(1.1, 0, 0, cpus_limit=math.inf, executor_cpus=0.1), "100", "max"),
+        (Holding(0.1, 0, 0, executor_cpus=0.1), "10", "max"),
+    ],
+)
+def test_beside_containers_a_command_has_only_its_own_cpus(
+    tmp_path: Path, held: Holding, weight: str, quota: str
+) -> None:
+    made = sliced(tmp_path, 2, "cpu")
+    made.create("c")
+    CpuIsolator(made, enable_cfs=False).update("c", held)
+    assert (made.read("c", "cpu.weight"), made.read("c", "cpu.max")) == (weight, f"{quota} 100000")
+
+
+@pytest.mark.parametrize(
+    ("version", "file", "unlimited", "factor"),
+    [(1, "memory.memsw.limit_in_bytes", str(2**63 - 4096), 2), (2, "memory.swap.max", "max", 1)],
+)
+@pytest.mark.parametrize("is_limited", [True, False])
+def test_a_container_keeps_the_rule_for_swap_that_it_started_with(
+    tmp_path: Path, version: int, file: str, unlimited: str, factor: int, is_limited: bool
+) -> None:
+    made = groups(tmp_path, version)
+    made.write("c", file, unlimited)
+    MemoryIsolator(made, limit_swap=is_limited).update("c", HELD)
+    assert made.read("c", file) == (str(factor * 64 * MB) if is_limited else unlimited)
+
+    MemoryIsolator(made, limit_swap=not is_limited).limit("c", Holding(1, 128 * MB, 0), first=False)
+    assert made.read("c", file) == (str(factor * 128 * MB) if is_limited else unlimited)
+
+
+def test_a_kernel_that_does_not_account_for_swap_still_limits_memory(tmp_path: Path) -> None:
+    made = groups(tmp_path, 2)
+    MemoryIsolator(made, limit_swap=True).update("c", HELD)
+    assert {path.name for path in made.path("c").iterdir()} == {"memory.low", "memory.max"}
+
+
+def test_all_parents_protect_the_memory_that_the_agent_offers(tmp_path: Path) -> None:
+    made = groups(tmp_path, 2)
+    MemoryIsolator(made).protect(512 * MB)
+    for parent in made.path("c").parents[:2]:
+        assert parent.joinpath("memory.low").read_text() == str(512 * MB)
+
+
+@pytest.mark.parametrize(
+    "files",
+    [
+        {"memory.stat": "rss 1\ntotal_rss 5\ntotal_cache 130\ntotal_shmem 100\ntotal_swap 20\n"},
+        {"memory.stat": "anon 5\nfile 130\nshmem 100\n", "memory.swap.current": "20\n"},
+    ],
+    ids=["version 1", "version 2"],
+)
+def test_shared_memory_is_not_counted_as_the_cache_of_files(tmp_path: Path, files: dict[str, str]) -> None:
+    for name, content in files.items():
+        tmp_path.joinpath(name).write_text(content)
+    found = memory_statistics(tmp_path)
+    assert [found[f"mem_{kind}_bytes"] for kind in ("rss", "anon", "file", "swap")] == [5, 105, 30, 20]

@@ -28,6 +28,8 @@ class Holding(msgspec.Struct, frozen=True):
     cpus_limit: float | None = None
     """Infinite: no limit. None: the limit is `cpus`."""
     memory_limit: float | None = None
+    executor_cpus: float = 0.0
+    """The part of `cpus` and of its limit that the agent adds for a command's executor. No offer included it."""
 
 
 def holding(executor: ExecutorRecord) -> Holding:
@@ -38,6 +40,7 @@ def holding(executor: ExecutorRecord) -> Holding:
         disk=int(held.scalar("disk") * MB),
         cpus_limit=_limit(executor, "cpus"),
         memory_limit=None if (limit := _limit(executor, "mem")) is None else limit * MB,
+        executor_cpus=executor.own_resources.scalar("cpus") if executor.is_command else 0.0,
     )
 
 

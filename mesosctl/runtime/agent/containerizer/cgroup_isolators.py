@@ -9,16 +9,20 @@ import math
 import os
 from contextlib import suppress
 
+from msgspec.structs import replace
+
 from mesosctl.runtime.agent.containerizer.base import MB, Holding, Isolator, Json, used_of
 from mesosctl.runtime.agent.containerizer.cgroups import NESTED, ContainerGroups
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord
+from mesosctl.runtime.process.control_groups import cpu_weight, memory_statistics
 from mesosctl.runtime.protocol.resources import Resource
-from mesosctl.runtime.protocol.tasks import TaskStatus
+from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskStatus
 
 SHARES_PER_CPU, MIN_SHARES = 1024, 2
-WEIGHT_PER_CPU, MIN_WEIGHT, MAX_WEIGHT = 100, 1, 10_000
 PERIOD_MICROSECONDS, MIN_QUOTA_MICROSECONDS = 100_000, 1000
 MIN_MEMORY = 32 * MB
+_NO_LIMIT = 2**62
+"""Version 1 shows a missing limit as a number above this."""
 
 
 class CgroupIsolator(Isolator):
@@ -37,7 +41,7 @@ class CgroupIsolator(Isolator):
         return {"cgroups": tuple(str(groups.path(executor.container_id)) for groups in self._groups)}
 
     def update(self, container_id: str, held: Holding) -> None:
-        if self._held.get(container_id) != held:
+        if self._held.get(container_id) != held and self._main.governs(container_id):
             self.limit(container_id, held, first=container_id not in self._held)
             self._held[container_id] = held
 
@@ -45,7 +49,7 @@ class CgroupIsolator(Isolator):
         """Set the limits of a container. Raises OSError."""
 
     def nest(self, name: str, held: Holding | None) -> None:
-        if held and self._main.path(name).parent.is_dir():
+        if held and self._main.path(name).parent.is_dir() and self._main.governs(name):
             for groups in self._groups:
                 groups.create_limited(name)
             self.limit(name, held, first=True)
@@ -89,15 +93,29 @@ class CpuIsolator(CgroupIsolator):
         super().__init__(*groups)
         self._enable_cfs = enable_cfs
 
+    def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
+        prepared = super().prepare(executor, held)
+        # It must report and run checks even while its task uses up their weight or their quota.
+        is_built_in = executor.is_command or executor.info.type is ExecutorInfo.Type.DEFAULT
+        return prepared | {"runs_first": is_built_in and self._main.is_in_slice(executor.container_id)}
+
+    def adopt(self, executor: ExecutorRecord, held: Holding) -> None:
+        """An executor has only seconds to reconnect, so until the next `update` its own cpus count too."""
+        super().adopt(executor, held)
+        if self._main.is_in_slice(executor.container_id):
+            with suppress(OSError):
+                self.update(executor.container_id, replace(held, executor_cpus=0.0))
+
     def limit(self, container_id: str, held: Holding, *, first: bool) -> None:
+        if self._main.is_in_slice(container_id):
+            held = _as_in_docker(held)
         default_ceiling = held.cpus if self._enable_cfs else math.inf
         ceiling = default_ceiling if held.cpus_limit is None else held.cpus_limit
         has_ceiling = 0 < ceiling < math.inf
         quota = max(int(ceiling * PERIOD_MICROSECONDS), MIN_QUOTA_MICROSECONDS) if has_ceiling else None
         write = self._main.write
         if self._main.version == 2:
-            weight = min(max(int(held.cpus * WEIGHT_PER_CPU), MIN_WEIGHT), MAX_WEIGHT)
-            write(container_id, "cpu.weight", weight)
+            write(container_id, "cpu.weight", cpu_weight(held.cpus))
             write(container_id, "cpu.max", f"{quota or 'max'} {PERIOD_MICROSECONDS}")
             return
         write(container_id, "cpu.shares", max(int(held.cpus * SHARES_PER_CPU), MIN_SHARES))
@@ -124,13 +142,28 @@ class CpuIsolator(CgroupIsolator):
         }
 
 
+def _as_in_docker(held: Holding) -> Holding:
+    """Leave out the executor's cpus, unless it has no others. A task of 0.1 would get twice what a container gets."""
+    cpus = round(held.cpus - held.executor_cpus, 3)
+    limit = None if held.cpus_limit is None else round(held.cpus_limit - held.executor_cpus, 3)
+    return replace(held, cpus=cpus or held.cpus, cpus_limit=limit)
+
+
 class MemoryIsolator(CgroupIsolator):
     """Limits memory. If a container exceeds its limit, the kernel kills one process, and the agent the others."""
 
-    def __init__(self, groups: ContainerGroups) -> None:
+    def __init__(self, groups: ContainerGroups, *, limit_swap: bool = False) -> None:
         super().__init__(groups)
+        self._limit_swap = limit_swap
         self._nested: dict[str, list[str]] = {}
         """The groups of nested containers that may have limits of their own, by outermost container."""
+
+    def protect(self, memory: int) -> None:
+        """Let the `memory.low` of containers count, up to these bytes: no group is protected more than its parents."""
+        if self._main.version == 2:
+            for parent in self._main.parents():
+                with suppress(OSError):  # the place that is not in use may lack the controller
+                    parent.joinpath("memory.low").write_text(str(memory))
 
     def limit(self, container_id: str, held: Holding, *, first: bool) -> None:
         hard = held.memory_limit if held.memory_limit is not None else held.memory
@@ -140,10 +173,27 @@ class MemoryIsolator(CgroupIsolator):
             self._main.write(container_id, "memory.low", soft)
             if first or self._grows(container_id, amount, "memory.max"):
                 self._main.write(container_id, "memory.max", "max" if amount is None else amount)
+                if self._has_swap_limit(container_id, "memory.swap.max", first=first):
+                    self._main.write(container_id, "memory.swap.max", "max" if amount is None else amount)
             return
+
         self._main.write(container_id, "memory.soft_limit_in_bytes", soft)
         if first or self._grows(container_id, amount, "memory.limit_in_bytes"):
-            self._main.write(container_id, "memory.limit_in_bytes", -1 if amount is None else amount)
+            limits = [("memory.limit_in_bytes", -1 if amount is None else amount)]
+            if self._has_swap_limit(container_id, "memory.memsw.limit_in_bytes", first=first):
+                limits.append(("memory.memsw.limit_in_bytes", -1 if amount is None else 2 * amount))
+            # The second is for memory and swap together, and must never be below the first.
+            for name, value in limits if first else reversed(limits):
+                self._main.write(container_id, name, value)
+
+    def _has_swap_limit(self, container_id: str, name: str, *, first: bool) -> bool:
+        """The flag decides for a new container. A running one keeps what it started with."""
+        if not self._main.path(container_id).joinpath(name).exists():
+            return False  # this kernel does not account for swap
+        if first:
+            return self._limit_swap
+        now = self._main.read(container_id, name).strip()
+        return now != "max" and int(now) < _NO_LIMIT
 
     def _grows(self, container_id: str, amount: int | None, name: str) -> bool:
         """Check whether a limit would grow.
@@ -196,29 +246,16 @@ class MemoryIsolator(CgroupIsolator):
         return f"{int(value) // MB}MB" if value.isdigit() else "unlimited"
 
     def usage(self, container_id: str) -> Json:
-        details = self._main.numbers(container_id, "memory.stat")
-        if self._main.version == 2:
-            limit = self._main.read(container_id, "memory.max").strip()
-            return {
-                "mem_total_bytes": int(self._main.read(container_id, "memory.current")),
-                "mem_limit_bytes": int(limit) if limit.isdigit() else None,
-                "mem_rss_bytes": details.get("anon"),
-                "mem_anon_bytes": details.get("anon"),
-                "mem_cache_bytes": details.get("file"),
-                "mem_file_bytes": details.get("file"),
-                "mem_mapped_file_bytes": details.get("file_mapped"),
-                "mem_unevictable_bytes": details.get("unevictable"),
-            }
+        used, limit = (
+            ("memory.current", "memory.max")
+            if self._main.version == 2
+            else ("memory.usage_in_bytes", "memory.limit_in_bytes")
+        )
+        most = self._main.read(container_id, limit).strip()
         return {
-            "mem_total_bytes": int(self._main.read(container_id, "memory.usage_in_bytes")),
-            "mem_limit_bytes": int(self._main.read(container_id, "memory.limit_in_bytes")),
-            "mem_rss_bytes": details.get("total_rss"),
-            "mem_anon_bytes": details.get("total_rss"),
-            "mem_cache_bytes": details.get("total_cache"),
-            "mem_file_bytes": details.get("total_cache"),
-            "mem_mapped_file_bytes": details.get("total_mapped_file"),
-            "mem_swap_bytes": details.get("total_swap"),
-            "mem_unevictable_bytes": details.get("total_unevictable"),
+            "mem_total_bytes": int(self._main.read(container_id, used)),
+            "mem_limit_bytes": int(most) if most.isdigit() else None,
+            **memory_statistics(self._main.path(container_id)),
         }
 
 

@@ -3,6 +3,9 @@
 A container's group is `CGROUPS_ROOT/AGENT/CONTAINER` in the hierarchy of each controller. AGENT stands for the work
 directory, so that two agents on one host leave each other's containers alone. The groups of nested containers are
 within their parent's (see `group_name`).
+
+With `--enforce_container_cpus` a new group is `SLICE/AGENT-CONTAINER` instead (see `task_slice`). No group ever moves,
+so an agent looks in both places, whatever its flags.
 """
 
 from __future__ import annotations
@@ -15,7 +18,9 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from mesosctl.runtime.agent.containerizer.task_slice import slice_name
 from mesosctl.runtime.agent.host import agent_key
+from mesosctl.runtime.process.control_groups import numbers
 
 _MOUNTS = Path("/proc/self/mountinfo")
 NESTED = "nested-"
@@ -70,18 +75,48 @@ def group_name(ids: Sequence[str]) -> str:
 class ContainerGroups:
     """The groups of one agent's containers for one controller."""
 
-    def __init__(self, hierarchy: Hierarchy, root: str, work_dir: str, controller: str | None) -> None:
-        """Create their parent group. Raises OSError if that is not permitted."""
+    def __init__(
+        self, hierarchy: Hierarchy, root: str, work_dir: str, controller: str | None, *, use_slice: bool = False
+    ) -> None:
+        """Create the parent of new groups. Raises OSError if that is not permitted."""
         self._controller = controller
         self.version = hierarchy.version
-        self._path = hierarchy.path / root / agent_key(work_dir)
-        self._path.mkdir(parents=True, exist_ok=True)
+        self._agent = agent_key(work_dir)
+        self._own_parent = hierarchy.path / root / self._agent
+        self._slice = hierarchy.path / slice_name(root)
+        self._use_slice = use_slice
+
+        # In the slice the agent's group stays empty. While it hands a controller down, the kernel does not let systemd
+        # take that controller from the slice, as it would when the last Docker container ends.
+        agent_group = self._slice / self._agent if use_slice else self._own_parent
+        agent_group.mkdir(parents=True, exist_ok=True)
         if self.version == 2 and controller:
-            for group in (hierarchy.path, hierarchy.path / root, self._path):
+            for group in (hierarchy.path, agent_group.parent, agent_group):
                 group.joinpath("cgroup.subtree_control").write_text(f"+{controller}")
 
-    def path(self, container_id: str) -> Path:
-        return self._path / container_id
+    def path(self, name: str) -> Path:
+        """Return where a group is, or else where it will be."""
+        return self._slice / f"{self._agent}-{name}" if self.is_in_slice(name) else self._own_parent / name
+
+    def is_in_slice(self, name: str) -> bool:
+        outermost = name.partition("/")[0]
+        if self._use_slice:
+            return not self._own_parent.joinpath(outermost).is_dir()
+        return self._slice.joinpath(f"{self._agent}-{outermost}").is_dir()
+
+    def governs(self, name: str) -> bool:
+        """Check whether the controller applies to a container. An agent with other flags may have started it."""
+        group = self.path(name.partition("/")[0])
+        if not group.is_dir():
+            return False
+        if self.version == 1:
+            return True
+        enabled = group.parent.joinpath("cgroup.subtree_control").read_text().split()
+        return any(controller.lstrip("+") == self._controller for controller in enabled)
+
+    def parents(self) -> list[Path]:
+        """Return the groups above those of containers, in both places, as far as they exist."""
+        return [group for group in (self._own_parent.parent, self._own_parent, self._slice) if group.is_dir()]
 
     def create(self, container_id: str) -> None:
         self.path(container_id).mkdir(parents=True, exist_ok=True)
@@ -107,7 +142,8 @@ class ContainerGroups:
         return str(leaf if leaf.is_dir() else leaf.parent)
 
     def names(self) -> set[str]:
-        return {entry.name for entry in self._path.iterdir() if entry.is_dir()}
+        own = {group.name for group in self._own_parent.glob("*") if group.is_dir()}
+        return own | {group.name.partition("-")[2] for group in self._slice.glob(f"{self._agent}-*")}
 
     def write(self, container_id: str, name: str, value: str | int) -> None:
         self.path(container_id).joinpath(name).write_text(str(value))
@@ -117,8 +153,7 @@ class ContainerGroups:
 
     def numbers(self, container_id: str, name: str) -> dict[str, int]:
         """Read a file with a name and a number on each line."""
-        lines = (line.split() for line in self.read(container_id, name).splitlines())
-        return {line[0]: int(line[1]) for line in lines if len(line) == 2}
+        return numbers(self.path(container_id) / name)
 
     def processes(self, container_id: str) -> Iterator[int]:
         for folder, _, _ in os.walk(self.path(container_id)):

@@ -18,11 +18,13 @@ from pathlib import Path
 import msgspec
 
 from mesosctl.runtime.agent.container_proxy import container_proxy
-from mesosctl.runtime.agent.containerizer.base import MB, Json, holding
+from mesosctl.runtime.agent.containerizer.base import MB, Holding, Json, holding
 from mesosctl.runtime.agent.containerizer.docker_user import unprivileged_user
 from mesosctl.runtime.agent.containerizer.login import find_login, login_of_task
+from mesosctl.runtime.agent.containerizer.task_slice import declare_slice, slice_name
 from mesosctl.runtime.agent.environment import configured_variables
 from mesosctl.runtime.agent.fork_server_client import ForkServer
+from mesosctl.runtime.agent.host import offered_memory
 from mesosctl.runtime.agent.image_pruning import ImagePruner
 from mesosctl.runtime.agent.private_images import PrivateImages
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord, LaunchError
@@ -34,10 +36,12 @@ from mesosctl.runtime.agent.volumes import bind_volumes, volume_paths
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.container_info import docker_image, in_docker
 from mesosctl.runtime.container_rights import wanted_user
+from mesosctl.runtime.docker.cpu_weight import correct_weight
 from mesosctl.runtime.docker.create import (
     LABEL_AGENT,
     NAME_PREFIX,
     ContainerPlace,
+    SharedGroup,
     create_request,
     docker_info,
     limits_of,
@@ -48,6 +52,7 @@ from mesosctl.runtime.executor.docker import task_request
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.names.published import container_resolver
 from mesosctl.runtime.posix_acl import let_read
+from mesosctl.runtime.process.control_groups import container_group, memory_statistics
 from mesosctl.runtime.process.spawn import CUSTOM_EXECUTOR, DOCKER_PLACE, SpawnRequest
 from mesosctl.runtime.process.user import ROOT, Ids, has_account, ids_of
 from mesosctl.runtime.protocol.codec import encode
@@ -61,8 +66,8 @@ log = logging.getLogger(__name__)
 _CLEAN_UP_TRIES = 10
 _CLEAN_UP_SECONDS = 0.5
 _CLOSE_SECONDS = 5.0
-_LOG_DRIVER_SECONDS = 60.0
-"""How long the engine's logging driver is remembered: it runs several programs to answer."""
+_INFO_SECONDS = 60.0
+"""How long the engine's drivers are remembered: it runs several programs to answer."""
 _USAGE_SECONDS = 10.0
 """The engine's time to report usage; then it is unknown."""
 
@@ -76,7 +81,11 @@ class DockerContainerizer:
         self._clock = clock
         self.engine = Engine(flags.docker_socket)
         self.images = ImagePruner(self.engine, flags.work_dir, flags.image_retention, clock.now)
-        self._log_driver, self._log_driver_until = "", -math.inf
+        self._info: Json = {}
+        self._info_until = -math.inf
+        self._slice = slice_name(flags.cgroups_root)
+        if flags.enforce_container_cpus:
+            declare_slice(self._slice, offered_memory(flags.resources))
         self._secrets = SecretFiles(flags.work_dir, flags.runtime_dir)
         self._variables = configured_variables(flags.executor_environment_variables)
         self._updating = asyncio.Lock()
@@ -94,6 +103,8 @@ class DockerContainerizer:
         assert container is not None
         try:
             place = await self._with_log_limits(self._place(executor))
+            if self._flags.enforce_container_cpus:
+                place = msgspec.structs.replace(place, shared_group=await self._shared_group())
             if executor.is_command:
                 task_request(place, next(executor.tasks()).info)
             else:
@@ -185,11 +196,21 @@ class DockerContainerizer:
         """The engine keeps its own copy of a container's output, for `docker logs`."""
         if not self._flags.task_log_size:
             return place
-        if self._clock.monotonic() > self._log_driver_until:
-            self._log_driver = await self.engine.log_driver()
-            self._log_driver_until = self._clock.monotonic() + _LOG_DRIVER_SECONDS
+        driver = (await self._engine_info()).get("LoggingDriver", "")
         options = {"max-size": str(self._flags.task_log_size), "max-file": str(self._flags.log_files)}
-        return msgspec.structs.replace(place, log_driver=self._log_driver, log_options=options)
+        return msgspec.structs.replace(place, log_driver=driver, log_options=options)
+
+    async def _shared_group(self) -> SharedGroup | None:
+        """Return the slice, in the words of the engine's driver. None: the engine has no control groups."""
+        info = await self._engine_info()
+        parent = {"systemd": self._slice, "cgroupfs": f"/{self._slice}"}.get(info.get("CgroupDriver", ""))
+        return SharedGroup(parent, version=int(info.get("CgroupVersion") or 1)) if parent else None
+
+    async def _engine_info(self) -> Json:
+        if self._clock.monotonic() > self._info_until:
+            self._info = await self.engine.info()
+            self._info_until = self._clock.monotonic() + _INFO_SECONDS
+        return self._info
 
     async def _provide(self, docker: ContainerInfo.DockerInfo, executor: ExecutorRecord) -> None:
         """Pull the image if the task cannot have the cached one, or asks for a fresh one."""
@@ -229,8 +250,15 @@ class DockerContainerizer:
 
     def update(self, executor: ExecutorRecord) -> None:
         if not executor.is_command:  # the container of a task never changes
-            held = holding(executor)
-            # Limits depend on the resources alone.
+            self._spawn(self._update(f"{NAME_PREFIX}{executor.container_id}", holding(executor)))
+
+    async def _update(self, name: str, held: Holding) -> None:
+        async with self._updating:  # otherwise an earlier update could overtake a later one
+            if (details := await self.engine.inspect(name)) is None:
+                return
+            # It stays where it was started, whatever the flags are now.
+            is_in_slice = details["HostConfig"].get("CgroupParent", "").lstrip("/") == self._slice
+            # Limits depend on nothing else.
             place = ContainerPlace(
                 socket="",
                 name="",
@@ -240,13 +268,14 @@ class DockerContainerizer:
                 cpus=held.cpus,
                 mem=held.memory / MB,
                 enable_cfs=self._flags.cgroups_enable_cfs,
+                shared_group=await self._shared_group() if is_in_slice else None,
             )
             limits = limits_of(place, held.cpus_limit, None if held.memory_limit is None else held.memory_limit / MB)
-            self._spawn(self._update(f"{NAME_PREFIX}{executor.container_id}", limits))
-
-    async def _update(self, name: str, limits: Json) -> None:
-        async with self._updating:  # otherwise an earlier update could overtake a later one
             await self.engine.update(name, limits)
+
+            if place.has_cpu_weight and (details := await self.engine.inspect(name)):
+                with suppress(OSError):  # it is not running
+                    await correct_weight(self.engine, details, place.weighed_cpus)
 
     def destroy(self, executor: ExecutorRecord) -> None:
         self._spawn(self.engine.kill(f"{NAME_PREFIX}{executor.container_id}", "SIGKILL"))
@@ -279,16 +308,17 @@ class DockerContainerizer:
         return {executor.container_id: used for executor, used in zip(executors, usages, strict=True)}
 
     async def _usage(self, executor: ExecutorRecord) -> ResourceStatistics:
-        stats = None
+        name = f"{NAME_PREFIX}{executor.container_id}"
+        stats = inspection = None
         with suppress(EngineError, TimeoutError):
             async with asyncio.timeout(_USAGE_SECONDS):
-                stats = await self.engine.stats(f"{NAME_PREFIX}{executor.container_id}")
+                stats = await self.engine.stats(name)
+                inspection = await self.engine.inspect(name)
         statistics = ResourceStatistics(timestamp=0.0)
         if not stats or "usage" not in stats.get("memory_stats", {}):
             return statistics
         memory, cpu = stats["memory_stats"], stats["cpu_stats"]["cpu_usage"]
         throttling = stats["cpu_stats"].get("throttling_data", {})
-        details = memory.get("stats", {})
         return msgspec.structs.replace(
             statistics,
             processes=stats.get("pids_stats", {}).get("current"),
@@ -298,8 +328,7 @@ class DockerContainerizer:
             cpus_nr_throttled=throttling.get("throttled_periods"),
             cpus_throttled_time_secs=throttling.get("throttled_time", 0) / 1e9,
             mem_total_bytes=memory["usage"],
-            mem_rss_bytes=details.get("rss", details.get("anon")),
-            mem_cache_bytes=details.get("cache", details.get("file")),
+            **_memory_details(inspection, memory.get("stats", {})),
         )
 
     def metrics(self) -> dict[str, float]:
@@ -333,6 +362,17 @@ class DockerContainerizer:
         task = asyncio.get_running_loop().create_task(_logged(work))
         self._pending.add(task)
         task.add_done_callback(self._pending.discard)
+
+
+def _memory_details(inspection: Json | None, reported: Json) -> Json:
+    """Read the container's control group: what the engine reports lacks swap, and on cgroup v1 shared memory."""
+    if inspection:
+        with suppress(OSError):
+            return memory_statistics(container_group(inspection["State"]["Pid"], inspection["Id"], "memory"))
+    return {
+        "mem_rss_bytes": reported.get("rss", reported.get("anon")),
+        "mem_cache_bytes": reported.get("cache", reported.get("file")),
+    }
 
 
 def _admit_image_accounts(image: ImageAccounts, volumes: Sequence[Path]) -> None:

@@ -28,6 +28,7 @@ from mesosctl.runtime.agent.containerizer.posix import (
     RlimitsIsolator,
     VolumesIsolator,
 )
+from mesosctl.runtime.agent.host import offered_memory
 from mesosctl.runtime.agent.secret_files import SecretFiles
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.flags.agent_ignored import IGNORED_ISOLATORS
@@ -100,6 +101,7 @@ def _listed_isolators(names: list[str], flags: AgentFlags) -> Iterator[Isolator]
 def _implied_isolators(names: list[str], flags: AgentFlags) -> Iterator[Isolator]:
     """Those that other flags ask for. Unlike a listed one, the agent starts without them if they cannot work."""
     for name, is_wanted, limited in (
+        ("cgroups/cpu", flags.enforce_container_cpus, "CPU time"),
         ("cgroups/mem", flags.enforce_container_mem, "memory"),
         ("cgroups/pids", flags.task_process_limit, "number of processes"),
     ):
@@ -114,7 +116,7 @@ def _tracker(flags: AgentFlags) -> list[Isolator]:
     """Return the process tracker, if this agent can use control groups."""
     with suppress(OSError):
         if os.geteuid() == 0 and (hierarchy := tracking_hierarchy(flags.cgroups_hierarchy)):
-            groups = ContainerGroups(hierarchy, flags.cgroups_root, flags.work_dir, None)
+            groups = _groups_in(hierarchy, None, flags)
             groups.create(_TRIAL)
             works = may_join(str(groups.path(_TRIAL)))
             groups.remove(_TRIAL)
@@ -134,7 +136,10 @@ def _cgroup_isolator(name: str, flags: AgentFlags) -> Isolator:
                     groups.append(_groups("cpuacct", hierarchies, flags))
                 return CpuIsolator(*groups, enable_cfs=flags.cgroups_enable_cfs)
             case "cgroups/mem":
-                return MemoryIsolator(_groups("memory", hierarchies, flags))
+                limit_swap = bool(flags.limit_container_swap)
+                memory = MemoryIsolator(_groups("memory", hierarchies, flags), limit_swap=limit_swap)
+                memory.protect(offered_memory(flags.resources))
+                return memory
             case "cgroups/pids":
                 return PidsIsolator(_groups("pids", hierarchies, flags), flags.task_process_limit)
     except OSError as error:
@@ -148,4 +153,9 @@ def _groups(controller: str, hierarchies: dict[str, Hierarchy], flags: AgentFlag
             f"There is no cgroup controller '{controller}' under {flags.cgroups_hierarchy}: "
             "use the isolators posix/cpu and posix/mem, or enable it in the kernel"
         )
-    return ContainerGroups(hierarchies[controller], flags.cgroups_root, flags.work_dir, controller)
+    return _groups_in(hierarchies[controller], controller, flags)
+
+
+def _groups_in(hierarchy: Hierarchy, controller: str | None, flags: AgentFlags) -> ContainerGroups:
+    use_slice = bool(flags.enforce_container_cpus)
+    return ContainerGroups(hierarchy, flags.cgroups_root, flags.work_dir, controller, use_slice=use_slice)

@@ -26,6 +26,8 @@ log = logging.getLogger(__name__)
 
 _LIMITS_SECONDS = 1.0
 """The interval between checks of the limits."""
+_RECONNECT_SECONDS = 15.0
+"""Adopted containers get their usual limits again after this time (see `CpuIsolator.adopt`)."""
 _CLEAN_UP_TRIES = 100
 _CLEAN_UP_SECONDS = 0.05
 
@@ -133,6 +135,9 @@ class MesosContainerizer:
             self._enter(executor.container_id)
             for isolator in self._isolators:
                 isolator.adopt(executor, holding(executor))
+        if executors:
+            self._clock.after(_RECONNECT_SECONDS, lambda: self._update_running(executors))
+
         container_ids = {executor.container_id for executor in executors}
         orphans: set[str] = set()
         for isolator in self._isolators:
@@ -141,6 +146,11 @@ class MesosContainerizer:
         for orphan in orphans - self._containers:
             log.warning("Removing container %s, which has no executor", orphan)
             await self.clean_up(orphan)
+
+    def _update_running(self, executors: Sequence[ExecutorRecord]) -> None:
+        for executor in executors:
+            if executor.container_id in self._containers:
+                self.update(executor)
 
     async def close(self) -> None:
         pass

@@ -22,6 +22,8 @@ from functools import partial
 from pathlib import Path
 from typing import BinaryIO
 
+import msgspec
+
 from mesosctl.runtime.agent.containerizer.base import Holding
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.fetching import Destination
@@ -33,6 +35,7 @@ from mesosctl.runtime.agent.nested.volumes import make_volumes
 from mesosctl.runtime.agent.records import ExecutorState, LaunchError
 from mesosctl.runtime.agent.sandbox import directory_within, open_output
 from mesosctl.runtime.agent.secret_files import SecretFiles
+from mesosctl.runtime.agent.statistics import usages_of_processes
 from mesosctl.runtime.process.exits import exit_of
 from mesosctl.runtime.process.processes import (
     adopt_orphans,
@@ -48,6 +51,7 @@ from mesosctl.runtime.process.task_process import command_line, in_session, with
 from mesosctl.runtime.process.user import identity, user_variables
 from mesosctl.runtime.protocol.basics import ContainerID
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, TTYInfo
+from mesosctl.runtime.protocol.statistics import ResourceStatistics
 
 log = logging.getLogger(__name__)
 
@@ -295,6 +299,15 @@ class NestedContainers:
     def _forget(self, name: str) -> None:
         del self._containers[name]
         self._checkpoint.forget(name)
+
+    def usage(self, containers: Sequence[NestedContainer]) -> dict[str, ResourceStatistics]:
+        """Read what running containers use, by the last part of their ids. Not for an event loop. Raises OSError."""
+        by_pid = usages_of_processes([container.pid for container in containers])
+        return {
+            container.id.value: msgspec.structs.replace(by_pid[container.pid], **self._groups.usage(container.id))
+            for container in containers
+            if container.pid in by_pid
+        }
 
     def running(self) -> list[NestedContainer]:
         """Return the containers that have not ended."""

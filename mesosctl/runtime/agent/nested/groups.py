@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 
-from mesosctl.runtime.agent.containerizer.base import Holding, Isolator
+from mesosctl.runtime.agent.containerizer.base import Holding, Isolator, Json
 from mesosctl.runtime.agent.containerizer.cgroups import group_name
 from mesosctl.runtime.protocol.basics import ContainerID
 
@@ -27,6 +28,14 @@ class NestedGroups:
         """Return all processes of a container, or None if it has no group of its own."""
         answers = (isolator.processes(_name(container_id)) for isolator in self._isolators)
         return next((pids for pids in answers if pids is not None), None)
+
+    def usage(self, container_id: ContainerID) -> Json:
+        """Return the fields of ResourceStatistics that the container's own groups have. Not for an event loop."""
+        fields: Json = {}
+        for isolator in self._isolators:
+            with suppress(OSError):  # it shares its parent's
+                fields |= isolator.usage(_name(container_id))
+        return fields
 
 
 def _name(container_id: ContainerID) -> str:

@@ -1,0 +1,50 @@
+"""The control group in which commands and Docker containers are siblings, with `--enforce_container_cpus`.
+
+The kernel compares CPU weights only among siblings. Docker's systemd driver puts containers nowhere but into a slice,
+so the group has the name of one, whichever driver is in use.
+"""
+
+from __future__ import annotations
+
+import logging
+import re
+from pathlib import Path
+
+from mesosctl.runtime.atomic_files import write_atomically
+
+log = logging.getLogger(__name__)
+
+UNITS = Path("/run/systemd/system")
+_UNIT = """\
+# Written by mesos-agent.
+[Unit]
+Description=Mesos tasks
+# Otherwise a shutdown would end the containers here while the agent is still stopping them.
+DefaultDependencies=no
+
+[Slice]
+# On cgroup v1, systemd removes the empty groups of controllers that a slice does not use.
+CPUWeight=100
+CPUAccounting=yes
+MemoryAccounting=yes
+TasksAccounting=yes
+MemoryLow={memory}
+"""
+
+
+def slice_name(cgroups_root: str) -> str:
+    """A dash would make it the child of another slice."""
+    return re.sub(r"[^A-Za-z0-9]", "_", cgroups_root.strip("/")) + ".slice"
+
+
+def declare_slice(name: str, memory: int) -> None:
+    """Describe the slice to systemd, which reads this when Docker first asks for the slice.
+
+    `memory`: the bytes that the agent offers, which are protected from the rest of the host.
+    """
+    if not UNITS.is_dir():
+        return
+    try:
+        write_atomically(UNITS / name, _UNIT.format(memory=memory).encode(), mode=0o644, sync=False)
+    except OSError as error:
+        log.warning("At shutdown, systemd may stop Docker tasks before their grace period is over: %s", error)

@@ -1,0 +1,60 @@
+"""What commands and Docker containers have in common in their control groups: one scale for CPU, one sum for memory."""
+
+from __future__ import annotations
+
+from pathlib import Path, PurePosixPath
+
+WEIGHT_PER_CPU, MIN_WEIGHT, MAX_WEIGHT = 100, 1, 10_000
+_MOUNTED_AT = Path("/sys/fs/cgroup")
+
+
+def cpu_weight(cpus: float) -> int:
+    """Return the `cpu.weight` of cgroup v2 for an amount of processors."""
+    return min(max(round(cpus * WEIGHT_PER_CPU), MIN_WEIGHT), MAX_WEIGHT)
+
+
+def numbers(file: Path) -> dict[str, int]:
+    """Read a file with a name and a number on each line. Raises OSError."""
+    lines = (line.split() for line in file.read_text().splitlines())
+    return {line[0]: int(line[1]) for line in lines if len(line) == 2}
+
+
+def memory_statistics(group: Path) -> dict[str, int | None]:
+    """Return the fields of ResourceStatistics that divide up a group's memory. Raises OSError.
+
+    The kernel counts shared memory as cache, but cannot drop it to keep the limit. Here it is anonymous memory.
+    """
+    details = numbers(group / "memory.stat")
+    swap_file = group / "memory.swap.current"
+    if "total_rss" in details:  # version 1
+        private, cache, shared = details["total_rss"], details["total_cache"], details.get("total_shmem", 0)
+        mapped, locked = details.get("total_mapped_file"), details.get("total_unevictable")
+        swap = details.get("total_swap")
+    else:
+        private, cache, shared = details["anon"], details["file"], details.get("shmem", 0)
+        mapped, locked = details.get("file_mapped"), details.get("unevictable")
+        swap = int(swap_file.read_text()) if swap_file.exists() else None
+    return {
+        "mem_rss_bytes": private,
+        "mem_anon_bytes": private + shared,
+        "mem_cache_bytes": cache,
+        "mem_file_bytes": max(cache - shared, 0),
+        "mem_mapped_file_bytes": mapped,
+        "mem_swap_bytes": swap,
+        "mem_unevictable_bytes": locked,
+    }
+
+
+def container_group(pid: int, container_id: str, controller: str) -> Path:
+    """Return the directory of a Docker container's group. `pid`: its first process. Raises OSError."""
+    for line in Path(f"/proc/{pid}/cgroup").read_text().splitlines():
+        _, controllers, path = line.split(":", 2)
+        is_unified = not controllers and _MOUNTED_AT.joinpath("cgroup.controllers").exists()
+        if not is_unified and controller not in controllers.split(","):
+            continue
+        hierarchy = _MOUNTED_AT if is_unified else _MOUNTED_AT / controller
+        # A container may have subgroups.
+        for group in (PurePosixPath(path), *PurePosixPath(path).parents):
+            if container_id in group.name:
+                return hierarchy / group.relative_to("/")
+    raise FileNotFoundError(f"Process {pid} is in no control group of container {container_id}")
