@@ -84,6 +84,29 @@ def test_a_lost_agent_is_not_a_crash() -> None:
     assert told(world) == ("starting", "", "")
 
 
+@pytest.mark.parametrize("state", [TaskState.TASK_DROPPED, TaskState.TASK_LOST, TaskState.TASK_GONE])
+def test_three_launches_that_an_agent_drops_fail_the_release(state: TaskState) -> None:
+    world = World()
+    world.put(APP)
+    for _ in range(3):
+        assert not release_failure(diagnosis(world).symptoms)
+        (task,) = world.offer()
+        world.status(task.task_id.value, state, source=TaskStatus.Source.SOURCE_AGENT, message="No such user 'shop'")
+        world.clock.advance(12)
+    assert told(world)[:2] == ("failing", "launch")
+    assert "failed to launch 3 times" in told(world)[2]
+    assert "No such user 'shop'" in told(world)[2]
+    assert release_failure(diagnosis(world).symptoms)
+
+
+def test_a_launch_that_the_master_drops_is_not_a_crash() -> None:
+    world = World()
+    world.put(APP)
+    (task,) = world.offer()
+    world.status(task.task_id.value, TaskState.TASK_DROPPED, source=TaskStatus.Source.SOURCE_MASTER)
+    assert told(world)[:2] != ("failing", "launch")
+
+
 def test_a_launch_that_fails_or_hangs_names_the_agent() -> None:
     world = World(Options(launch_timeout=60))
     world.put(APP)

@@ -136,6 +136,12 @@ def _exceeded_mem(app: RunSpec, task: InstanceTask) -> float | None:
 def _kind(task: InstanceTask, status: TaskStatus) -> CrashKind | None:
     if task.condition is Condition.KILLED:
         return CrashKind.UNHEALTHY if status.healthy is False else None
-    if task.condition is Condition.ERROR or status.reason in _NOT_LAUNCHED:
+    if task.condition is Condition.ERROR or status.reason in _NOT_LAUNCHED or _is_dropped_by_agent(task, status):
         return CrashKind.NOT_LAUNCHED
     return CrashKind.EXITED if task.condition in (Condition.FAILED, Condition.FINISHED) else None
+
+
+def _is_dropped_by_agent(task: InstanceTask, status: TaskStatus) -> bool:
+    """Apache's agent reports an unknown user like this. What a master drops says nothing about the app."""
+    never_ran = task.condition in (Condition.DROPPED, Condition.GONE) and task.started_at is None
+    return never_ran and status.source is TaskStatus.Source.SOURCE_AGENT
