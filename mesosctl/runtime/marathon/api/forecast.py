@@ -19,6 +19,7 @@ from mesosctl.runtime.marathon.api.context import Context
 from mesosctl.runtime.marathon.api.sandboxes import LeadingMaster
 from mesosctl.runtime.marathon.core.obstacles import STOP_OLD_FIRST, no_room
 from mesosctl.runtime.marathon.core.offer_matching import RemainingOffer
+from mesosctl.runtime.marathon.core.placement import Placement
 from mesosctl.runtime.marathon.core.reconciler import DesiredState, capacity
 from mesosctl.runtime.marathon.core.reservation_fit import ReservationFit
 from mesosctl.runtime.marathon.core.room import RoomForApp
@@ -103,7 +104,7 @@ def _old_instances(
     least_serving, _ = capacity(DesiredState(spec, spec.instances))
     if len(running) > least_serving or (len(running) > 1 and not states_strategy(spec)):
         return  # an old instance may stop first
-    placed = Counter(instance.agent for instance in running if instance.agent)
+    placed = Placement(present=Counter(instance.agent for instance in running if instance.agent))  # none will remain
     room = RoomForApp(context.marathon.matcher, spec, offers.values(), placed, context.marathon.now)
     before_first_stop = min(spec.instances, least_serving - len(running) + 1)
     if not room.suffices(before_first_stop) and room.suffices(spec.instances, without=running):

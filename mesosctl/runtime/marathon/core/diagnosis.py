@@ -315,14 +315,14 @@ class Diagnoser:
     ) -> bool:
         launched = (instance for instance in active if instance.task)
         old = [instance for instance in launched if config_version(instance.app) != config_version(app)]
-        offers, placed = (refusal.offer for refusal in declined), self._instances.agents(app.id)
+        offers, placed = (refusal.offer for refusal in declined), self._instances.placement(app)
         return RoomForApp(self._launcher.matcher, app, offers, placed, self._clock.now()).suffices(1, without=old)
 
     def _obstacle_in_offers(self, app: RunSpec, instance: Instance, declined: Sequence[DeclinedOffer]) -> Obstacle:
         if not declined:
             return Obstacle("no-offers", "no agent offers resources: all are full, drained or down")
         spec = self._definition(instance)
-        return obstacle(spec, declined, self._instances.agents(app.id), self._launcher.roles(spec))
+        return obstacle(spec, declined, self._instances.placement(spec), self._launcher.roles(spec))
 
     def _refusal_to_launch(self, queued: Sequence[Instance]) -> Obstacle | None:
         """Why Marathon itself launches nothing, whatever the agents offer."""

@@ -63,7 +63,7 @@ class GivingWay:
         new = [instance for instance in launched if config_version(instance.app) == config_version(app)]
         if not all(map(self._view.ready, new)) or any(instance.goal is not Goal.RUNNING for instance in old):
             return None
-        room = RoomForApp(self._launcher.matcher, app, offers, self._instances.agents(app.id), self._clock.now())
+        room = RoomForApp(self._launcher.matcher, app, offers, self._instances.placement(app), self._clock.now())
         if room.suffices(1):  # an agent that was declined suits it now, because an old instance elsewhere has gone
             self._launcher.enqueue(app)
             return None

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from typing import TypeVar
 
@@ -12,7 +11,9 @@ import msgspec
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core import events
 from mesosctl.runtime.marathon.core.effects import InstanceChanged, InstanceRemoved, MarathonEffects
-from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance, InstanceTask, TaskAgent
+from mesosctl.runtime.marathon.core.placement import Placement
+from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance, InstanceTask
+from mesosctl.shared.marathon_model import RunSpec, config_version
 
 T = TypeVar("T")
 
@@ -39,8 +40,8 @@ class Instances:
         """Ids of instances to launch, by app."""
         self._of_next_task: dict[str, str] = {}
         """Ids of instances without a task, by the id of their next one."""
-        self._placed: dict[str, Counter[TaskAgent]] = {}
-        """For apps whose constraints were checked: how many instances each agent has."""
+        self._placed: dict[str, tuple[str, Placement]] = {}
+        """For apps whose constraints were checked: the configuration that was asked about, and its placement."""
         self._changed_at: dict[str, float] = {}
         """When an instance last changed or went, on the monotonic clock, by app."""
 
@@ -121,14 +122,17 @@ class Instances:
     def count_without_task(self) -> int:
         return len(self._of_next_task)
 
-    def agents(self, app_id: str) -> Counter[TaskAgent]:
-        """How many of an app's instances each agent has, for its constraints. The caller must not change it."""
-        if app_id not in self._of_app:
-            return Counter()
-        if app_id not in self._placed:
-            instances = self._of_app[app_id].values()
-            self._placed[app_id] = Counter(agent for instance in instances for agent in _occupied_agents(instance))
-        return self._placed[app_id]
+    def placement(self, app: RunSpec) -> Placement:
+        """Where the instances of an app are, for the constraints of this definition. The caller must not change it."""
+        if app.id not in self._of_app:
+            return Placement()
+        configuration = config_version(app)
+        if app.id not in self._placed or self._placed[app.id][0] != configuration:
+            placement = Placement()
+            for instance in self._of_app[app.id].values():
+                placement.count(instance, configuration, 1)
+            self._placed[app.id] = configuration, placement
+        return self._placed[app.id][1]
 
     def put(self, instance: Instance, then: Callable[[], None] = lambda: None, *, quiet: bool = False) -> None:
         """Store a new or changed instance, then call `then`. `quiet`: without an event."""
@@ -212,20 +216,9 @@ class Instances:
             self._count_placement(old, -1)
 
     def _count_placement(self, instance: Instance, change: int) -> None:
-        placed = self._placed.get(instance.app_id)
-        if placed is None:
-            return
-        for agent in _occupied_agents(instance):
-            placed[agent] += change
-            if not placed[agent]:
-                del placed[agent]
-
-
-def _occupied_agents(instance: Instance) -> list[TaskAgent]:
-    """Inactive instances do not count for constraints. One that is moving counts at both ends."""
-    if instance.condition is Condition.UNREACHABLE_INACTIVE:
-        return []
-    return [agent for agent in (instance.agent, instance.spare.agent if instance.spare else None) if agent]
+        if instance.app_id in self._placed:
+            configuration, placement = self._placed[instance.app_id]
+            placement.count(instance, configuration, change)
 
 
 def _drop(index: dict[str, dict[str, T]], instance: Instance) -> None:

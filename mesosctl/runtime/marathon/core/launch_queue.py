@@ -40,7 +40,7 @@ from mesosctl.runtime.marathon.core.effects import MarathonEffects
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.job_runner import JobRunner
 from mesosctl.runtime.marathon.core.obstacles import DeclinedOffer
-from mesosctl.runtime.marathon.core.offer_matching import Match, Matcher, Reason, RemainingOffer
+from mesosctl.runtime.marathon.core.offer_matching import Match, Matcher, Reason, RemainingOffer, joins_occupied_group
 from mesosctl.runtime.marathon.core.offer_resources import (
     find_volumes,
     new_reservation,
@@ -108,6 +108,8 @@ class _OfferUse:
     launched: list[Instance] = field(default_factory=list)
     launch_bytes: int = 0
     suits_jobs: bool = True
+    is_first_round: bool = True
+    """`GROUP_BY` knows only the groups that have an instance, so the first round is for the offers of other groups."""
     is_exclusive: bool = False
     """Whether it has a launch that must be the only one of its call."""
 
@@ -311,6 +313,8 @@ class Launcher:
                 if launches_left and (yield from self._place_one(use)):
                     launches_left -= 1
                     has_progressed = True
+                if use.is_first_round:
+                    use.is_first_round, has_progressed = False, True
                 yield
 
         unused = [use.remaining.offer for use in uses if not use.operations]
@@ -413,8 +417,8 @@ class Launcher:
         if not _may_go_to(instance, remaining.agent):
             return False
         # The instance must not count against its own constraints, or `rack UNIQUE` would forbid a move within a rack.
-        own = Counter(site.agent for site in (instance.site, instance.spare) if site)
-        match = self.matcher.match(app, remaining, self._instances.agents(app.id) - own, self._clock.now())
+        others = self._instances.placement(app).without([instance], config_version(app))
+        match = self.matcher.match(app, remaining, others, self._clock.now())
         if not isinstance(match, Match):
             return False
         # Each attempt has its own id. One that was taken for lost and appears after all is then released as unknown.
@@ -464,7 +468,11 @@ class Launcher:
             return False
         now, remaining = self._clock.now(), use.remaining
         attempt = self._attempts.of(app.id, instance.since)
-        placed = self._instances.agents(app.id) if app.constraints else ()
+        placed = self._instances.placement(app) if app.constraints else ()
+        may_be_choosy = use.is_first_round and not instance.reservation
+        if may_be_choosy and joins_occupied_group(app.constraints, remaining.agent, placed):
+            use.turns.append(app.id)
+            return False
         match = self.matcher.match(app, remaining, placed, now, instance.reservation)
         if not isinstance(match, Match):
             # Only a whole offer is recorded. What other launches have left of it would suggest too small an agent.

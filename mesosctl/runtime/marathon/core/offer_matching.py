@@ -19,6 +19,7 @@ from mesosctl.runtime.marathon.core.offer_resources import (
     reserved_resources,
     size_of,
 )
+from mesosctl.runtime.marathon.core.placement import Placement
 from mesosctl.runtime.marathon.core.structs import Reservation, TaskAgent
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.offers import Offer
@@ -27,7 +28,7 @@ from mesosctl.runtime.resources.roles import UNRESERVED
 from mesosctl.shared.marathon_model import Constraint, Pod, PodContainer, RunSpec, allows
 from mesosctl.shared.marathon_model.volume_changes import persistent_volumes
 
-PlacedAgents = Counter[TaskAgent] | Sequence[TaskAgent]
+PlacedAgents = Placement | Sequence[TaskAgent]
 """The agents of an app's other instances: counted, or one for each instance."""
 _COMPARING = ("UNIQUE", "CLUSTER", "GROUP_BY", "MAX_PER")
 """The operators that look at other instances."""
@@ -271,11 +272,21 @@ def fits(constraints: Iterable[Constraint], agent: TaskAgent, placed: PlacedAgen
     )
 
 
+def joins_occupied_group(constraints: Iterable[Constraint], agent: TaskAgent, placed: PlacedAgents) -> bool:
+    """Whether a `GROUP_BY` already has an instance in the group of this agent."""
+    return any(
+        taken_values(constraint, placed)[field_value(agent, constraint.fieldName)]
+        for constraint in constraints
+        if constraint.operator == "GROUP_BY"
+    )
+
+
 def taken_values(constraint: Constraint, placed: PlacedAgents) -> Counter[str | None]:
     """How many instances have each value of the constraint's field, if its operator asks."""
     taken: Counter[str | None] = Counter()
     if constraint.operator in _COMPARING:
-        for agent, instances in Counter(placed).items():
+        counted = placed.counted_by(constraint.operator) if isinstance(placed, Placement) else Counter(placed)
+        for agent, instances in counted.items():
             taken[field_value(agent, constraint.fieldName)] += instances
     return taken
 

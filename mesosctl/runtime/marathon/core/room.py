@@ -2,23 +2,24 @@
 
 from __future__ import annotations
 
-from collections import Counter, deque
+from collections import deque
 from collections.abc import Iterable, Sequence
 
 from mesosctl.runtime.marathon.core.offer_matching import Match, Matcher, Reason, RemainingOffer, demands
 from mesosctl.runtime.marathon.core.offer_resources import ResourcePool
+from mesosctl.runtime.marathon.core.placement import Placement
 from mesosctl.runtime.marathon.core.structs import Instance, TaskAgent
 from mesosctl.runtime.protocol.basics import AgentID, FrameworkID, OfferID
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.resources import Form, Resources
-from mesosctl.shared.marathon_model import RunSpec
+from mesosctl.shared.marathon_model import RunSpec, config_version
 
 
 class RoomForApp:
     """`offers` have what is free; an agent without one is taken to be full. `placed` counts the app's instances."""
 
     def __init__(
-        self, matcher: Matcher, app: RunSpec, offers: Iterable[RemainingOffer], placed: Counter[TaskAgent], now: float
+        self, matcher: Matcher, app: RunSpec, offers: Iterable[RemainingOffer], placed: Placement, now: float
     ) -> None:
         self._matcher = matcher
         self._app = app
@@ -28,14 +29,14 @@ class RoomForApp:
 
     def suffices(self, count: int, without: Sequence[Instance] = ()) -> bool:
         """Whether `count` more instances fit once these have stopped."""
-        placed = self._placed - Counter(instance.agent for instance in without if instance.agent)
+        placed = self._placed.without(without, config_version(self._app))
         turns, misses = deque(self._offers_without(without)), 0
         while count > 0 and misses < len(turns):
             offer = turns.popleft()
             match = self._matcher.match(self._app, offer, placed, self._now)
             if isinstance(match, Match):
                 count, misses = count - 1, 0
-                placed[offer.agent] += 1
+                placed.add_new(offer.agent)
                 turns.append(offer._replace(pool=match.left))
             elif match == (Reason.CONSTRAINT,):  # with GROUP_BY, it may fit once other groups have grown
                 misses += 1
