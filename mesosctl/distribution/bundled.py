@@ -98,7 +98,7 @@ def bundle(platform: Platform, folder: Path, cluster: Cluster | None = None) -> 
         try:
             folder.mkdir(parents=True, exist_ok=True, mode=0o700)
             mark = folder / f"{_fingerprint(platform)}.sha256"
-            if mark.exists() and (path := folder / f"{mark.read_text()}.tar.gz").exists():
+            if mark.exists() and _is_whole(path := folder / f"{mark.read_text()}.tar.gz"):
                 os.utime(mark)
                 return Bundle(path, path.name.removesuffix(".tar.gz"), __version__)
             if dependencies.installed_fits(platform):
@@ -115,6 +115,11 @@ def bundle(platform: Platform, folder: Path, cluster: Cluster | None = None) -> 
         except OSError as error:
             raise MesosctlError(f"the runtime cannot be packed: {error}", where=str(folder)) from None
     return Bundle(path, digest, __version__)
+
+
+def _is_whole(archive: Path) -> bool:
+    """Whether a kept bundle still has the checksum that is its name."""
+    return archive.exists() and archive.name == f"{hashlib.sha256(archive.read_bytes()).hexdigest()}.tar.gz"
 
 
 def is_for(platform: Platform, version: str, interpreter: str, architecture: str) -> bool:

@@ -122,7 +122,7 @@ def _fetch(cluster: Cluster, wanted: DeclaredTarball, path: Path) -> None:
             urllib.request.ProxyHandler(proxies), urllib.request.HTTPSHandler(context=tls)
         )
         try:
-            with opener.open(address, timeout=TIMEOUT) as answer, replacing(path, sync=False) as file:
+            with opener.open(address, timeout=TIMEOUT) as answer, replacing(path) as file:
                 shutil.copyfileobj(answer, file)
         except (OSError, ValueError, http.client.HTTPException) as error:
             reasons.append(f"{error.reason if isinstance(error, urllib.error.URLError) else error}{route}")

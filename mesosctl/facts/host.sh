@@ -127,6 +127,8 @@ for _file in "$S"/upload/*; do
 done
 if [ -f "$S/former/paths" ] && [ ! -f "$S/former/complete" ]; then note upgrading 1; fi
 for _file in /opt/*/.mesosctl-archive /opt/*/*/.mesosctl-archive; do
+	# A power cut has emptied a release whose fingerprint is empty: see is_emptied in resources/prelude.sh.
+	if [ -f "${_file%/*}/.mesosctl-files" ] && ! read -r _sum <"${_file%/*}/.mesosctl-files"; then continue; fi
 	if [ -f "$_file" ] && read -r _sum <"$_file"; then note release "${_file%/*} $_sum"; fi
 done
 for _name in $programs; do locate "$_name" || note missing_program "$_name"; done

@@ -24,6 +24,7 @@ from mesosctl.settings import host_entry, host_range
 from mesosctl.settings.host_entry import HostEntry
 from mesosctl.settings.kinds import ListOf, Text, Wrong
 from mesosctl.settings.section import Section
+from mesosctl.shared.durable_folders import sync_folder
 from mesosctl.tasks.sections.ingress import SETTINGS as INGRESS
 
 _ENSEMBLE = 3
@@ -299,6 +300,7 @@ def write_new(path: Path, text: str) -> None:
             file.flush()
             os.fsync(file.fileno())
         os.link(temporary, path)
+        sync_folder(path.parent)
     except FileExistsError:
         raise _exists(path) from None
     except (OSError, ValueError) as error:

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from mesosctl.errors import MesosctlError
 from mesosctl.model.state import ClusterState
+from mesosctl.shared.durable_folders import make_folder
 from mesosctl.support.atomic_files import write_atomically
 
 PRIVATE = 0o600
@@ -23,7 +24,7 @@ def state_folder(state: ClusterState) -> Iterator[None]:
     Raises MesosctlError if it cannot be read or written.
     """
     try:
-        state.folder.mkdir(parents=True, exist_ok=True, mode=0o700)
+        make_folder(state.folder, 0o700)
         descriptor = os.open(state.folder, os.O_RDONLY)
         try:
             fcntl.flock(descriptor, fcntl.LOCK_EX)

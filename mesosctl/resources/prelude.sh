@@ -108,6 +108,9 @@ open_state() {
 	fi
 }
 
+# durable PATHS: writes files and folders to the disk. An old `sync` takes no arguments.
+durable() { sync "$@" 2>/dev/null || sync; }
+
 # recorded LINE: whether the manifest has that line.
 recorded() { case "$nl$manifest$nl" in *"$nl$1$nl"*) return 0 ;; *) return 1 ;; esac; }
 
@@ -125,6 +128,7 @@ record() {
 forget() {
 	recorded "$2" || return 0
 	grep -vxF -e "$2" $S/manifest >$S/manifest.new || [ $? = 1 ] || unwritten "$1" $S/manifest.new
+	durable $S/manifest.new
 	mv $S/manifest.new $S/manifest
 	manifest=$(cat $S/manifest)
 }
@@ -148,7 +152,8 @@ parents() {
 keep() {
 	if recorded "created $1" || recorded "original $1"; then return; fi
 	if [ -e "$1" ] && [ ! -c "$1" ]; then
-		cp -p "$1" "$S/original/$2.new" && mv "$S/original/$2.new" "$S/original/$2" && record "original $1"
+		# The copy reaches the disk before the record: after a power cut, an empty one would be put back.
+		cp -p "$1" "$S/original/$2" && durable "$S/original/$2" $S/original && record "original $1"
 	else
 		record "created $1"
 	fi
@@ -164,8 +169,10 @@ notify() {
 	done
 }
 
-# place TEMPORARY PATH: rename; where the path is a mount point of its own (containers) write into it.
+# place TEMPORARY PATH: rename; where the path is a mount point of its own (containers) write into it. The
+# content reaches the disk first, and so does the record of what it replaces.
 place() {
+	durable "$1" ${manifest:+$S/manifest}
 	mv -f "$1" "$2" 2>/dev/null && return
 	grep -q " $2 " /proc/self/mountinfo 2>/dev/null || { mv -f "$1" "$2"; return; }
 	cat "$1" >"$2" && rm -f "$1"
@@ -245,7 +252,7 @@ written() { [ "$1" = 0 ] || unwritten "$2" "$_at"; }
 # flush: renames all temporary files of the batch to their final names, if the tools that read them accept them.
 flush() {
 	[ -n "$tmps" ] || return 0
-	sync $tmps 2>/dev/null || sync
+	durable $tmps ${manifest:+$S/manifest}
 	_paths=
 	set -- $placed
 	while [ $# -ge 5 ]; do
@@ -284,7 +291,7 @@ restore() {
 		ascend "$1" "$2"
 	else
 		temporary "$2"
-		_out=$({ cp -p "$S/original/$3" "$t" && sync "$t" && place "$t" "$2"; } 2>&1) || fail "$1" "cannot put the original back" "$_out"
+		_out=$({ cp -p "$S/original/$3" "$t" && place "$t" "$2" && durable "${2%/*}/"; } 2>&1) || fail "$1" "cannot put the original back" "$_out"
 		label "$2"
 		forget "$1" "original $2"
 		rm -f "$S/original/$3"
@@ -350,7 +357,6 @@ block() {
 		forget "$1" "created $2"
 		ascend "$1" "$2"
 	else
-		sync "$t"
 		if ! acceptable "$1" "$2" "$t"; then
 			[ -n "$_has" ] || forget "$1" "unended $2"
 			rejected "$1" "$2"
@@ -383,7 +389,6 @@ edit() {
 		!done && $0 ~ pattern { done = 1; if (line != "") print line; next }
 		{ print }
 		END { if (!done && line != "") print line }' "$2" >"$t" || unwritten "$1" "$2"
-	sync "$t"
 	_out=$(place "$t" "$2" 2>&1) || fail "$1" "cannot replace $2" "$_out"
 	label "$2"
 	tmps=
@@ -444,10 +449,14 @@ note_edits() {
 	say "$1" note "files in $2 were changed or deleted; to restore them, delete $2/.mesosctl-archive and run bootstrap"
 }
 
+# is_emptied FOLDER: whether a power cut has taken the content of what was unpacked. Up to 0.5, only the marker was synced.
+# The fingerprint is written after all other files, so it is among those that are lost. facts/host.sh asks the same.
+is_emptied() { [ -f "$1/.mesosctl-files" ] && ! read -r _unpacked <"$1/.mesosctl-files"; }
+
 # archive INDEX SUM PATH OWNER NOTIFY WARM_UP: unpacks the uploaded tarball.
 archive() {
 	_has=
-	[ ! -f "$3/.mesosctl-archive" ] || read -r _has <"$3/.mesosctl-archive"
+	[ ! -f "$3/.mesosctl-archive" ] || is_emptied "$3" || read -r _has <"$3/.mesosctl-archive"
 	if [ "$_has" = "$2" ]; then
 		[ -n "${only_restarts-}" ] || note_edits "$1" "$3"
 		say "$1" ok
@@ -464,9 +473,9 @@ archive() {
 	case $(tar -tf "$S/upload/$2" 2>/dev/null | head -n 1) in ./*) _levels=2 ;; *) _levels=1 ;; esac
 	_out=$({ parents "$3" && (umask 022 && mkdir "$_new" && tar -xf "$S/upload/$2" -C "$_new" --strip-components=$_levels --no-same-owner) &&
 		chown -R "$4" "$_new" && chmod 0755 "$_new"; } 2>&1) || fail "$1" "cannot unpack" "$_out"
-	fingerprint "$_new" >"$_new/.mesosctl-files"
-	printf '%s\n' "$2" >"$_new/.mesosctl-archive"
-	sync "$_new/.mesosctl-archive"
+	fingerprint "$_new" >"$_new/.mesosctl-files" && printf '%s\n' "$2" >"$_new/.mesosctl-archive" || unwritten "$1" "$_new/"
+	# The marker counts only under the folder's final name, so everything reaches the disk before the rename.
+	durable -f "$_new"
 	if [ -e "$3" ]; then
 		recorded "created $3" || [ -f "$3/.mesosctl-archive" ] || fail "$1" "$3 exists and was not unpacked here"
 		rm -rf "$3.mesosctl-old"
@@ -475,6 +484,7 @@ archive() {
 	open_state
 	record "created $3" || unwritten "$1" $S/manifest
 	mv "$_new" "$3" || fail "$1" "cannot replace $3"
+	durable $S/manifest "${3%/*}/"
 	label "-R $3"
 	rm -rf "$3.mesosctl-old" "$S/upload/$2"
 	[ -z "$6" ] || (cd "$3" && umask 022 && exec flock -s . nice timeout 120 sh -c "$6" &) >/dev/null 2>&1

@@ -1,14 +1,15 @@
 # Services of systemd and of /etc/init.d. A part of the prelude: see prelude.sh.
 
-# unit NAME MANAGER: sets loaded, masked, active and enabled ("" or 1) of a service. One that systemd starts again and
+# unit NAME MANAGER: sets loaded, masked, active, exiting and enabled ("" or 1) of a service. One that systemd starts again and
 # again is active: it is meant to run. One that is enabled only until the next boot is not enabled.
 unit() {
-	loaded= masked= active= enabled= stale=
+	loaded= masked= active= exiting= enabled= stale=
 	if [ "$2" = systemd ]; then
-		_show=$(systemctl show -p LoadState -p ActiveState -p UnitFileState -p NeedDaemonReload "$1.service" 2>/dev/null)
+		_show=$(systemctl show -p LoadState -p ActiveState -p SubState -p UnitFileState -p NeedDaemonReload "$1.service" 2>/dev/null)
 		case "$nl$_show$nl" in *"${nl}LoadState=loaded$nl"*) loaded=1 ;; *"${nl}LoadState=masked$nl"*) masked=1 ;; esac
 		case "$nl$_show$nl" in *"${nl}ActiveState=active$nl"* | *"${nl}ActiveState=reloading$nl"* | *"${nl}ActiveState=activating$nl"*) active=1 ;; esac
 		case "$nl$_show$nl" in *"${nl}UnitFileState=disabled$nl"* | *"${nl}UnitFileState=$nl"* | *"${nl}UnitFileState=masked"* | *=enabled-runtime*) ;; *) enabled=1 ;; esac
+		case "$nl$_show$nl" in *"${nl}SubState=auto-restart$nl"*) exiting=1 ;; esac
 		case "$nl$_show$nl" in *"${nl}NeedDaemonReload=yes$nl"*) stale=1 ;; esac
 	elif [ -x "/etc/init.d/$1" ]; then
 		loaded=1
@@ -189,8 +190,9 @@ is_unfinished() {
 # only_restarts if nothing else is of interest.
 service() {
 	if [ -n "${only_restarts-}" ] && [ -z "$9" ] && ! may_restart "$2" "${12}"; then say "$1" ok; return; fi
-	if is_settled "$2"; then loaded=1 masked= active=1 enabled=1 stale=; else unit "$2" "$3"; fi
+	if is_settled "$2"; then loaded=1 masked= active=1 exiting= enabled=1 stale=; else unit "$2" "$3"; fi
 	note_drop_ins "$1" "$2"
+	[ -z "$exiting" ] || say "$1" note "$2 has exited, and systemd is starting it again; if that repeats, run mesosctl doctor"
 	_unmask=
 	[ -z "$masked" ] || _unmask=unmask
 	_others=

@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
+from mesosctl.shared.durable_folders import make_folder, sync_folder
+
 
 def write_atomically(
     path: Path, content: bytes, *, mode: int | None = None, sync: bool = True, temporary: Path | None = None
@@ -12,7 +14,7 @@ def write_atomically(
     """Write a temporary file, and rename it to `path`. Raises OSError.
 
     `mode`: exactly these permissions; by default the umask decides.
-    `sync`: without it, a crash of the host may leave an empty file.
+    `sync`: without it, a crash of the host may leave an empty file, or the old one.
     `temporary`: by default `.NAME.new`. A crash can leave it behind, so the toolkit lists this name among the entries
     that belong in a data directory.
     """
@@ -27,25 +29,17 @@ def write_atomically(
     finally:
         os.close(descriptor)
     os.replace(temporary, path)
+    if sync:
+        sync_folder(path.parent)
 
 
 def write_durably(path: Path, content: bytes) -> None:
     """Replace a file so that the change survives a crash of the host. Creates its folder. Raises OSError."""
-    path.parent.mkdir(parents=True, exist_ok=True)
+    make_folder(path.parent)
     write_atomically(path, content)
-    sync_folder(path.parent)
 
 
 def write_fully(descriptor: int, content: bytes) -> None:
     """Repeat write(2), which may take only a part. Raises OSError."""
     while content:
         content = content[os.write(descriptor, content) :]
-
-
-def sync_folder(path: Path) -> None:
-    """Make the list of a folder's files durable, e.g. after a rename. Raises OSError."""
-    descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)

@@ -8,12 +8,15 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import BinaryIO
 
+from mesosctl.shared.durable_folders import sync_folder
+
 
 @contextmanager
 def replacing(path: Path, *, mode: int = 0o666, sync: bool = True) -> Iterator[BinaryIO]:
     """A new file that takes the place of `path` if the block succeeds, and is deleted otherwise. Raises OSError.
 
-    The umask applies to `mode`. With `sync`, the content is on the disk before the file is renamed.
+    The umask applies to `mode`. With `sync`, the content is on the disk before the file is renamed, and the new
+    name before the block is left.
     """
     temporary = path.with_name(f".{path.name}.{os.urandom(4).hex()}")
     descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
@@ -24,6 +27,8 @@ def replacing(path: Path, *, mode: int = 0o666, sync: bool = True) -> Iterator[B
                 file.flush()
                 os.fsync(file.fileno())
         temporary.replace(path)
+        if sync:
+            sync_folder(path.parent)
     except BaseException:
         temporary.unlink(missing_ok=True)
         raise

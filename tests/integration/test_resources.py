@@ -338,6 +338,10 @@ def test_archive(box: Box, tmp_path: Path) -> None:
         first = tarball("1")
         assert box.statuses([first], APPLY) == ["changed"]
         assert box.run([first], PLAN).notes == []
+    # What a power cut left of a release that 0.5.0 had just unpacked.
+    box.sh("find /srv/t/opt/zk -type f ! -name .mesosctl-archive -exec truncate -s 0 {} +")
+    assert box.statuses([tarball("1")], APPLY) == ["changed"]
+    assert box.sh("cat /srv/t/opt/zk/bin/run") == "1"
     assert box.statuses([second], APPLY) == ["changed"]
     assert box.sh("cat /srv/t/opt/zk/bin/run; stat -c %U /srv/t/opt/zk/bin/run; ls /srv/t/opt") == "2daemon\nzk\n"
     box.sh(f"echo broken >/var/lib/mesosctl/upload/{first.sha256}")

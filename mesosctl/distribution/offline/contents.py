@@ -238,7 +238,7 @@ def write(path: Path, manifest: BundleManifest, files: Mapping[str, Path]) -> Of
     """Write a bundle of some files, by their path in it: whole or not at all. Raises MesosctlError."""
     try:
         with (
-            replacing(path, sync=False) as target,
+            replacing(path) as target,
             tarfile.open(fileobj=target, mode="w", format=tarfile.PAX_FORMAT) as archive,
         ):
             summed = {name: _file(source) for name, source in sorted(files.items())}

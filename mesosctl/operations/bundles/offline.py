@@ -108,7 +108,7 @@ class BundleSource:
                 raise self._unfit([f"it lacks the {declared.title}"])
             self._verify([name])
             path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-            with self.bundle.open(name) as content, replacing(path, sync=False) as file:
+            with self.bundle.open(name) as content, replacing(path) as file:
                 shutil.copyfileobj(content, file)
 
     def gather_packages(self, run: Run, steps: Sequence[Step]) -> None:

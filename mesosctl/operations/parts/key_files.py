@@ -38,6 +38,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Keys, Secret
 from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.state import ClusterState, lines_of
+from mesosctl.shared.durable_folders import sync_folder
 from mesosctl.tasks.identity import servers
 from mesosctl.tasks.ssh.keys import key_of
 
@@ -239,6 +240,7 @@ def _colleagues(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, ...]
 
 def _succeed(path: Path, cluster: str) -> None:
     _successor(path).replace(path)
+    sync_folder(path.parent)
     _ensure(path, cluster)
     _public_path(_successor(path)).unlink(missing_ok=True)
 

@@ -33,8 +33,9 @@ from msgspec import field
 from mesosctl.runtime.agent.disk_usage import used_bytes
 from mesosctl.runtime.agent.reserve import Reserve
 from mesosctl.runtime.agent.volumes import disk_root, is_whole_disk, persistence_id, volume_path
-from mesosctl.runtime.atomic_files import sync_folder, write_durably
+from mesosctl.runtime.atomic_files import write_durably
 from mesosctl.runtime.protocol.resources import Resource
+from mesosctl.shared.durable_folders import sync_folder
 
 log = logging.getLogger(__name__)
 

@@ -17,8 +17,8 @@ from typing import BinaryIO, Protocol
 
 import msgspec
 
-from mesosctl.runtime.atomic_files import sync_folder
 from mesosctl.runtime.stored_data import UnknownFormatError
+from mesosctl.shared.durable_folders import sync_folder
 
 Changes = Mapping[str, bytes | None]
 """New values by key; None removes one."""

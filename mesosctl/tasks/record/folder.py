@@ -14,6 +14,7 @@ from mesosctl.model import Cluster, folders
 from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.record import folder_with_id, read_cached
 from mesosctl.model.state import ClusterState, is_noted, lines_of, namesakes
+from mesosctl.shared.durable_folders import sync_folder
 from mesosctl.tasks import identity
 from mesosctl.tasks.earlier_releases import without_record
 from mesosctl.tasks.record import recall
@@ -71,7 +72,9 @@ def move(cluster: Cluster, facts: Mapping[str, Facts]) -> Path:
             for path in filter(Path.exists, _taken_along(cluster, facts)):
                 write_private(new.folder / path.name, path.read_bytes())
             write_private(new.members, servers)
-            return new.folder.rename(target)
+            new.folder.rename(target)
+        sync_folder(target.parent)
+        return target
 
 
 def _taken_along(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Path]:

@@ -1,13 +1,15 @@
-"""Replacing a file in one step, as the agent, the ingress and the names do."""
+"""Replacing a file in one step, as the agent, the ingress, the names and the toolkit do."""
 
 import os
 import stat
+from collections.abc import Callable
 from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
 
-from mesosctl.runtime.atomic_files import write_atomically
+from mesosctl.runtime.atomic_files import write_atomically, write_durably
+from mesosctl.support import atomic_files as toolkit
 
 
 @pytest.mark.parametrize(("mode", "expected"), [(None, 0o640), (0o644, 0o644), (0o600, 0o600)])
@@ -33,3 +35,25 @@ def test_a_failed_write_keeps_the_old_content(tmp_path: Path, monkeypatch: pytes
 
     write_atomically(file, b"new")
     assert (file.read_bytes(), os.listdir(tmp_path)) == (b"new", ["routes.json"])
+
+
+@pytest.fixture
+def synced(monkeypatch: pytest.MonkeyPatch) -> list[Path]:
+    """What `os.fsync` was called for, by the names that it had then."""
+    paths: list[Path] = []
+    monkeypatch.setattr(os, "fsync", lambda descriptor: paths.append(Path(f"/proc/self/fd/{descriptor}").readlink()))
+    return paths
+
+
+@pytest.mark.parametrize("write", [write_atomically, toolkit.write_atomically])
+def test_the_content_is_synced_before_the_rename_and_the_folder_after_it(
+    tmp_path: Path, synced: list[Path], write: Callable[[Path, bytes], None]
+) -> None:
+    write(tmp_path / "key", b"content")
+    temporary, folder = synced
+    assert (temporary.name.startswith(".key."), folder) == (True, tmp_path)
+
+
+def test_new_folders_are_synced_too(tmp_path: Path, synced: list[Path]) -> None:
+    write_durably(tmp_path / "a/b/file", b"content")
+    assert [path for path in synced if path.is_dir()] == [tmp_path, tmp_path / "a", tmp_path / "a/b"]

@@ -16,6 +16,7 @@ from urllib.parse import quote, unquote
 
 from mesosctl.runtime.marathon.store.records import is_key
 from mesosctl.runtime.stored_data import UnknownFormatError
+from mesosctl.shared.durable_folders import sync_folder
 
 _MARKER = "format"
 _CHECKSUM = "comment"
@@ -37,6 +38,7 @@ def write_backup(path: str, values: Mapping[str, bytes]) -> None:
             file.flush()
             os.fsync(file.fileno())
         unfinished.rename(path)
+        sync_folder(Path(path).parent)
     finally:
         unfinished.unlink(missing_ok=True)
 
