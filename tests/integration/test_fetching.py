@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import pwd
+import shutil
 import stat
 import threading
 from collections.abc import Iterator
@@ -108,6 +109,26 @@ def test_the_cache_avoids_a_directory_of_another_user(master: FakeMaster, files:
         master.run("a", CommandInfo(value="true", uris=(URI(files.uri("tool"), cache=True),)))
         assert ended(master).state == "TASK_FINISHED"
         assert (len([*agent.work_dir.glob("fetch/*/*-tool")]), [*foreign.iterdir()]) == (1, [])
+
+
+def test_a_cached_file_that_was_deleted_or_changed_is_downloaded_again(
+    master: FakeMaster, files: Files, tmp_path: Path
+) -> None:
+    command = CommandInfo(value="cat slow", uris=(URI(str(files.folder / "slow"), cache=True),))
+    damages = {
+        "deleted": Path.unlink,
+        "changed": lambda path: path.write_text("wrong"),
+        "cleaned": lambda path: shutil.rmtree(path.parents[1]),
+    }
+    with running_agent(master, tmp_path) as agent:
+        master.run("first", command)
+        assert ended(master).state == "TASK_FINISHED"
+        for name, damage in damages.items():
+            (cached,) = agent.work_dir.glob("fetch/*/*-slow")
+            damage(cached)
+            master.run(name, command)
+            assert ended(master).state == "TASK_FINISHED"
+            assert agent.sandbox(name).joinpath("stdout").read_text() == "slow"
 
 
 def test_a_failed_download_fails_the_task(master: FakeMaster, agent: AgentProcess, files: Files) -> None:

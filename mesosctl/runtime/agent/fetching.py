@@ -1,7 +1,8 @@
 """Fetches the URIs of commands into sandboxes, and caches files for tasks that share them.
 
 `mesosctl.runtime.fetcher` does the download, as the task's user. The cache holds whole files, separately for each user.
-It is emptied when an agent starts. When it is full, the least recently used file is deleted first.
+It is emptied when an agent starts. When it is full, the least recently used file is deleted first. A file that somebody
+has deleted or changed is downloaded again.
 """
 
 from __future__ import annotations
@@ -34,6 +35,8 @@ from mesosctl.runtime.url_credentials import without_url_credentials
 log = logging.getLogger(__name__)
 
 _TAIL_BYTES = 2000
+_EARLIER_CACHE = "/tmp/mesos/fetch"
+"""The default up to 0.5."""
 Key = tuple[str, str]
 """A user ("" for the agent's own) and a URI."""
 
@@ -53,28 +56,33 @@ class _Entry:
     ready: asyncio.Future[bool]
     """Whether the download succeeded."""
     size: int = 0
+    modified_ns: int = 0
     users: int = 0
+
+    def is_damaged(self) -> bool:
+        """Whether the file is no longer the one that was downloaded."""
+        if not self.ready.done():
+            return False
+        try:
+            status = self.path.stat()
+        except OSError:
+            return True
+        return (status.st_size, status.st_mtime_ns) != (self.size, self.modified_ns)
 
 
 class Fetcher:
     def __init__(self, flags: AgentFlags, fork_server: ForkServer) -> None:
         self._flags = flags
         self._fork_server = fork_server
-        self._directory = Path(flags.fetcher_cache_dir, agent_key(flags.work_dir))
+        self._directory = _cache_directory(flags)
         self._entries: OrderedDict[Key, _Entry] = OrderedDict()
         self._serial = 0
         self._failed = self._succeeded = 0
 
     def start(self) -> None:
-        """Delete the cache of the previous agent, and leave a directory that another user controls."""
-        try:
-            _make_own_directory(self._directory.parent)
-            shutil.rmtree(self._directory, ignore_errors=True)
-            _make_own_directory(self._directory)
-        except OSError as error:
-            self._directory = Path(self._flags.work_dir, "fetch")
-            log.warning("The fetcher's cache is in %s: %s", self._directory, error)
-            shutil.rmtree(self._directory, ignore_errors=True)
+        """Delete the cache of the previous agent."""
+        shutil.rmtree(self._directory, ignore_errors=True)
+        shutil.rmtree(Path(_EARLIER_CACHE, agent_key(self._flags.work_dir)), ignore_errors=True)
 
     def metrics(self) -> dict[str, float]:
         """Return the metrics, by the names that Mesos uses."""
@@ -119,6 +127,12 @@ class Fetcher:
     async def _cached(self, uri: str, to: Destination) -> _Entry | None:
         """Return the cached file, after downloading it if need be. None: it cannot be cached, so fetch it directly."""
         key = (to.user or "", uri)
+        if key in self._entries and self._entries[key].is_damaged():
+            damaged = self._entries.pop(key)
+            log.warning("The cached file %s was deleted or changed; downloading it again", damaged.path)
+            with suppress(OSError):
+                damaged.path.unlink()
+
         if entry := self._entries.get(key):
             self._entries.move_to_end(key)
             return entry if await asyncio.shield(entry.ready) else None
@@ -133,7 +147,8 @@ class Fetcher:
         try:
             item = Item(uri, output_file=entry.path.name)
             await self._run(to, str(entry.path.parent), [item], f"{to.container_id}.cache{self._serial}")
-            entry.size = entry.path.stat().st_size
+            status = entry.path.stat()
+            entry.size, entry.modified_ns = status.st_size, status.st_mtime_ns
             entry.ready.set_result(True)
         except (LaunchError, OSError) as error:
             log.warning(
@@ -147,7 +162,8 @@ class Fetcher:
 
     def _new_entry(self, uri: str, user: str | None) -> _Entry:
         folder = self._directory / (user or "agent")
-        _make_own_directory(self._directory)  # a cleaner of /tmp may have let somebody else create it
+        if self._directory.parent != Path(self._flags.work_dir):
+            _make_own_directory(self._directory)  # after a cleaner of /tmp, somebody else may have created it
         if not folder.exists():
             folder.mkdir(parents=True, mode=0o700)
             if user is not None:
@@ -173,6 +189,18 @@ class Fetcher:
         if status != 0:
             reason = _last_line(to.directory)
             raise LaunchError(f"Failed to fetch all URIs for container '{to.container_id}': {reason}")
+
+
+def _cache_directory(flags: AgentFlags) -> Path:
+    """Return the directory that the flags ask for, unless another user controls it. Several agents may share one."""
+    if flags.fetcher_cache_dir:
+        try:
+            _make_own_directory(chosen := Path(flags.fetcher_cache_dir, agent_key(flags.work_dir)))
+        except OSError as error:
+            log.warning("The fetcher's cache is in the work directory, not in %s: %s", flags.fetcher_cache_dir, error)
+        else:
+            return chosen
+    return Path(flags.work_dir, "fetch")
 
 
 def _make_own_directory(path: Path) -> None:

@@ -100,7 +100,7 @@ class AgentFlags(MesosFlags):
     executor_shutdown_grace_period: float = flag(
         DURATION, "5secs", "How long an executor may take to shut down before it is killed."
     )
-    fetcher_cache_dir: str = flag(PATH, "/tmp/mesos/fetch", "Directory of the fetcher's cache.")
+    fetcher_cache_dir: str = flag(PATH, "", "Directory of the fetcher's cache; by default `fetch` in the work_dir.")
     fetcher_cache_size: int = flag(SIZE, "2GB", "Maximum size of the fetcher's cache.")
     fetcher_stall_timeout: float = flag(DURATION, "1mins", "How long a download may stall before it is aborted.")
     frameworks_home: str = flag(TEXT, "", "Directory for URIs that are relative paths.")
