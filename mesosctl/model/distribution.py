@@ -146,6 +146,8 @@ class Capability(Enum):
     """Agents run commands in Docker tasks, so that `app exec` needs no SSH."""
     DOCKER_RESTART = auto()
     """Docker tasks outlive a restart of the engine."""
+    HOST_SHUTDOWN = auto()
+    """Agents stop their tasks gracefully when their host shuts down."""
     DOCKER_ON_CGROUP_V2 = auto()
     CONTAINER_PROXY = auto()
     TASK_LIMITS = auto()

@@ -69,6 +69,8 @@ class Withheld(msgspec.Struct, frozen=True, omit_defaults=True):
     """The roots of MOUNT disks that hold trash."""
     ports: frozenset[int] = field(name="ports", default=frozenset())
     """Ports on which a program listens that was not given them."""
+    everything: bool = field(name="everything", default=False)
+    """The host is shutting down."""
 
 
 class Register(Message, frozen=True, tag="Register"):

@@ -1,4 +1,4 @@
-"""Labels by which Marathon and the bundled executors exchange what Mesos' messages have no field for.
+"""Labels by which Marathon and the bundled agents and executors exchange what Mesos' messages have no field for.
 
 Other executors and frameworks ignore them.
 """
@@ -13,6 +13,8 @@ CHECK_REPORTS_EARLY = "mesosctl.health-check.reports-early"
 """On a task: failures in the grace period are reported too, in updates that have a message but no `healthy`."""
 KILLED_AFTER = "mesosctl.killed-after"
 """On the last status of a task that did not stop in time: its grace period, in seconds."""
+HOST_SHUTDOWN = "mesosctl.host-shutdown"
+"""On the statuses of a task that its agent stops, or does not start, because the host shuts down."""
 
 
 def label_value(labels: Labels | None, key: str) -> str | None:

@@ -372,12 +372,25 @@ def test_reboot(site: Site) -> None:
     register = site.start()
     assert register.agent.id == AGENT_ID
     (status,) = site.master.statuses_until(lambda status: status.state in TERMINAL)
-    assert (status.task_id.value, status.state) == ("a", "TASK_FAILED")
+    assert (status.task_id.value, status.state) == ("a", "TASK_LOST")
     eventually(lambda: processes_of(f"{SLEEP}50") == [])
     site.kill()
     site.meta.joinpath("boot_id").write_text("before")
     register = site.start("--attributes=new:1", "--reconfiguration_policy=equal")
     assert register.agent.id is None
+
+
+@pytest.mark.slow
+def test_an_agent_that_is_started_for_a_shutdown_stops_the_tasks_and_keeps_its_id(site: Site) -> None:
+    site.start()
+    site.running("a", f"exec {SLEEP}52")
+    site.kill()
+    site.start("--recover=shutdown")
+    status = site.master.statuses_until(lambda status: status.state in TERMINAL)[-1]
+    assert (status.state, status.reason) == ("TASK_KILLED", "REASON_AGENT_DRAINING")
+    assert site.agent.process.wait(60) == 0
+    assert processes_of(f"{SLEEP}52") == []
+    assert site.start().agent.id == AGENT_ID
 
 
 def test_leaving_for_good(site: Site) -> None:

@@ -22,6 +22,7 @@ from mesosctl.runtime.agent.adopted import UNKNOWN_STATUS
 from mesosctl.runtime.agent.checkpoint import CheckpointWriter, NoStore, Store
 from mesosctl.runtime.agent.command_task import command_executor
 from mesosctl.runtime.agent.effects import AgentEffects
+from mesosctl.runtime.agent.host_shutdown import NOT_STARTED, HostShutdown
 from mesosctl.runtime.agent.records import (
     Ending,
     ExecutorAddress,
@@ -59,6 +60,7 @@ CAPABILITIES = (
     _Capability(_Capability.Type.AGENT_DRAINING),
     _Capability(_Capability.Type.TASK_RESOURCE_LIMITS),
 )
+_REBOOTED = Ending(Reason.REASON_AGENT_RESTARTED, "The host was rebooted or lost power before the task was stopped")
 
 
 class Settings(msgspec.Struct, frozen=True):
@@ -107,6 +109,7 @@ class Agent:
         self._settings = settings
         self._clock = clock
         self._effects = effects
+        self.host_shutdown = HostShutdown(self.registry, clock, effects, self._shutdown)
 
     # The master
 
@@ -243,6 +246,8 @@ class Agent:
         expected = info is not None and not run.launches_executor
         forbidden = unauthorized(framework.info, tasks, self._settings.acls, group=run.group)
         refused = forbidden or refusal(framework, executor, own, tasks, expected=expected)
+        if self.host_shutdown.has_begun:
+            refused = framework.dropped_state, NOT_STARTED
         if refused := refused or self._missing_volume(own, tasks):
             for task in tasks:
                 self.registry.report_rejected(framework, task, own, *refused)
@@ -377,6 +382,7 @@ class Agent:
             self._shutdown(executor)
         self._deliver(executor)
         self.missing.discard(executor.container_id)
+        self.host_shutdown.subscribed(executor)
 
     def update(self, framework: FrameworkRecord, executor: ExecutorRecord, status: TaskStatus) -> None:
         """Handle a valid status update of an executor. It is always acknowledged to the executor."""
@@ -391,6 +397,7 @@ class Agent:
             self.registry.record(framework, executor, task, status)
             if status.state in TERMINAL and not executor.is_command:
                 self._effects.hold(executor)
+                self.host_shutdown.task_ended(executor)
         assert status.uuid is not None
         self._effects.to_executor(executor.container_id, events.acknowledged(status.task_id, status.uuid))
 
@@ -423,9 +430,12 @@ class Agent:
             self.missing.add(executor.container_id)
             seconds = self._settings.reregistration_timeout
             executor.timer = self._clock.after(seconds, partial(self._reregistration_timed_out, executor))
-            if found.rebooted or executor.pid is None:
-                if not found.rebooted:
-                    self.registry.drop(framework, executor, set(), "The agent exited before the executor was started")
+            if found.rebooted:
+                for task in list(executor.tasks()):
+                    self.registry.end_task(framework, executor, task, framework.gone_state, _REBOOTED)
+                self._ended(framework, executor, status=UNKNOWN_STATUS)
+            elif executor.pid is None:
+                self.registry.drop(framework, executor, set(), "The agent exited before the executor was started")
                 self._ended(framework, executor, status=UNKNOWN_STATUS)
             else:
                 self._effects.adopt(executor)

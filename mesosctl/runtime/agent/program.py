@@ -7,14 +7,14 @@ import logging
 import os
 import secrets
 import signal
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.agent import host, stranded_data
+from mesosctl.runtime.agent import host, host_shutdown, stranded_data
 from mesosctl.runtime.agent.containers import Containers
 from mesosctl.runtime.agent.core import Agent, Settings
 from mesosctl.runtime.agent.drivers.receiver import ExecutorDrivers
@@ -30,6 +30,7 @@ from mesosctl.runtime.agent.nested import NestedContainers
 from mesosctl.runtime.agent.own_executors import OwnExecutors
 from mesosctl.runtime.agent.recovery import (
     CLEANUP,
+    SHUTDOWN,
     RecoveredState,
     RecoveryError,
     RecoveryGate,
@@ -57,12 +58,15 @@ from mesosctl.runtime.tls import tls
 PROGRAM = "mesos-agent"
 PREFIX = "/slave(1)"
 _RECOVERY_POLL_SECONDS = 0.02
+_SHUTDOWN_POLL_SECONDS = 0.1
+_REPORT_SECONDS = 5.0
+"""How long a host that shuts down waits for schedulers to hear that its tasks have ended. They may be down, too."""
 log = logging.getLogger(PROGRAM)
 
 
 async def run(flags: AgentFlags) -> None:
-    """Run until SIGTERM or SIGINT (executors keep running, or end by their own rules), or SIGUSR1 (all tasks are
-    ended)."""
+    """Run until SIGTERM or SIGINT (executors keep running, or end by their own rules), SIGUSR1 (all tasks are
+    killed, and the agent leaves for good) or SIGUSR2 (the host shuts down: all tasks are stopped gracefully)."""
     address = flags.address()
     Path(flags.work_dir).mkdir(parents=True, exist_ok=True)
     info = AgentInfo(
@@ -208,6 +212,14 @@ async def _serve(
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, connection.cancel)
     loop.add_signal_handler(signal.SIGUSR1, _leave, flags, containers, connection)
+
+    def stop_tasks() -> None:
+        chores.append(asyncio.create_task(_stop_tasks(agent, containers, connection)))
+
+    loop.add_signal_handler(signal.SIGUSR2, stop_tasks)
+    if flags.recover == SHUTDOWN:
+        stop_tasks()
+
     try:
         with suppress(asyncio.CancelledError):
             await connection
@@ -225,6 +237,25 @@ async def connect(agent: Agent, master: MasterLink) -> None:
     while agent.missing:
         await asyncio.sleep(_RECOVERY_POLL_SECONDS)
     await master.run()
+
+
+async def _stop_tasks(agent: Agent, containers: Containers, connection: asyncio.Task[None]) -> None:
+    """Stop all tasks because the host shuts down, and then the agent."""
+    shutdown = agent.host_shutdown
+    shutdown.begin()
+    containers.withholding.host_is_stopping()
+
+    await _wait_until(lambda: shutdown.are_tasks_stopped, host_shutdown.LONGEST_SECONDS)
+    await _wait_until(lambda: shutdown.is_reported, _REPORT_SECONDS)
+    log.info("The host can shut down now")
+    connection.cancel()
+
+
+async def _wait_until(condition: Callable[[], bool], seconds: float) -> None:
+    with suppress(TimeoutError):
+        async with asyncio.timeout(seconds):
+            while not condition():
+                await asyncio.sleep(_SHUTDOWN_POLL_SECONDS)
 
 
 async def _clean_up(flags: AgentFlags, agent: Agent, containers: Containers) -> None:

@@ -18,7 +18,7 @@ from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskResourceLimitation, TaskState, TaskStatus
 from mesosctl.runtime.resources import Resources
 
-_PARTITION_AWARE = FrameworkInfo.Capability.Type.PARTITION_AWARE
+_Capability = FrameworkInfo.Capability.Type
 
 
 @dataclass
@@ -212,9 +212,19 @@ class FrameworkRecord:
     @property
     def dropped_state(self) -> TaskState:
         """The state of a task that never reached its executor."""
-        if any(capability.type is _PARTITION_AWARE for capability in self.info.capabilities):
-            return TaskState.TASK_DROPPED
-        return TaskState.TASK_LOST
+        return TaskState.TASK_DROPPED if self._can(_Capability.PARTITION_AWARE) else TaskState.TASK_LOST
+
+    @property
+    def gone_state(self) -> TaskState:
+        """The state of a task that has ended together with its host."""
+        return TaskState.TASK_GONE if self._can(_Capability.PARTITION_AWARE) else TaskState.TASK_LOST
+
+    @property
+    def knows_killing(self) -> bool:
+        return self._can(_Capability.TASK_KILLING_STATE)
+
+    def _can(self, wanted: FrameworkInfo.Capability.Type) -> bool:
+        return any(capability.type is wanted for capability in self.info.capabilities)
 
 
 def app_of(executor: ExecutorRecord) -> str | None:

@@ -21,10 +21,11 @@ from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState
 from mesosctl.runtime.agent.updates import Forward, StatusUpdates
 from mesosctl.runtime.agent_protocol import TERMINAL
 from mesosctl.runtime.clock import Clock
-from mesosctl.runtime.protocol.basics import AgentID, ContainerID, ExecutorID, FrameworkID, TaskID
+from mesosctl.runtime.protocol.basics import AgentID, ContainerID, ExecutorID, FrameworkID, Label, Labels, TaskID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.containers import ContainerStatus, NetworkInfo
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState, TaskStatus
+from mesosctl.runtime.task_labels import HOST_SHUTDOWN
 
 log = logging.getLogger(__name__)
 
@@ -44,6 +45,8 @@ class TaskRegistry:
         self.counters: Counter[str] = Counter()
         """Since the start, by the name after `slave/` in `/metrics/snapshot`."""
         self.updates = StatusUpdates(clock, forward)
+        self.is_host_stopping = False
+        """See `host_shutdown`. From then on, the statuses give that as the reason."""
         self._clock = clock
         self._networks = (NetworkInfo(ip_addresses=(NetworkInfo.IPAddress(ip_address=ip),)),)
         self._max_completed_executors = max_completed_executors
@@ -144,6 +147,8 @@ class TaskRegistry:
         )
         if not self.updates.is_new(framework.info_id, status):
             return
+        if self.is_host_stopping:
+            status = _during_shutdown(status, framework)
         reason = f" ({status.message})" if status.message else ""
         log.info("Task %s of framework %s: %s%s", task.id, framework.id, status.state, reason)
         self._checkpoint.update(framework, executor, status)
@@ -179,6 +184,8 @@ class TaskRegistry:
         status = self._agent_status(task, state, ending)
         executor_id = executor.executor_id
         status = replace(status, agent_id=self.agent_id, executor_id=executor_id, timestamp=self._clock.now())
+        if self.is_host_stopping:
+            status = _during_shutdown(status, framework)
         self.updates.add(framework.info_id, status)
         self.counters[state.lower().replace("task_", "tasks_")] += 1
 
@@ -246,3 +253,21 @@ class TaskRegistry:
             cgroup_info=status.cgroup_info,
             executor_pid=status.executor_pid or executor.pid,
         )
+
+
+def _during_shutdown(status: TaskStatus, framework: FrameworkRecord) -> TaskStatus:
+    """Return the status as schedulers get it while the host shuts down."""
+    state = status.state
+    if state is TaskState.TASK_FAILED:
+        state = TaskState.TASK_KILLED  # most likely it has lost a neighbour that was stopped a moment earlier
+    elif state is TaskState.TASK_RUNNING and framework.knows_killing:
+        state = TaskState.TASK_KILLING  # a late result of a check must not bring back its requests
+
+    labels = (*(status.labels.labels if status.labels else ()), Label(HOST_SHUTDOWN, "true"))
+    status = replace(status, state=state, labels=Labels(labels))
+    if state not in (TaskState.TASK_KILLING, TaskState.TASK_KILLED, framework.dropped_state):
+        return status
+
+    message = f"The host is shutting down: {status.message}" if status.message else "The host is shutting down"
+    # Marathon concludes from the reasons of a failed launch that a volume is untouched, so they stay.
+    return replace(status, message=message, reason=status.reason or TaskStatus.Reason.REASON_AGENT_DRAINING)

@@ -1,6 +1,7 @@
-"""Keeps from tasks what the agent owns but cannot give them: occupied ports, and MOUNT disks that hold trash.
+"""Keeps from tasks what the agent owns but cannot give them: occupied ports, MOUNT disks that hold trash, and all
+of a host that shuts down.
 
-The master stops offering both, so a framework places its next task elsewhere.
+The master stops offering them, so a framework places its next task elsewhere.
 """
 
 from __future__ import annotations
@@ -56,6 +57,9 @@ class Withholding:
         if any(map(is_whole_disk, self._agent.info.resources)):
             self._master.withhold(self._withheld())
 
+    def host_is_stopping(self) -> None:
+        self._report()
+
     async def run(self) -> None:
         """Give ports and disks back once they are free, and drop claims that have ended. Never returns."""
         while True:
@@ -82,7 +86,8 @@ class Withholding:
         occupied = self._volumes.trash.occupied_disks()
         disks = (disk for disk in self._agent.info.resources if is_whole_disk(disk))
         roots = (_root(disk) for disk in disks if disk_root(self._volumes.work_dir, disk) in occupied)
-        return Withheld(disks=frozenset(roots), ports=frozenset(self._ports))
+        is_stopping = self._agent.host_shutdown.has_begun
+        return Withheld(disks=frozenset(roots), ports=frozenset(self._ports), everything=is_stopping)
 
 
 def _root(disk: Resource) -> str:

@@ -7,6 +7,7 @@ custom executor in a container: it starts the container, waits for its end and e
 from __future__ import annotations
 
 import asyncio
+import math
 import os
 import sys
 from collections.abc import Callable, Coroutine, Mapping
@@ -22,12 +23,15 @@ from mesosctl.runtime.executor.agent_link import log
 from mesosctl.runtime.executor.checks.probes import LoopProber
 from mesosctl.runtime.executor.command import CommandProgram
 from mesosctl.runtime.executor.command_core import CommandExecutor
+from mesosctl.runtime.executor.task_life import grace_seconds
 from mesosctl.runtime.process.spawn import CUSTOM_EXECUTOR, DOCKER_PLACE
 from mesosctl.runtime.protocol.codec import decode
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo
 
 Json = dict[str, Any]
+
+_ENGINES_GRACE_SECONDS = 10
 
 
 class DockerProcess:
@@ -76,7 +80,12 @@ def task_request(place: ContainerPlace, task: TaskInfo) -> Json:
     if task.container is None:
         raise ValueError("The task has no container")
     limits = (limit_of(task.limits, "cpus"), limit_of(task.limits, "mem"))
-    return create_request(place, task.container, task.command or CommandInfo(shell=False), task.resources, limits)
+    request = create_request(place, task.container, task.command or CommandInfo(shell=False), task.resources, limits)
+
+    # For the times when the engine stops the container by itself, as in a restart without live-restore.
+    if (grace := grace_seconds(task.kill_policy)) > _ENGINES_GRACE_SECONDS:
+        request.setdefault("StopTimeout", math.ceil(grace))
+    return request
 
 
 class DockerProgram(CommandProgram):

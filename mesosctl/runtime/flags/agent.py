@@ -146,7 +146,8 @@ class AgentFlags(MesosFlags):
     recover: str = flag(
         TEXT,
         "reconnect",
-        "What a restart does with running executors: keep them (reconnect), or kill them and exit (cleanup).",
+        "What a restart does with running executors: keep them (reconnect), kill them and exit (cleanup), or stop "
+        "their tasks gracefully and exit, keeping the agent's id (shutdown).",
     )
     recovery_timeout: float = flag(
         DURATION, "15mins", "How long executors wait for an agent that is down before they exit."

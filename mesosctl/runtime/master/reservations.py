@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from msgspec.structs import replace
+
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.master.offers import Offers
 from mesosctl.runtime.master.operations import count
@@ -68,6 +70,6 @@ def convert(state: State, agent: RegisteredAgent, made: Iterable[Conversion]) ->
     if emptied := disks_of_volumes(before) - disks_of_volumes(agent.total):
         # Until the agent's next Pong says whether they hold trash.
         withheld = state.allocator.withheld(agent.id)
-        state.allocator.withhold(agent.id, agent_protocol.Withheld(withheld.disks | emptied, withheld.ports))
+        state.allocator.withhold(agent.id, replace(withheld, disks=withheld.disks | emptied))
     agent.checkpointed = agent.total.checkpointed().messages(Form.REFINED)
     state.tell(agent, agent_protocol.Checkpoint(agent.checkpointed))

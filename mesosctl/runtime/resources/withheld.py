@@ -10,6 +10,9 @@ from mesosctl.runtime.resources.kinds import ResourceKind
 
 def without_withheld(resources: Resources, withheld: Withheld) -> Resources:
     """Volumes and dynamically reserved ports stay: their task cannot go elsewhere, and should learn why it fails."""
+    if withheld.everything:
+        return Resources()
+
     ports = Ranges.of((port, port) for port in withheld.ports)
 
     def left(kind: ResourceKind, amount: Amount) -> Amount:

@@ -32,6 +32,7 @@ end_agent() {
 	fi
 	unit mesos-agent "$manager"
 	[ -z "$loaded" ] || control "$manager" stop mesos-agent || return
+	[ "$manager" != systemd ] || systemctl stop mesos-tasks.service 2>/dev/null || :
 	for _container in $(task_containers); do docker rm --force "$_container" >/dev/null || return; done
 	for _ in 1 2 3 4 5 6 7 8 9 10; do
 		_left=$(task_processes)

@@ -15,6 +15,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, DiskType, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
+from mesosctl.model.distribution import Capability
 from mesosctl.resources.program import without_comments
 from mesosctl.resources.types import Command, File, FileReverted, Resource, Service, ServiceRemoved
 from mesosctl.tasks.common import endpoint
@@ -28,6 +29,10 @@ from mesosctl.templates.filters import sh
 TITLE = "Mesos' services"
 
 LAUNCHER = "/usr/local/sbin/mesos-service"
+TASKS_UNIT = "/etc/systemd/system/mesos-tasks.service"
+STOP_TASKS = "/usr/local/sbin/mesos-stop-tasks"
+STOP_TASKS_SECONDS = 360
+"""How long a shutdown of the host waits for the agent, which grants its tasks at most 300."""
 MASTER, AGENT = PROGRAMS[Role.MASTER], PROGRAMS[Role.AGENT]
 RUN_COMMANDS = "run commands on the agents as root"
 """What everyone may do at masters, agents and Marathon that require no credentials."""
@@ -51,6 +56,23 @@ class MesosUnit(NamedTuple):
     control_group: str
     """Created before each start of the agent; "" for none."""
     controllers: str
+    stops_tasks: bool
+    """Whether it starts the unit that stops the tasks at a shutdown."""
+
+
+class TasksUnit(NamedTuple):
+    cluster: str
+    script: str
+    seconds: int
+    nofile: int
+    directories: tuple[str, ...]
+    """Their file systems stay mounted until the tasks have stopped."""
+
+
+class StopTasksScript(NamedTuple):
+    configuration: str
+    prefix: str
+    work_dir: str
 
 
 class HelperScript(NamedTuple):
@@ -59,6 +81,8 @@ class HelperScript(NamedTuple):
     log_dir: str
     control_group: str
     controllers: str
+    stops_tasks: bool
+    stop_tasks_seconds: int = STOP_TASKS_SECONDS
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -68,11 +92,13 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     prefix = cluster.mesos.prefix
     if facts.init != "systemd":
         group, controllers = clusterd.control_group(cluster, host), clusterd.controllers(cluster, host)
+        stops_tasks = _stops_tasks(cluster, host)
         return removals + [
             File(
                 path=_unit_path(program, facts),
                 content=render(
-                    "etc/init.d/mesos", HelperScript(program, prefix, cluster.mesos.log_dir, group, controllers)
+                    "etc/init.d/mesos",
+                    HelperScript(program, prefix, cluster.mesos.log_dir, group, controllers, stops_tasks),
                 ),
                 mode="0755",
                 notify=(program,),
@@ -90,6 +116,30 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
             File(path=path, content=render(path[1:], _unit(cluster, host, program)), notify=(program,))
             for path, program in units.items()
         ),
+        *_shutdown_files(cluster, host),
+    ]
+
+
+def _stops_tasks(cluster: Cluster, host: Host) -> bool:
+    return AGENT in programs_of(host) and cluster.can(Capability.HOST_SHUTDOWN)
+
+
+def _shutdown_files(cluster: Cluster, host: Host) -> list[Resource]:
+    """The unit that lets the agent stop its tasks when the host shuts down. It starts together with the agent."""
+    if not _stops_tasks(cluster, host):
+        return [FileReverted(path=STOP_TASKS), FileReverted(path=TASKS_UNIT)]
+
+    script = StopTasksScript(configuration_directory(cluster), cluster.mesos.prefix, cluster.agent(host).work_dir)
+    unit = TasksUnit(
+        cluster=cluster.name,
+        script=STOP_TASKS,
+        seconds=STOP_TASKS_SECONDS,
+        nofile=cluster.limits.nofile,
+        directories=_unit(cluster, host, AGENT).directories,
+    )
+    return [
+        File(path=STOP_TASKS, content=render(STOP_TASKS[1:], script), mode="0755"),
+        File(path=TASKS_UNIT, content=render(TASKS_UNIT[1:], unit), notify=(AGENT,)),
     ]
 
 
@@ -105,6 +155,7 @@ def _unit(cluster: Cluster, host: Host, program: str) -> MesosUnit:
         mount_points=tuple(disk.path for disk in disks if disk.type is DiskType.MOUNT),
         control_group=clusterd.control_group(cluster, host),
         controllers=clusterd.controllers(cluster, host),
+        stops_tasks=_stops_tasks(cluster, host),
     )
 
 

@@ -158,8 +158,8 @@ def test_reboot(tmp_path: Path) -> None:
     assert second.agent.registration().agent.id == AGENT_ID
     second.agent.registered(AGENT_ID, MASTER)
     statuses = second.acknowledge_all()
-    assert states(statuses) == ["RUNNING", "FAILED"]
-    assert statuses[-1].reason is Reason.REASON_EXECUTOR_TERMINATED
+    assert states(statuses) == ["RUNNING", "GONE"]
+    assert statuses[-1].reason is Reason.REASON_AGENT_RESTARTED
     assert second.agent.registry.frameworks == {}
 
 

@@ -18,8 +18,9 @@ from mesosctl.runtime.marathon.core.job_runs import KEPT_RUNS, owner
 from mesosctl.runtime.marathon.core.job_structs import JobState
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.archive import Archive
-from mesosctl.runtime.protocol.basics import TaskID
+from mesosctl.runtime.protocol.basics import Label, Labels, TaskID
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
+from mesosctl.runtime.task_labels import HOST_SHUTDOWN
 from mesosctl.shared.marathon_model import Setup
 from mesosctl.shared.marathon_model.job import JobSchedule
 from mesosctl.shared.marathon_model.job_admission import admit_job
@@ -167,6 +168,15 @@ def test_task_is_restarted_only_if_it_is_known_to_have_failed(state: TaskState, 
     leader.status(*leader.launch(), state, **more)
     leader.clock.advance(10)
     assert (len(leader.launch()), leader.state.failure_count) == (launches, 1 - launches)
+
+
+def test_run_that_a_host_refuses_during_its_shutdown_starts_elsewhere_even_without_restarts() -> None:
+    leader = Leader().define()
+    leader.jobs.run(ID)
+    labels = Labels((Label(HOST_SHUTDOWN, "true"),))
+    leader.status(*leader.launch(), TaskState.TASK_DROPPED, source=_Source.SOURCE_AGENT, labels=labels)
+    leader.clock.advance(10)
+    assert (len(leader.launch()), leader.state.failure_count) == (1, 0)
 
 
 def test_next_leader_repeats_a_kill_and_does_not_restart_the_stopped_run() -> None:

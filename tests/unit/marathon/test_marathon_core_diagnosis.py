@@ -10,8 +10,9 @@ import pytest
 from mesosctl.runtime.marathon.core.diagnosis import OFFER_SECONDS
 from mesosctl.runtime.marathon.core.effects import ProbeResult
 from mesosctl.runtime.marathon.options import Options
-from mesosctl.runtime.protocol.basics import URL, Address
+from mesosctl.runtime.protocol.basics import URL, Address, Label, Labels
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
+from mesosctl.runtime.task_labels import HOST_SHUTDOWN
 from mesosctl.shared.marathon_model import version_text
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.shared.marathon_model.answers.release import PATIENCE, release_failure
@@ -105,6 +106,25 @@ def test_a_launch_that_the_master_drops_is_not_a_crash() -> None:
     (task,) = world.offer()
     world.status(task.task_id.value, TaskState.TASK_DROPPED, source=TaskStatus.Source.SOURCE_MASTER)
     assert told(world)[:2] != ("failing", "launch")
+
+
+@pytest.mark.parametrize("state", [TaskState.TASK_KILLED, TaskState.TASK_FINISHED, TaskState.TASK_GONE])
+def test_a_reboot_does_not_bring_back_crashes_from_which_an_app_has_recovered(state: TaskState) -> None:
+    world = crash_loop(1)
+    world.clock.advance(12)
+    task = launch(world)
+    world.clock.advance(400)
+    crash(world, task)
+    world.clock.advance(12)
+    task = launch(world)
+    world.clock.advance(3600)
+
+    is_graceful = state is not TaskState.TASK_GONE
+    world.status(task, state, labels=Labels((Label(HOST_SHUTDOWN, "true"),)) if is_graceful else None)
+    assert diagnosis(world).failing is None
+    world.clock.advance(12)
+    launch(world)
+    assert told(world) == ("running", "", "")
 
 
 def test_a_launch_that_fails_or_hangs_names_the_agent() -> None:

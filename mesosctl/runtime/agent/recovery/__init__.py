@@ -18,10 +18,11 @@ from mesosctl.runtime.agent.recovery.checkpoint_reader import (
 )
 from mesosctl.runtime.agent.recovery.gate import RecoveryGate
 from mesosctl.runtime.agent.recovery.processes import kill_orphans, sandboxed
-from mesosctl.runtime.agent.recovery.takeover import CLEANUP, take_over
+from mesosctl.runtime.agent.recovery.takeover import CLEANUP, SHUTDOWN, take_over
 
 __all__ = [
     "CLEANUP",
+    "SHUTDOWN",
     "RecoveredRun",
     "RecoveredState",
     "RecoveryError",

@@ -29,7 +29,7 @@ from mesosctl.runtime.resources import Resources, ResourcesError, unclaimed, wit
 
 log = logging.getLogger(__name__)
 
-RECONNECT, CLEANUP = "reconnect", "cleanup"
+RECONNECT, CLEANUP, SHUTDOWN = "reconnect", "cleanup", "shutdown"
 MAX_REREGISTRATION_SECONDS = 15.0
 _WAYS_OUT = (
     "Start without --reconfiguration_policy to keep the agent's id and its tasks. To end the tasks and become a new "
@@ -44,7 +44,7 @@ def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
     the flags are wrong.
     """
     for name, value, known in (
-        ("recover", flags.recover, (RECONNECT, CLEANUP)),
+        ("recover", flags.recover, (RECONNECT, CLEANUP, SHUTDOWN)),
         ("reconfiguration_policy", flags.reconfiguration_policy, POLICIES),
     ):
         if value not in known:
@@ -52,7 +52,7 @@ def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
     if not 0 <= flags.executor_reregistration_timeout <= MAX_REREGISTRATION_SECONDS:
         raise ValueError("Expected --executor_reregistration_timeout to be not more than 15secs")
     recovered = find(flags.work_dir, strict=flags.strict, completed=flags.max_completed_executors_per_framework)
-    if flags.recover == CLEANUP and recovered.info:
+    if flags.recover != RECONNECT and recovered.info:
         info = recovered.info  # it only ends the tasks, which no change of flags should prevent
     elif flags.reconfiguration_policy == ANY:
         _require_disks(info, recovered)

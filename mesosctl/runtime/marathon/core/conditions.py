@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from mesosctl.runtime.marathon.core.structs import Condition
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
+from mesosctl.runtime.task_labels import HOST_SHUTDOWN, label_value
 
 _Reason = TaskStatus.Reason
 _CONDITIONS = {
@@ -41,3 +42,8 @@ def condition_of(status: TaskStatus) -> Condition:
     if status.reason in _MAY_RETURN:
         return Condition.UNREACHABLE
     return Condition.DROPPED if status.reason in _NEVER_RAN else Condition.GONE
+
+
+def is_host_stopping(status: TaskStatus | None) -> bool:
+    """Whether the task's host was shutting down. Whatever has happened to the task then is not its fault."""
+    return status is not None and label_value(status.labels, HOST_SHUTDOWN) is not None

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 
 from mesosctl.runtime.clock import Clock
+from mesosctl.runtime.marathon.core.conditions import is_host_stopping
 from mesosctl.runtime.marathon.core.history import EventKind, Histories, task_places
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, CrashSeries, Instance, InstanceTask
@@ -44,11 +45,15 @@ class Crashes:
         return self._series.get(instance.id)
 
     def ended(self, instance: Instance) -> None:
-        """The instance's tasks have ended although they should run. The loss of an agent is not a crash."""
+        """The instance's tasks have ended although they should run. The loss or shutdown of a host is not a crash."""
         for task in sorted(instance.tasks, key=lambda task: task.condition is Condition.FINISHED):
             if task.status and (kind := _kind(task, task.status)):
                 self.note(instance, kind, task.status.message or task.status.state.value, task)
                 return
+
+        # Crashes from which it has recovered would count against its next task, until that has outlived them too.
+        if self.ongoing(instance, instance.app, healthy=None) is None:
+            self.forget(instance)
 
     def note(self, instance: Instance, kind: CrashKind, message: str, task: InstanceTask | None = None) -> None:
         """Count a crash, unless the present tasks have been counted already."""
@@ -134,6 +139,8 @@ def _exceeded_mem(app: RunSpec, task: InstanceTask) -> float | None:
 
 
 def _kind(task: InstanceTask, status: TaskStatus) -> CrashKind | None:
+    if is_host_stopping(status):
+        return None
     if task.condition is Condition.KILLED:
         return CrashKind.UNHEALTHY if status.healthy is False else None
     if task.condition is Condition.ERROR or status.reason in _NOT_LAUNCHED or _is_dropped_by_agent(task, status):

@@ -43,6 +43,7 @@ class EventKind(StrEnum):
     UNHEALTHY = "unhealthy"
     LOST = "lost"
     KILLED = "killed"
+    SHUTDOWN = "shutdown"
     GRACE_EXCEEDED = "grace-exceeded"
 
 

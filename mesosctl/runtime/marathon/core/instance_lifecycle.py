@@ -32,7 +32,7 @@ import msgspec
 
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core import events
-from mesosctl.runtime.marathon.core.conditions import condition_of
+from mesosctl.runtime.marathon.core.conditions import condition_of, is_host_stopping
 from mesosctl.runtime.marathon.core.crashes import Crashes
 from mesosctl.runtime.marathon.core.effects import LastFailureChanged, MarathonEffects
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
@@ -202,6 +202,8 @@ class InstanceLifecycle:
     def _announce_state(self, instance: Instance, status: TaskStatus) -> None:
         """Publish a task's new state. If it is a failure, store it as the app's last one."""
         event = self._publish(events.status_update(instance, status.task_id.value, status))
+        if is_host_stopping(status):
+            return
         if status.state in _SHOWN_FAILURES:
             self._store_failure(event, status.state, status.message or "")
         elif status.state is TaskState.TASK_KILLED and status.healthy is False:  # by its agent
@@ -347,7 +349,11 @@ class InstanceLifecycle:
 
     def _note_outside_cause(self, instance: Instance, condition: Condition) -> None:
         """Tell the history if neither the task itself nor Marathon has ended it."""
-        if condition in _LOST and instance.task and instance.task.started_at:
+        if any(is_host_stopping(task.status) for task in instance.tasks):
+            if instance.agent and instance.task and instance.task.started_at:
+                message = f"instance on {instance.agent.host} was stopped for a shutdown of its host"
+                self._history.incident(instance, EventKind.SHUTDOWN, message)
+        elif condition in _LOST and instance.task and instance.task.started_at:
             self._note_loss(instance, EventKind.LOST, "was lost")
         elif condition is Condition.KILLED and not any(map(self._killed_by_marathon, instance.tasks)):
             self._note_loss(instance, EventKind.KILLED, "was killed by Mesos")

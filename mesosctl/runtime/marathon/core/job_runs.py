@@ -11,7 +11,7 @@ import signal
 
 from msgspec.structs import replace
 
-from mesosctl.runtime.marathon.core.conditions import condition_of
+from mesosctl.runtime.marathon.core.conditions import condition_of, is_host_stopping
 from mesosctl.runtime.marathon.core.job_structs import JobState, Run, RunTask
 from mesosctl.runtime.marathon.core.structs import Condition
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
@@ -54,6 +54,8 @@ def after_status(run: Run, task: RunTask, status: TaskStatus, restart: Restart, 
         return replace(run, message=run.stopping, exit_code=None, finished_at=now)
     if condition is Condition.DROPPED and status.reason is _Reason.REASON_INVALID_OFFERS:
         return replace(run, tasks=run.tasks[:-1])  # the master has refused the launch
+    if is_host_stopping(status) and status.state is TaskState.TASK_DROPPED:
+        return replace(run, tasks=run.tasks[:-1], launch_after=age + _FIRST_BACKOFF)  # its agent has not started it
     if _is_guess(status, condition):
         unknown = f"its task on {task.host} is gone, and Mesos does not know whether it ran to its end"
         return replace(run, message=unknown, exit_code=None, finished_at=now)

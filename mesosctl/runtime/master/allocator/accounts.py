@@ -158,7 +158,7 @@ class AgentAccount:
     def recount(self) -> None:
         """Compute `free` again: what can be offered."""
         self.free = self.unused()
-        if self.withheld.disks or self.withheld.ports:
+        if self.withheld.disks or self.withheld.ports or self.withheld.everything:
             self.free = without_withheld(self.free, self.withheld)
         self.gpus = bool(self.total.named("gpus"))
 

@@ -7,7 +7,7 @@ import { seconds, sentence } from "./parts.js";
 /** Kinds of events that make a new version, and those of them that replace the definition. */
 const VERSIONING = ["created", "changed", "scaled", "restarted", "rolled-back"];
 const REDEFINING = ["changed", "rolled-back"];
-const TONES = { deployed: "good", crashed: "bad", unhealthy: "bad", lost: "bad", cancelled: "wait", killed: "wait", "grace-exceeded": "wait", removed: "wait" };
+const TONES = { deployed: "good", crashed: "bad", unhealthy: "bad", lost: "bad", cancelled: "wait", killed: "wait", shutdown: "wait", "grace-exceeded": "wait", removed: "wait" };
 
 /** The events of an app or a pod, the newest first. */
 export const loadEvents = async (id) => (await read("v2/history", { id })).events.filter((event) => event.id === id).reverse();
