@@ -70,7 +70,7 @@ MATRICES = {
         "integration/test_native_driver",
     ),
     "kernels": ("machines/*",),
-    "tooling": ("bench/*", "integration/test_lab"),
+    "tooling": ("bench/*", "integration/test_lab", "integration/test_slow_run"),
     "simulations": ("unit/*",),
 }
 """What the other tiers show too, on other systems, with other versions or with more cases."""
