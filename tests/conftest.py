@@ -5,7 +5,7 @@ from __future__ import annotations
 import gc
 import os
 import signal
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
 from contextlib import ExitStack, contextmanager
 
 import pytest
@@ -21,7 +21,7 @@ try:
     from hypothesis.internal.conjecture import providers
     from hypothesis.internal.constants_ast import Constants
 
-    from tests.scheduling import SHARED, Groups, assign_tier, group_of, turn
+    from tests.scheduling import SCENARIOS, SHARED, Groups, assign_tier, group_of, turn
 except ImportError as error:
     raise ImportError(f"{error.name} is missing; install what tests need: pip install -e '.[dev]'") from error
 
@@ -42,6 +42,14 @@ QUICK_JVM = "JVMFLAGS=-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
 """Tests restart ZooKeeper before the optimizing compiler pays off. Vagrant's hosts and the benchmarks run without."""
 
 LabFactory = Callable[[str, int, ImageKind], Lab]
+
+
+FAILED_STEPS = pytest.StashKey[dict[str, str]]()
+"""The test at which each scenario has failed."""
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--keep-going", action="store_true", help="also try the steps of a scenario after a failed one")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -67,8 +75,7 @@ def _stop_ignoring_signals() -> None:
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         assign_tier(item)
-    if "PYTEST_XDIST_WORKER" in os.environ:
-        items.sort(key=turn)
+    items.sort(key=turn)
 
 
 def pytest_collection_finish() -> None:
@@ -93,6 +100,18 @@ def _set_survivors_aside() -> None:
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
     needs.require(*needs.of_test(item))
+    if failed := item.config.stash.get(FAILED_STEPS, {}).get(group_of(item.nodeid)):
+        pytest.skip(f"not reached, because {failed} has failed")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    """After a failed step, the results of a scenario's later ones would say nothing, whether they pass or fail."""
+    report = yield
+    group = group_of(item.nodeid)
+    if report.failed and group in SCENARIOS and not item.config.getoption("keep_going"):
+        item.config.stash.setdefault(FAILED_STEPS, {}).setdefault(group, item.name)
+    return report
 
 
 @pytest.hookimpl(trylast=True)
@@ -153,3 +172,18 @@ def plain_host(state_home: None) -> Iterator[Lab]:
     """A lab of one host as a minimal Debian installation leaves it. Tests use paths of their own below /srv."""
     with temporary_lab("plain", 1, ImageKind.PLAIN) as made:
         yield made
+
+
+@pytest.fixture(scope="session")
+def one_host(state_home: None) -> Iterator[Lab]:
+    """A lab of one host that gets several clusters, one after the other. Use it through `used_host`."""
+    with temporary_lab("one", 1, ImageKind.BAKED) as made:
+        yield made
+
+
+@pytest.fixture(scope="module")
+def used_host(one_host: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
+    """That host, and a new control machine. The module must end with `reset --data`."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
+        yield one_host

@@ -12,10 +12,23 @@ from xdist.scheduler import LoadScopeScheduling
 
 from tests import slow_parts
 
-HOST_FIXTURES = {"make_lab", "plain_host", "untouched", "browser_page"}
+HOST_FIXTURES = {"make_lab", "plain_host", "one_host", "open_cluster", "browser_page"}
 
 SHARED = {
-    "untouched": ("cluster/test_bootstrap", "cluster/test_marathon", "cluster/test_mesos", "cluster/test_verify"),
+    "open_cluster": (
+        "cluster/test_bootstrap",
+        "cluster/test_locks",
+        "cluster/test_marathon",
+        "cluster/test_mesos",
+        "cluster/test_verify",
+    ),
+    "one_host": (
+        "integration/test_cli",
+        "integration/test_released_documents",
+        "cluster/test_strict_mesos",
+        "cluster/test_proxy",
+        "cluster/test_takeover",
+    ),
     "plain_host": (
         "integration/test_safety_checks_hosts",
         "integration/test_safety_checks_zookeeper_hosts",
@@ -31,25 +44,24 @@ SHARED = {
         "integration/test_marathon",
     ),
 }
-"""Fixtures that exist once in a run, and the modules that use them. One worker runs these modules, in turn."""
+"""Fixtures that exist once in a run, and the modules that use them. One worker runs these modules, in this order."""
+
+SCENARIOS = {"open_cluster", "one_host", "cluster/test_membership", "cluster/test_rhel", "cluster/test_upgrades"}
+"""Groups in which each test is a step that builds on the earlier ones."""
 
 LONGEST = (
     "machines/test_selinux",
     "machines/test_reboot",
-    "cluster/test_molecule",
     "cluster/test_upgrades",
     "cluster/test_membership",
+    "open_cluster",
+    "one_host",
     "plain_host",
-    "untouched",
-    "cluster/test_rhel",
     "cluster/test_shop",
-    "integration/test_released_documents",
-    "cluster/test_strict_mesos",
-    "cluster/test_roles",
+    "cluster/test_rhel",
     "cluster/test_killed",
-    "integration/test_cli",
-    "cluster/test_proxy",
     "cluster/test_vagrant",
+    "cluster/test_molecule",
     "integration/test_marathon_page",
     "integration/test_marathon_page_connection",
     "integration/test_page",
@@ -93,9 +105,12 @@ def _assign_part(item: pytest.Item) -> None:
         item.add_marker(mark)
 
 
-def turn(item: pytest.Item) -> int:
+def turn(item: pytest.Item) -> tuple[int, int]:
+    """Sorts by group, and within a shared fixture by module."""
     group = group_of(item.nodeid)
-    return LONGEST.index(group) if group in LONGEST else len(LONGEST)
+    if group in SHARED:
+        return LONGEST.index(group), SHARED[group].index(module_of(item.nodeid))
+    return LONGEST.index(group) if group in LONGEST else len(LONGEST), 0
 
 
 class Groups(LoadScopeScheduling):

@@ -26,3 +26,14 @@ def new_account(anna: Account, name: str) -> Account:
     trusted = (anna.home / "state" / anna.lab.name / "known_hosts").read_text().splitlines()
     (home / ".ssh" / "known_hosts").write_text(f"{trusted[0]}\n")
     return replace(anna, home=home)
+
+
+def colleague(cluster: Cluster, home: Path) -> Account:
+    """Someone at the same site who has a clone of the inventory, and nothing of the cluster's state."""
+    assert cluster.site
+    shutil.copytree(cluster.site.desk.folder / ".ssh", home / ".ssh")
+    inventory = shutil.copy(cluster.inventory, home / "inventory.yaml")
+
+    account = Account(cluster.lab, inventory, site=cluster.site, home=home)
+    account.mesosctl("hosts", "trust", "--yes")
+    return account

@@ -1,4 +1,4 @@
-"""Five real hosts, as the README's first command makes them: three with ZooKeeper, master and Marathon, two agents."""
+"""`Cluster` runs mesosctl on a lab. The fixture `cluster` is an open one of three servers and two agents."""
 
 from __future__ import annotations
 
@@ -20,9 +20,12 @@ from kazoo.client import KazooClient
 from kazoo.retry import KazooRetry
 
 from mesosctl.errors import ExitCode
-from mesosctl.lab import ImageKind, Lab
-from tests import bystanders
-from tests.conftest import temporary_lab
+from mesosctl.lab import Lab
+from tests import bystanders, forked
+from tests.cluster.control_machines import with_mounts
+from tests.cluster.playbooks import play
+from tests.cluster.sites import Site, site_of
+from tests.site_table import GATE, Login
 from tests.waiting import eventually
 
 PASSWORD = "p@ss: /%&<'\"$ ü"
@@ -49,26 +52,47 @@ class Cluster:
     inventory: Path
     code: Path | None = None
     """A folder with another version of the package, to run in place of the installed one."""
+    site: Site | None = None
+    """Its control machine must be this one. Without a site, hosts are listed by address, and root logs in."""
 
     def mesosctl(self, *arguments: str, expect: int = 0, timeout: float = 900) -> subprocess.CompletedProcess[str]:
         """Run a command on this cluster; `expect` is the exit code that it must end with."""
         with bystanders.inside_directories(self.lab, arguments):
-            done = subprocess.run(
-                [sys.executable, "-m", "mesosctl", *arguments],
-                env=self.environment(),
-                cwd=self.code,
-                capture_output=True,
-                text=True,
-                timeout=timeout,
-                stdin=subprocess.DEVNULL,
-            )
+            done = self._run(*arguments, timeout=timeout)
         summary = done.stdout.partition("\n\n")[2] or done.stdout  # after the progress
         told = f"{summary}\n{done.stderr}".strip()
         assert done.returncode == expect, f"mesosctl {' '.join(arguments)} ended with {done.returncode}:\n{told}"
         return done
 
+    def _run(self, *arguments: str, timeout: float = 900) -> subprocess.CompletedProcess[str]:
+        if self.site and not self.code:
+            return forked.mesosctl(arguments, Path.cwd(), self.environment(), mounts=self.site.mounts, timeout=timeout)
+        return subprocess.run(
+            self.command(sys.executable, "-m", "mesosctl", *arguments),
+            env=self.environment(),
+            cwd=self.code,
+            capture_output=True,
+            text=True,
+            timeout=timeout,
+            stdin=subprocess.DEVNULL,
+        )
+
+    def command(self, *words: str) -> list[str]:
+        """The command line with which a program sees the site's name server and SSH settings."""
+        return [*with_mounts(self.site.mounts), *words] if self.site else list(words)
+
     def environment(self) -> dict[str, str]:
-        return {**os.environ, "MESOSCTL_INVENTORY": str(self.inventory), "PROXY_PASSWORD": PASSWORD}
+        home = {"HOME": str(self.site.desk.folder)} if self.site else {}
+        return {**os.environ, **home, "MESOSCTL_INVENTORY": str(self.inventory), "PROXY_PASSWORD": PASSWORD}
+
+    def entry(self, host: str) -> str:
+        """How the inventory lists a host."""
+        return self.site.entries[host] if self.site else self.lab.host(host).address
+
+    def ssh_settings(self) -> dict[str, Any]:
+        """What the inventory's `ssh` needs to log in."""
+        uses_sudo = self.site and self.site.layout.login is Login.SUDO
+        return {"key": str(self.lab.key), **({"user": self.site.account, "sudo": True} if uses_sudo else {})}
 
     def report(self, *arguments: str, expect: int = 0) -> dict[str, Any]:
         """The JSON document of a command."""
@@ -77,9 +101,7 @@ class Cluster:
 
     def status(self) -> dict[str, Any]:
         """What `status` says, whatever that is."""
-        command = [sys.executable, "-m", "mesosctl", "status", "--output", "json"]
-        done = subprocess.run(command, env=self.environment(), capture_output=True, stdin=subprocess.DEVNULL)
-        document: dict[str, Any] = json.loads(done.stdout)
+        document: dict[str, Any] = json.loads(self._run("status", "--output", "json").stdout)
         return document
 
     def green_status(self) -> dict[str, Any]:
@@ -88,14 +110,12 @@ class Cluster:
 
     def status_text(self) -> str:
         """The same, for people."""
-        command = [sys.executable, "-m", "mesosctl", "status"]
-        done = subprocess.run(command, env=self.environment(), capture_output=True, text=True, stdin=subprocess.DEVNULL)
+        done = self._run("status")
         return (done.stdout + done.stderr).strip()
 
     def broken(self, *arguments: str) -> Broken:
         """Host and test of what `verify` finds broken; its exit code must say the same."""
-        command = [sys.executable, "-m", "mesosctl", "verify", "--output", "json", *arguments]
-        done = subprocess.run(command, env=self.environment(), capture_output=True, stdin=subprocess.DEVNULL)
+        done = self._run("verify", "--output", "json", *arguments)
         document = json.loads(done.stdout)
         assert not document["failures"], document["failures"]
         found = {(each["host"], each["test"]) for each in document["promises"] if each["status"] == "broken"}
@@ -198,23 +218,23 @@ def page(url: str) -> str:
 
 
 @pytest.fixture(scope="session")
-def untouched(state_home: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    """Five hosts that nothing was done to yet."""
-    with temporary_lab("five", 5, ImageKind.BAKED) as lab:
-        cluster = Cluster(lab, tmp_path_factory.mktemp("cluster") / "inventory.yaml")
-        cluster.inventory.write_text(lab.inventory_text())
-        cluster.edit(lambda document: document.update(proxy=PROXY))
+def open_cluster(state_home: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    """Five hosts that nothing was done to yet, and an inventory without passwords."""
+    folder = tmp_path_factory.mktemp("open")
+    with site_of("open", GATE["open"], 5, folder) as site:
+        cluster = Cluster(site.lab, folder / "inventory.yaml", site=site)
+        document = yaml.safe_load(site.lab.inventory_text()) | {"proxy": PROXY}
+        for name, host in document["hosts"].items():
+            host["address"] = cluster.entry(name)
+        cluster.inventory.write_text(yaml.safe_dump(document, sort_keys=False))
         yield cluster
 
 
 @pytest.fixture(scope="session")
-def first_run(untouched: Cluster) -> dict[str, Any]:
-    """The report of the bootstrap from nothing."""
-    return untouched.report("bootstrap", "--yes")
+def cluster(open_cluster: Cluster) -> Cluster:
+    """The same hosts, installed and started by the Ansible roles. All other labs are installed by `bootstrap`."""
+    assert play(open_cluster, "--check")["h1"] > 5
+    assert open_cluster.status()["masters"]["leaders"] == []
 
-
-@pytest.fixture(scope="session")
-def cluster(untouched: Cluster, first_run: dict[str, Any]) -> Cluster:
-    """The same hosts, bootstrapped and started."""
-    untouched.mesosctl("start-cluster")
-    return untouched
+    assert play(open_cluster)["h1"] > 5
+    return open_cluster

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import pty
 import re
+import shlex
 import subprocess
 import time
 from collections.abc import Mapping, Sequence
@@ -32,11 +33,24 @@ class Desk:
         """What a command prints."""
         for placeholder, value in self.placeholders.items():
             command = command.replace(placeholder, value)
+
+        start = time.monotonic()
+        done = self._run(command)
+        self.seconds.append((command, time.monotonic() - start))
+
+        print(f"$ {command}\n{done.stdout}[{self.seconds[-1][1]:.1f} s]")
+        assert done.returncode == expect, f"{command}: exit {done.returncode}\n{done.stdout}"
+        return done.stdout
+
+    def save(self, name: str, text: str) -> None:
+        """Write a file in the folder, which may be on another machine."""
+        self._run(f"printf %s {shlex.quote(text)} >{name}").check_returncode()
+
+    def _run(self, command: str) -> subprocess.CompletedProcess[str]:
         terminal, keyboard = pty.openpty()
         os.write(terminal, b"y\ny\n")  # a first `bootstrap` asks twice
-        start = time.monotonic()
         try:
-            done = subprocess.run(
+            return subprocess.run(
                 [*self.runner, command],
                 cwd=self.folder,
                 env=self.environment,
@@ -49,10 +63,6 @@ class Desk:
         finally:
             os.close(terminal)
             os.close(keyboard)
-        self.seconds.append((command, time.monotonic() - start))
-        print(f"$ {command}\n{done.stdout}[{self.seconds[-1][1]:.1f} s]")
-        assert done.returncode == expect, f"{command}: exit {done.returncode}\n{done.stdout}"
-        return done.stdout
 
     def follow(self, page: Path, *headings: str) -> str:
         """Do what these sections of a page say, and return what was printed.
@@ -64,7 +74,7 @@ class Desk:
         screens = []
         for language, block in (block for heading in headings for block in blocks(page, heading)):
             if language == "yaml" and (name := re.match(r"# (\S+\.yaml)\n", block)):
-                (self.folder / name[1]).write_text(block)
+                self.save(name[1], block)
             elif language == "console":
                 for typed in re.split(r"^\$ ", block, flags=re.MULTILINE)[1:]:
                     command, *shown = typed.splitlines()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ipaddress
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -44,9 +45,9 @@ def initialized(made: Lab, roles: dict[str, str], inventory: Path, *options: str
 
 def initialize(cluster: Cluster, roles: dict[str, str], *options: str) -> Cluster:
     made, inventory = cluster.lab, cluster.inventory
-    hosts = [f"{name}={made.host(name).address}" for name in roles]
+    hosts = [f"{name}={cluster.entry(name)}" for name in roles]
     cluster.mesosctl("init", "--name", made.name, "--output", str(inventory), *options, *hosts)
-    cluster.edit(lambda document: document["ssh"].update(key=str(made.key)))
+    cluster.edit(lambda document: document["ssh"].update(cluster.ssh_settings()))
     cluster.assign(**roles)
     cluster.mesosctl("hosts", "trust", "--yes")
     return cluster
@@ -54,11 +55,16 @@ def initialize(cluster: Cluster, roles: dict[str, str], *options: str) -> Cluste
 
 def released(cluster: Cluster, revision: str, folder: Path) -> Cluster:
     """The same cluster, operated with mesosctl as it was at a Git revision."""
+    return replace(cluster, code=code_of(revision, folder))
+
+
+def code_of(revision: str, folder: Path) -> Path:
+    """A new folder with the package as it was at a Git revision."""
     code = folder / revision
     code.mkdir()
     archive = subprocess.check_output(["git", "archive", revision, "mesosctl"], cwd=Path(__file__).parents[2])
     subprocess.run(["tar", "-x", "-C", code], input=archive, check=True)
-    return replace(cluster, code=code)
+    return code
 
 
 def assert_finds_its_own_state(previous: Cluster) -> None:
@@ -66,6 +72,22 @@ def assert_finds_its_own_state(previous: Cluster) -> None:
     plan = previous.report("plan", expect=ExitCode.CHANGES_PENDING)
     pending = {change.partition(" ")[2] for change in with_status(plan, "pending")}
     assert pending == {"block nodes in /root/.ssh/config"}
+
+
+@contextmanager
+def further_addresses(made: Lab) -> Iterator[list[str]]:
+    """The only host of a lab cannot leave, so it gets two more addresses and stands in for the others of dry runs."""
+    addresses = [str(ipaddress.ip_address(made.hosts[0].address) + step) for step in (1, 2)]
+
+    def ip_address(verb: str) -> None:
+        for address in addresses:
+            made.exec("h1", ["ip", "address", verb, f"{address}/32", "dev", "eth0"]).check_returncode()
+
+    ip_address("add")
+    try:
+        yield addresses
+    finally:
+        ip_address("delete")
 
 
 def leftovers(cluster: Cluster, host: str) -> list[str]:

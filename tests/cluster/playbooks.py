@@ -6,9 +6,12 @@ import os
 import re
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
+from typing import TYPE_CHECKING
 
-from tests.cluster.conftest import Cluster
+if TYPE_CHECKING:
+    from tests.cluster.conftest import Cluster
 
 ROLES = Path(__file__).parents[2] / "roles"
 BIN = Path(sys.executable).parent
@@ -17,9 +20,9 @@ PLAIN = {"ANSIBLE_NOCOLOR": "1", "NO_COLOR": "1", "LC_ALL": "C.UTF-8"}
 
 
 def run(command: list[str], folder: Path, environment: dict[str, str], *, works: bool = True) -> str:
-    """What a program of the virtual environment prints."""
+    """What a command prints. It finds the programs of the virtual environment first."""
     done = subprocess.run(
-        [str(BIN / command[0]), *command[1:]],
+        command,
         cwd=folder,
         env={**environment, **PLAIN, "PATH": f"{BIN}:{os.environ['PATH']}"},
         stdout=subprocess.PIPE,
@@ -32,9 +35,11 @@ def run(command: list[str], folder: Path, environment: dict[str, str], *, works:
     return done.stdout
 
 
-def play(cluster: Cluster, *arguments: str) -> dict[str, int]:
-    """How many tasks of all roles changed something, by host."""
-    screen = run(["ansible-playbook", "site.yml", *arguments], ROLES, cluster.environment())
+def play(cluster: Cluster, *arguments: str, playbook: str = "site.yml") -> dict[str, int]:
+    """How many tasks changed something, by host."""
+    with tempfile.TemporaryDirectory() as sockets:  # below a site's home, their paths would be too long
+        environment = cluster.environment() | {"ANSIBLE_SSH_CONTROL_PATH_DIR": sockets}
+        screen = run(cluster.command("ansible-playbook", playbook, *arguments), ROLES, environment)
     return {
         host: int(changed) for host, changed in re.findall(r"^(\S+) +: ok=\d+ +changed=(\d+)", screen, re.MULTILINE)
     }

@@ -1,36 +1,31 @@
-"""From nothing to a running ensemble on five hosts, and the later days: nothing to do, drift, a lost host, a change."""
+"""The days after the Ansible roles have installed five hosts: nothing to do, drift, a lost host, a change."""
 
 from __future__ import annotations
 
 import threading
-import time
-from typing import Any
+import uuid
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
 from urllib.parse import quote
 
 from mesosctl.model.state import state_home
 from tests.cluster.conftest import PASSWORD, Cluster, srvr_mode, with_status
+from tests.cluster.playbooks import play
 from tests.waiting import eventually
 
+SERVERS = ("h1", "h2", "h3")
 
-def test_bootstrap_from_nothing(cluster: Cluster, first_run: dict[str, Any]) -> None:
-    assert not any(host["failure"] for host in first_run["hosts"].values())
-    assert len(with_status(first_run, "changed")) > 100
+
+def test_the_roles_leave_a_cluster_that_works(cluster: Cluster) -> None:
     assert sorted(cluster.modes().values()) == ["follower", "follower", "leader"]
-    last = first_run["hosts"]["h4"]["stages"][-1]["results"][0]
-    assert (last["resource"], last["message"]) == ("service mesos-agent", "enable"), "start-cluster starts it"
     assert [srvr_mode(cluster.lab.host(agent).address) for agent in ("h4", "h5")] == ["", ""], "no ZooKeeper on agents"
+    cluster.green_status()
+    cluster.mesosctl("verify")
 
 
-def test_the_proxys_password_is_nowhere_in_the_control_machines_state(cluster: Cluster) -> None:
-    for path in state_home().rglob("*"):
-        if path.is_file():
-            text = path.read_bytes()
-            assert PASSWORD.encode() not in text, path
-            assert quote(PASSWORD, safe="").encode() not in text, path
-
-
-def test_a_second_bootstrap_changes_nothing(cluster: Cluster) -> None:
-    assert cluster.changed("bootstrap", "--yes") == []
+def test_mesosctl_finds_nothing_to_change_after_the_roles(cluster: Cluster) -> None:
+    cluster.mesosctl("plan")
 
 
 def test_dry_wet_dry(cluster: Cluster) -> None:
@@ -59,6 +54,14 @@ def test_a_hand_edited_file_is_seen_and_put_back(cluster: Cluster) -> None:
     cluster.mesosctl("plan", expect=0)
 
 
+def test_the_proxys_password_is_nowhere_in_the_control_machines_state(cluster: Cluster) -> None:
+    for path in state_home().rglob("*"):
+        if path.is_file():
+            text = path.read_bytes()
+            assert PASSWORD.encode() not in text, path
+            assert quote(PASSWORD, safe="").encode() not in text, path
+
+
 def test_data_survive_the_loss_of_the_leader(cluster: Cluster) -> None:
     with cluster.client() as zookeeper:
         zookeeper.ensure_path("/test")
@@ -81,54 +84,76 @@ def test_data_survive_the_loss_of_the_leader(cluster: Cluster) -> None:
 
 
 def test_a_changed_setting_restarts_one_member_at_a_time(cluster: Cluster) -> None:
-    leader = cluster.leader()
     docker = cluster.sh("h4", "systemctl show -p MainPID --value docker")
-    written: list[float] = []
-    lows: list[dict[str, str]] = []
+    cluster.edit(lambda document: document.update(zookeeper={"max_client_connections": 99}))
+
+    with restarting_in_turn(cluster):
+        changed = cluster.changed("bootstrap", "--yes")
+
+    assert sorted(changed) == [
+        f"{host} {resource}"
+        for host in SERVERS
+        for resource in ("file /etc/zookeeper/conf/zoo.cfg", "service zookeeper")
+    ]
+    assert cluster.sh("h4", "systemctl show -p MainPID --value docker") == docker, "agents are left alone"
+
+
+def test_the_role_also_restarts_one_member_at_a_time(cluster: Cluster, tmp_path: Path) -> None:
+    playbook = tmp_path / "zookeeper.yml"
+    playbook.write_text("[{hosts: zookeeper, gather_facts: false, roles: [zookeeper]}]")
+    cluster.edit(lambda document: document.update(zookeeper={"max_client_connections": 98}))
+
+    with restarting_in_turn(cluster):
+        play(cluster, playbook=str(playbook))
+
+    for host in SERVERS:
+        assert "maxClientCnxns=98" in cluster.sh(host, "cat /etc/zookeeper/conf/zoo.cfg")
+    cluster.mesosctl("plan")
+
+
+@contextmanager
+def restarting_in_turn(cluster: Cluster) -> Iterator[None]:
+    """The block restarts every ZooKeeper, the leader last, while a client writes."""
+    leader, before = cluster.leader(), start_times(cluster)
+    node = f"/rolling-{uuid.uuid4()}"
+    written: list[str] = []
+    without_quorum: list[dict[str, str]] = []
     stop = threading.Event()
 
     def write() -> None:
         with cluster.client() as zookeeper:
-            zookeeper.ensure_path("/rolling")
-            while not stop.is_set():
-                zookeeper.retry(zookeeper.create, "/rolling/n-", b"", sequence=True)
-                written.append(time.monotonic())
-                time.sleep(0.05)
+            zookeeper.retry(zookeeper.ensure_path, node)
+            while not stop.wait(0.05):
+                written.append(zookeeper.retry(zookeeper.create, f"{node}/n-", b"", sequence=True))
 
     def watch() -> None:
-        while not stop.is_set():
+        while not stop.wait(0.2):
             modes = cluster.modes()
             # The servers are asked in turn, so one round can mix answers from before and after a restart.
             if sum(bool(mode) for mode in modes.values()) < 2 and cluster.modes() == modes:
-                lows.append(modes)
-            time.sleep(0.2)
+                without_quorum.append(modes)
 
     threads = [threading.Thread(target=work) for work in (write, watch)]
     for thread in threads:
         thread.start()
     try:
-        cluster.edit(lambda document: document.update(zookeeper={"max_client_connections": 99}))
-        begun = time.monotonic()
-        changed = cluster.changed("bootstrap", "--yes")
-        ended = time.monotonic()
+        yield
     finally:
         stop.set()
         for thread in threads:
             thread.join()
-    assert sorted(changed) == [
-        f"h{number} {resource}"
-        for number in (1, 2, 3)
-        for resource in ("file /etc/zookeeper/conf/zoo.cfg", "service zookeeper")
-    ]
-    assert cluster.sh("h4", "systemctl show -p MainPID --value docker") == docker, "agents are left alone"
-    since = {
-        host: int(cluster.sh(host, "systemctl show -p ActiveEnterTimestampMonotonic --value zookeeper"))
-        for host in ("h1", "h2", "h3")
-    }
-    assert max(since, key=lambda host: since[host]) == leader, "the leader goes last"
+
+    after = start_times(cluster)
+    assert all(after[host] > before[host] for host in SERVERS)
+    assert max(after, key=after.get) == leader, "the leader goes last"
     # Only while the leader itself is away do the two others elect, and say nothing until they have.
-    assert not [modes for modes in lows if modes[leader]], lows
-    during = [moment for moment in written if begun < moment < ended]
-    assert during, "the client wrote all the while"
+    assert not [modes for modes in without_quorum if modes[leader]], without_quorum
+
+    assert written
     with cluster.client() as zookeeper:
-        assert len(zookeeper.get_children("/rolling")) >= len(written), "no write was lost"
+        assert {f"{node}/{child}" for child in zookeeper.get_children(node)} >= set(written), "no write was lost"
+
+
+def start_times(cluster: Cluster) -> dict[str, int]:
+    show = "systemctl show -p ActiveEnterTimestampMonotonic --value zookeeper"
+    return {host: int(cluster.sh(host, show)) for host in SERVERS}

@@ -1,6 +1,6 @@
 """The README's inventory and commands, typed as they stand there, on five hosts whose only way out is a proxy.
 
-Only the addresses differ. `make test-programs` uses hosts that have the large packages; bare ones are `slow`.
+Only the lists differ. `make test-programs` uses hosts that have the large packages; bare ones are `slow`.
 """
 
 from __future__ import annotations
@@ -9,11 +9,12 @@ import json
 import os
 import re
 import shutil
-import sys
 import xml.etree.ElementTree as Xml
 from collections.abc import Iterator
 from contextlib import ExitStack
+from dataclasses import replace
 from pathlib import Path
+from typing import Any
 from urllib.parse import quote
 
 import pytest
@@ -21,16 +22,15 @@ import yaml
 
 from mesosctl import lab
 from mesosctl.errors import ExitCode
-from mesosctl.inventory.load import load_inventory
-from mesosctl.lab import ImageKind, Lab
+from mesosctl.lab import ImageKind
 from tests import lab_proxy
-from tests.cluster import rhel
-from tests.cluster.conftest import page
+from tests.cluster import proxy_site, rhel
 from tests.cluster.desk import Desk
-from tests.cluster.proxy_site import PASSWORD, USER, site
-from tests.conftest import temporary_lab
+from tests.cluster.proxy_site import PASSWORD, USER
+from tests.cluster.sites import Site, arranged, site_of
 from tests.demo import readme_inventory
 from tests.lab_proxy import LabProxy
+from tests.site_table import GATE, Control, Downloads, Layout, Listing, Login
 from tests.waiting import eventually
 
 ROOT = Path(__file__).parents[2]
@@ -43,6 +43,8 @@ SET_PROXY = "mesosctl proxy set"
 VERIFY = "mesosctl verify --junit report.xml"
 PLAN = "mesosctl plan"
 RUN_NGINX = "mesosctl app apply examples/nginx.json"
+AGENTS = ("h4", "h5")
+AS_PRINTED = Layout(Listing.ADDRESS, Control.BESIDE, Login.ROOT, Downloads.PROXY)
 
 
 def test_the_readme_has_these_commands() -> None:
@@ -62,45 +64,51 @@ def test_the_readme_has_these_commands() -> None:
 
 
 @pytest.fixture
-def hosts(request: pytest.FixtureRequest) -> Iterator[Lab]:
+def site(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Site]:
     """The one lab of `make test-programs`. With `make_lab` this test would belong to `make test-hosts`."""
-    with rhel.rhel_lab("chain", 5) if request.param == "rhel" else temporary_lab("chain", 5, request.param) as made:
-        lab_proxy.cut_off(made)
+    layout, kind = request.param
+    with ExitStack() as stack:
+        if kind == "rhel":
+            made = stack.enter_context(arranged(stack.enter_context(rhel.rhel_lab("readme", 5)), layout, tmp_path))
+        else:
+            made = stack.enter_context(site_of("readme", layout, 5, tmp_path, kind))
+        lab_proxy.cut_off(made.lab)
         yield made
 
 
+def at(layout: Layout, kind: str, *marks: pytest.MarkDecorator) -> Any:
+    return pytest.param((layout, kind), id=str(kind), marks=marks)
+
+
 @pytest.fixture
-def proxies(hosts: Lab, tmp_path: Path) -> Iterator[list[LabProxy]]:
+def proxies(site: Site, tmp_path: Path) -> Iterator[list[LabProxy]]:
     with ExitStack() as stack:
-        address = hosts.hosts[0].address
+        address = site.lab.hosts[0].address
         yield [stack.enter_context(lab_proxy.running(address, tmp_path / name)) for name in ("proxy1", "proxy2")]
 
 
 @pytest.fixture
-def desk(hosts: Lab, tmp_path: Path) -> Desk:
-    """A clone of the repository, and a person whose default SSH key opens the hosts, but who has never logged in."""
-    clone, home = tmp_path / "mesosctl", tmp_path / "home"
+def desk(site: Site, tmp_path: Path) -> Desk:
+    """A clone of the repository, and a person who has never logged in to any host."""
+    clone = tmp_path / "mesosctl"
     clone.mkdir()
     for name in CLONE:
         if (ROOT / name).is_dir():
             shutil.copytree(ROOT / name, clone / name, ignore=shutil.ignore_patterns("__pycache__"))
         else:
             shutil.copy(ROOT / name, clone / name)
-    (home / ".ssh").mkdir(parents=True)
-    shutil.copy(hosts.key, home / ".ssh/id_ed25519")
+
     environment = {
-        **{name: value for name, value in os.environ.items() if name != "PYTHONPATH"},
-        "HOME": str(home),
+        **{name: value for name, value in site.desk.environment.items() if name != "PYTHONPATH"},
         "PIPX_HOME": str(tmp_path / "pipx"),
         "PIPX_BIN_DIR": str(tmp_path / "bin"),
-        "PATH": os.pathsep.join([str(tmp_path / "bin"), str(Path(sys.executable).parent), os.environ["PATH"]]),
-        "LC_ALL": "C.UTF-8",
+        "PATH": os.pathsep.join([str(tmp_path / "bin"), site.desk.environment["PATH"]]),
     }
-    return Desk(clone, environment)
+    return replace(site.desk, folder=clone, environment=environment)
 
 
-def addresses(hosts: Lab) -> list[str]:
-    return [host.address for host in hosts.hosts]
+def four_lines(site: Site, proxy: str) -> str:
+    return readme_inventory(list(site.entries.values()), proxy)
 
 
 def install(desk: Desk) -> None:
@@ -108,30 +116,37 @@ def install(desk: Desk) -> None:
     Desk(desk.folder, {**desk.environment, "HOME": str(Path.home())}).type(INSTALL)
 
 
-def bootstrap_and_start(desk: Desk) -> None:
+def bootstrap_and_start(desk: Desk, site: Site) -> None:
     screen = desk.type(BOOTSTRAP)
-    for said in ("Are these 5 fingerprints correct?", "Preflight checks of 5 new hosts passed.", "changes on 5 hosts"):
+    assert f"Are these {len(site.lab.hosts)} fingerprints correct?" in screen
+    for said in ("Preflight checks of 5 new hosts passed.", "changes on 5 hosts"):
         assert said in screen
     assert len(screen.partition("Make these changes?")[2].splitlines()) <= 100
     assert re.search(r"status \S+: green", desk.type(START))
 
 
-def verify(desk: Desk, hosts: Lab) -> None:
+def verify(desk: Desk, site: Site) -> None:
     assert "0 failed" in desk.type(VERIFY)
     report = Xml.parse(desk.folder / "report.xml").getroot()
     problems = {suite.get("name"): (suite.get("failures"), suite.get("errors")) for suite in report}
-    assert problems == dict.fromkeys([*addresses(hosts), "cluster"], ("0", "0"))
-    cluster = load_inventory(desk.folder / "inventory.yaml")
-    assert cluster.vault, "the defaults are secured"
-    assert page(f"http://{cluster.hosts[0].address}:5050/state") == ""
+    assert problems == dict.fromkeys([*site.entries.values(), "cluster"], ("0", "0"))
+
+    state = f"{site.lab.host('h1').address}:5050/state"
+    without_login = ["wget", "--no-proxy", "--no-check-certificate", "--tries=1", "-O/dev/null", f"https://{state}"]
+    assert b"401 Unauthorized" in site.lab.exec("h1", without_login).stderr, "the defaults are secured"
+    assert site.page(f"http://{state}") == ""
 
 
-def run_nginx(desk: Desk, hosts: Lab) -> None:
-    lab.load(hosts, "nginx", [host.name for host in hosts.hosts[-2:]])
+def run_nginx(desk: Desk, site: Site) -> None:
+    lab.load(site.lab, "nginx", AGENTS)
     screen = desk.type(RUN_NGINX)
     assert "1 of 1 running" in screen
-    [place] = set(re.findall(rf"(?:{'|'.join(addresses(hosts)[-2:])}):3\d{{4}}", screen))
-    eventually(lambda: "<title>Welcome to nginx!</title>" in page(f"http://{place}/"))
+
+    [(place, port)] = set(re.findall(r"([\w.-]+):(3\d{4})\b", screen))
+    [agent] = (name for name in AGENTS if place in (site.entries[name], site.lab.host(name).address))
+    eventually(
+        lambda: "<title>Welcome to nginx!</title>" in site.page(f"http://{site.lab.host(agent).address}:{port}/")
+    )
 
 
 def run_fetching_app(desk: Desk, uri: str) -> None:
@@ -151,21 +166,22 @@ def reverse_the_lists(desk: Desk) -> None:
 
 
 @pytest.mark.parametrize(
-    "hosts", [ImageKind.BAKED, pytest.param(ImageKind.PLAIN, marks=pytest.mark.slow)], indirect=True
+    "site", [at(GATE["readme"], ImageKind.BAKED), at(AS_PRINTED, ImageKind.PLAIN, pytest.mark.slow)], indirect=True
 )
-def test_four_lines_and_three_commands_make_a_cluster(hosts: Lab, proxies: list[LabProxy], desk: Desk) -> None:
+def test_four_lines_and_three_commands_make_a_cluster(site: Site, proxies: list[LabProxy], desk: Desk) -> None:
+    hosts = site.lab
     first, second = proxies
     inventory = desk.folder / "inventory.yaml"
-    inventory.write_text(readme_inventory(addresses(hosts), first.url))
+    inventory.write_text(four_lines(site, first.url))
     assert len(inventory.read_text().splitlines()) == 4
     install(desk)
     assert desk.type(f"{BOOTSTRAP} --yes", ExitCode.FAILED).count("[host-key-unknown]") == 5
 
-    bootstrap_and_start(desk)
+    bootstrap_and_start(desk, site)
     assert any("InRelease" in request for request in first.requests())
     if hosts.image == ImageKind.PLAIN:
         assert sum("/docker.io_" in request for request in first.requests()) == 2
-    verify(desk, hosts)
+    verify(desk, site)
 
     index = re.findall(r"GET (\S+/InRelease)", "\n".join(first.requests()))[0]
     run_fetching_app(desk, index)
@@ -173,45 +189,46 @@ def test_four_lines_and_three_commands_make_a_cluster(hosts: Lab, proxies: list[
     inventory.write_text(inventory.read_text().replace(first.url, second.url))
     lab_proxy.stop(first.folder)
     assert "mesosctl app restart /fetching" in desk.type(SET_PROXY)
-    for host in hosts.hosts:
-        assert hosts.exec(host.name, ["wget", "-q", "-O", "/dev/null", index]).returncode == 0
+    for host in site.entries:
+        assert hosts.exec(host, ["wget", "-q", "-O", "/dev/null", index]).returncode == 0
     assert sum(index in request for request in second.requests()) == 5
     assert hosts.exec("h1", ["wget", "-q", "--no-proxy", "--tries=1", "-O", "/dev/null", index]).returncode != 0
     desk.type("mesosctl app restart /fetching")
     assert sum(index in request for request in second.requests()) == 6
     eventually(lambda: "status 0" in desk.type("mesosctl app logs /fetching"))
 
-    run_nginx(desk, hosts)
+    run_nginx(desk, site)
     reverse_the_lists(desk)
     desk.type(PLAN)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("hosts", [ImageKind.BAKED], indirect=True)
+@pytest.mark.parametrize("site", [at(AS_PRINTED, ImageKind.BAKED)], indirect=True)
 def test_the_same_file_works_through_ansible(
-    hosts: Lab, proxies: list[LabProxy], desk: Desk, tmp_path_factory: pytest.TempPathFactory
+    site: Site, proxies: list[LabProxy], desk: Desk, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     # Below the desk's home, the path of a socket would be too long.
     desk.environment = {**desk.environment, "ANSIBLE_SSH_CONTROL_PATH_DIR": str(tmp_path_factory.mktemp("ssh"))}
     inventory = desk.folder / "inventory.yaml"
-    inventory.write_text(readme_inventory(addresses(hosts), proxies[0].url))
+    inventory.write_text(four_lines(site, proxies[0].url))
     play = f"cd {ROOT / 'roles'} && MESOSCTL_INVENTORY={inventory} ansible-playbook site.yml </dev/null | cat"
     desk.type("mesosctl hosts trust")
     assert desk.type(f"set -o pipefail; {play}").count("failed=0") == 5
     assert "name" in yaml.safe_load(inventory.read_text())
     desk.type(PLAN)
-    verify(desk, hosts)
-    run_nginx(desk, hosts)
+    verify(desk, site)
+    run_nginx(desk, site)
 
     reverse_the_lists(desk)
     assert desk.type(f"set -o pipefail; {play}").count("changed=0") == 5
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("hosts", ["rhel"], indirect=True)
-def test_the_same_file_works_on_the_rhel_family(hosts: Lab, desk: Desk, tmp_path: Path) -> None:
+@pytest.mark.parametrize("site", [at(AS_PRINTED, "rhel")], indirect=True)
+def test_the_same_file_works_on_the_rhel_family(site: Site, desk: Desk, tmp_path: Path) -> None:
     """Two more lines lead to the local mirrors that stand in for the internet; a third says what this kernel has."""
-    with site(hosts, tmp_path) as mirrors:
+    hosts = site.lab
+    with proxy_site.site(hosts, tmp_path) as mirrors:
         server = f"{mirrors.outside}:{mirrors.web_port}"
         rhel.serve(hosts, mirrors)
         rhel.mirror_zookeeper(mirrors.folder / "apache", tmp_path / "code")
@@ -220,13 +237,13 @@ def test_the_same_file_works_on_the_rhel_family(hosts: Lab, desk: Desk, tmp_path
             rhel.use_repository(hosts, host.name, server)
         proxy = f"http://{USER}:{quote(PASSWORD, safe='')}@{mirrors.outside}:{mirrors.gate_port}/"
         (desk.folder / "inventory.yaml").write_text(
-            readme_inventory(addresses(hosts), proxy)
+            four_lines(site, proxy)
             + f"docker: {{repository: 'http://{server}/docker'}}\nzookeeper: {{mirror: 'http://{server}/apache'}}\n"
             + "selinux: disabled\n"
         )
-        bootstrap_and_start(desk)
+        bootstrap_and_start(desk, site)
         assert mirrors.way("/rocky/") == "proxy"
-        verify(desk, hosts)
-        run_nginx(desk, hosts)
+        verify(desk, site)
+        run_nginx(desk, site)
         reverse_the_lists(desk)
         desk.type(PLAN)

@@ -13,11 +13,12 @@ from pathlib import Path
 import pytest
 
 from mesosctl.errors import ExitCode
-from mesosctl.lab import ImageKind
-from tests.cluster import sites
-from tests.cluster.sites import ROOT, NamedSite
-from tests.conftest import temporary_lab
+from tests.cluster.control_machines import sh
+from tests.cluster.labs import code_of
+from tests.cluster.name_server import gateway
+from tests.cluster.sites import Site, site_of
 from tests.ports import free_port
+from tests.site_table import Control, Downloads, Layout, Listing, Login
 from tests.waiting import eventually, wait_for_port
 
 pytestmark = pytest.mark.slow
@@ -35,55 +36,52 @@ DATABASE = {
 
 
 @pytest.fixture
-def site(tmp_path: Path) -> Iterator[NamedSite]:
-    with temporary_lab("entries", 3, ImageKind.BAKED) as made, sites.with_names(made, tmp_path) as named:
+def site(tmp_path: Path) -> Iterator[Site]:
+    layout = Layout(Listing.FULL_NAME, Control.BESIDE, Login.ROOT, Downloads.DIRECT)
+    with site_of("entries", layout, 3, tmp_path) as named:
         yield named
 
 
-def earlier_release(site: NamedSite) -> str:
+def earlier_release(site: Site) -> str:
     """The command that runs it."""
-    code = site.desk.folder / WITHOUT_ADDRESSES
-    code.mkdir()
-    archive = subprocess.check_output(["git", "archive", WITHOUT_ADDRESSES, "mesosctl"], cwd=ROOT)
-    subprocess.run(["tar", "-x", "-C", code], input=archive, check=True)
-    return f"PYTHONPATH={code} python -m mesosctl"
+    return f"PYTHONPATH={code_of(WITHOUT_ADDRESSES, site.desk.folder)} python -m mesosctl"
 
 
-def run(site: NamedSite, app: dict[str, object], mesosctl: str = "mesosctl") -> None:
-    site.write("app.json", json.dumps(app))
+def run(site: Site, app: dict[str, object], mesosctl: str = "mesosctl") -> None:
+    site.desk.save("app.json", json.dumps(app))
     site.type(f"{mesosctl} app apply app.json")
 
 
-def rewrite(site: NamedSite, old: str, new: str) -> None:
+def rewrite(site: Site, old: str, new: str) -> None:
     inventory = site.desk.folder / "inventory.yaml"
     assert old in inventory.read_text()
     inventory.write_text(inventory.read_text().replace(old, new))
 
 
-def agent_id(site: NamedSite, host: str) -> str:
-    return sites.sh(site.lab, host, "readlink /var/lib/mesos/agent/meta/slaves/latest")
+def agent_id(site: Site, host: str) -> str:
+    return sh(site.lab, host, "readlink /var/lib/mesos/agent/meta/slaves/latest")
 
 
-def sleepers(site: NamedSite, host: str) -> list[str]:
-    return sites.sh(site.lab, host, "pgrep -fx 'sleep 3600' || true").split()
+def sleepers(site: Site, host: str) -> list[str]:
+    return sh(site.lab, host, "pgrep -fx 'sleep 3600' || true").split()
 
 
-def move(site: NamedSite, host: str, old: str) -> str:
+def move(site: Site, host: str, old: str) -> str:
     """Give a host a new address, as a DHCP server that updates the name server would. Returns that address."""
     new = str(ipaddress.ip_address(old) + 50)
     network = f"ip address del {old}/24 dev eth0; ip address add {new}/24 dev eth0"
-    sites.sh(site.lab, host, f"{network}; ip route replace default via {sites.gateway(site.lab)}")
+    sh(site.lab, host, f"{network}; ip route replace default via {gateway(site.lab)}")
     site.name_server.serve({**{other.name: other.address for other in site.lab.hosts}, host: new})
     return new
 
 
-def becomes_green(site: NamedSite) -> None:
+def becomes_green(site: Site) -> None:
     eventually(lambda: ": green" in site.type("mesosctl status || true"), 180)
 
 
-def test_a_working_cluster_of_names_keeps_its_tasks_and_follows_a_name_by_itself(site: NamedSite) -> None:
+def test_a_working_cluster_of_names_keeps_its_tasks_and_follows_a_name_by_itself(site: Site) -> None:
     for host in ("h1", "h2"):  # a single agent that advertises loopback runs tasks too
-        sites.sh(site.lab, host, "echo 127.0.0.1 localhost >/etc/hosts")
+        sh(site.lab, host, "echo 127.0.0.1 localhost >/etc/hosts")
     earlier = earlier_release(site)
     site.write_inventory(masters=["h1"], slaves=["h2", "h3"])
     site.type(f"{earlier} hosts trust --yes && {earlier} bootstrap --yes && {earlier} start-cluster")
@@ -96,17 +94,17 @@ def test_a_working_cluster_of_names_keeps_its_tasks_and_follows_a_name_by_itself
     site.type("mesosctl verify && mesosctl plan")
 
     move(site, "h2", site.lab.host("h2").address)
-    sites.sh(site.lab, "h2", "systemctl restart mesos-agent")
+    sh(site.lab, "h2", "systemctl restart mesos-agent")
     becomes_green(site)
     assert agent_id(site, "h2") == before["h2"][0]
 
 
-def test_a_cluster_of_names_that_advertises_loopback_is_repaired(site: NamedSite) -> None:
+def test_a_cluster_of_names_that_advertises_loopback_is_repaired(site: Site) -> None:
     earlier = earlier_release(site)
     site.write_inventory(masters=["h1"], slaves=["h1", "h2"])
     site.type(f"{earlier} hosts trust --yes && {earlier} bootstrap --yes")
     # Only the master's own agent can register. Two that advertise the same address would evict each other.
-    sites.sh(site.lab, "h1", "systemctl start zookeeper mesos-master marathon mesos-agent")
+    sh(site.lab, "h1", "systemctl start zookeeper mesos-master marathon mesos-agent")
     eventually(lambda: "Marathon" in site.type(f"{earlier} status || true") and agent_id_exists(site), 120)
     run(site, SLEEPER, earlier)
     before = agent_id(site, "h1"), sleepers(site, "h1")
@@ -116,13 +114,13 @@ def test_a_cluster_of_names_that_advertises_loopback_is_repaired(site: NamedSite
     site.type("mesosctl verify && mesosctl plan")
 
 
-def agent_id_exists(site: NamedSite) -> bool:
+def agent_id_exists(site: Site) -> bool:
     return site.lab.exec("h1", ["test", "-L", "/var/lib/mesos/agent/meta/slaves/latest"]).returncode == 0
 
 
-def test_members_change_their_spelling_and_their_address(site: NamedSite) -> None:
+def test_members_change_their_spelling_and_their_address(site: Site) -> None:
     master, agent, spare = (host.address for host in site.lab.hosts)
-    site.write("inventory.yaml", f"masters: [{master}]\nslaves: [{agent}]\n")
+    site.desk.save("inventory.yaml", f"masters: [{master}]\nslaves: [{agent}]\n")
     site.type("mesosctl hosts trust --yes && mesosctl bootstrap --yes && mesosctl start-cluster")
     run(site, DATABASE)
     before = agent_id(site, "h2"), sleepers(site, "h2")
@@ -157,7 +155,7 @@ def test_members_change_their_spelling_and_their_address(site: NamedSite) -> Non
     # An empty agent that is named after its address becomes a new one.
     site.type(f"mesosctl drain {spare} --yes")
     former_id, network = agent_id(site, "h3"), spare.rpartition(".")[0]
-    sites.sh(site.lab, "h3", f"ip address del {spare}/24 dev eth0; ip address add {network}.99/24 dev eth0")
+    sh(site.lab, "h3", f"ip address del {spare}/24 dev eth0; ip address add {network}.99/24 dev eth0")
     rewrite(site, spare, f"{network}.99")
     site.type(f"mesosctl hosts trust --yes && mesosctl bootstrap --yes --limit {network}.99")
     assert agent_id(site, "h3") != former_id
@@ -176,10 +174,10 @@ def forwarding(targets: Mapping[int, str]) -> Iterator[None]:
         yield
 
 
-def test_hosts_at_forwarded_ports_are_told_apart_by_their_machines(site: NamedSite) -> None:
+def test_hosts_at_forwarded_ports_are_told_apart_by_their_machines(site: Site) -> None:
     master, agent, spare = (host.address for host in site.lab.hosts)
     first, second, third, mistyped = (free_port() for _ in range(4))
-    site.write("inventory.yaml", f"masters: [m1=127.0.0.1:{first}]\nslaves: [a1=127.0.0.1:{second}]\n")
+    site.desk.save("inventory.yaml", f"masters: [m1=127.0.0.1:{first}]\nslaves: [a1=127.0.0.1:{second}]\n")
 
     with forwarding({first: master, second: agent, third: spare}):
         assert f"a1  {agent}" in site.type("mesosctl hosts trust --yes && mesosctl bootstrap --yes")
@@ -196,4 +194,4 @@ def test_hosts_at_forwarded_ports_are_told_apart_by_their_machines(site: NamedSi
     with forwarding({first: spare, third: master}):
         site.type("mesosctl hosts trust --yes --replace m1,a2")
         assert "[other-member]" in site.type("mesosctl remove a2 --yes", ExitCode.REFUSED)
-    sites.sh(site.lab, "h1", "systemctl is-active zookeeper mesos-master")
+    sh(site.lab, "h1", "systemctl is-active zookeeper mesos-master")

@@ -1,17 +1,12 @@
-"""A control machine that is killed or interrupted at any moment, and two control machines at once."""
+"""A control machine that is killed at any moment."""
 
 from __future__ import annotations
 
 import os
 import random
-import re
 import signal
-import socket
-import subprocess
-import sys
 import time
 from collections.abc import Callable, Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -20,14 +15,13 @@ from kazoo.exceptions import KazooException
 from kazoo.handlers.threading import KazooTimeoutError
 
 from mesosctl.lab import ImageKind
+from tests.cluster.background import holder, start
 from tests.cluster.conftest import Cluster, with_status
 from tests.cluster.labs import cluster_of, leftovers
 from tests.conftest import LabFactory
-from tests.waiting import TIMEOUT, eventually
+from tests.waiting import eventually
 
 SERVERS = ("h1", "h2", "h3")
-LOCK = "/run/mesosctl.lock"
-RUN_ID = r"\d{8}T\d{6}-[0-9a-f]{6}"
 DAEMON = "/etc/docker/daemon.json"
 CONTENT = (
     "find /etc /root /usr/local /usr/bin/gitproxy /var/lib/zookeeper/myid -type f "
@@ -71,29 +65,6 @@ def content(cluster: Cluster) -> dict[str, Content]:
     return found
 
 
-def start(cluster: Cluster, *options: str, prefix: tuple[str, ...] = (), **environment: str) -> subprocess.Popen[str]:
-    """`mesosctl bootstrap` in the background."""
-    return subprocess.Popen(
-        [*prefix, sys.executable, "-m", "mesosctl", "bootstrap", "--yes", "--verbose", *options],
-        env=cluster.environment() | environment,
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-    )
-
-
-def wait_for_line(process: subprocess.Popen[str], pattern: str) -> str:
-    """What a run prints up to a line."""
-    assert process.stdout
-    said = ""
-    for line in process.stdout:
-        said += line
-        if re.search(pattern, line):
-            return said
-    raise AssertionError(f"it ended before it said {pattern}: {said}")
-
-
 def write(cluster: Cluster, text: str) -> bool:
     """Write a node if the ensemble takes it right now."""
     client = KazooClient(cluster.servers(), timeout=15)
@@ -106,17 +77,6 @@ def write(cluster: Cluster, text: str) -> bool:
         client.stop()
         client.close()
     return True
-
-
-def holder(cluster: Cluster, host: str) -> str:
-    """The run that holds a host's lock, "" for none."""
-    return cluster.sh(host, f"cat {LOCK} 2>/dev/null || :").partition(" ")[0]
-
-
-def is_idle(cluster: Cluster, host: str) -> bool:
-    """Whether no program has the host's lock. One that has just been sent takes it only after a moment."""
-    works = f"read -r _ _ _ pid _ <{LOCK}; [ ! -d /proc/$pid ] || echo working"
-    return not cluster.sh(host, f"{works}; sleep 2; {works}")
 
 
 @pytest.mark.slow
@@ -189,97 +149,3 @@ def test_killed_at_random_moments(three: Cluster) -> None:
     finally:
         client.stop()
         client.close()
-
-
-@pytest.fixture
-def ready(three: Cluster) -> Cluster:
-    """The same hosts, as the inventory has them."""
-    three.edit(little)
-    three.mesosctl("bootstrap", "--yes")
-    return three
-
-
-def test_the_lock_of_a_killed_run_is_taken_over(ready: Cluster) -> None:
-    ready.edit(plenty)
-    process = start(ready)
-    wait_for_line(process, "^== prepare")
-    # A program that loses its connection releases the lock, so the run is killed between two programs.
-    process.send_signal(signal.SIGSTOP)
-    eventually(lambda: is_idle(ready, "h1"))
-    killed = holder(ready, "h1")
-    process.kill()
-    process.communicate()
-    assert killed
-    assert holder(ready, "h1") == killed, "nobody gave it back"
-    ready.mesosctl("bootstrap", "--yes", "--limit", "prepare")
-    assert holder(ready, "h1") == ""
-
-
-def test_ctrl_c_says_what_was_done(ready: Cluster) -> None:
-    ready.edit(plenty)
-    process = start(ready)
-    said = wait_for_line(process, "^== configure")
-    process.send_signal(signal.SIGINT)
-    rest, _ = process.communicate(timeout=TIMEOUT)
-    assert process.returncode == 130, said + rest
-    summary = next(line for line in rest.splitlines() if line.startswith("bootstrap "))
-    assert "interrupted" in summary
-    assert int(re.search(r"(\d+) changes", summary)[1]) > 20  # type: ignore[index]
-    assert "Traceback" not in said + rest
-    for host in SERVERS:
-        assert "nofile 70000" in re.sub(" +", " ", ready.sh(host, "cat /etc/security/limits.d/mesosctl.conf"))
-    ready.mesosctl("bootstrap", "--yes")
-    assert ready.changed("bootstrap", "--yes") == []
-
-
-@pytest.fixture
-def paused(ready: Cluster) -> Iterator[subprocess.Popen[str]]:
-    """A run that has the locks and does not go on: the hosts give them back in its last stage, without it too."""
-    ready.edit(plenty)
-    process = start(ready)
-    wait_for_line(process, "^== prepare")
-    process.send_signal(signal.SIGSTOP)
-    yield process
-    process.send_signal(signal.SIGCONT)
-    process.communicate(timeout=TIMEOUT)
-    assert process.returncode == 0, "the first run was not disturbed"
-
-
-def changes_of_other_runs(cluster: Cluster) -> list[str]:
-    """The hosts' logs of changes, without the paused run: its programs may still be finishing their stage."""
-    paused_run = holder(cluster, "h1")
-    lines = [line for host in SERVERS for line in cluster.sh(host, "cat /var/lib/mesosctl/changes").splitlines()]
-    assert re.fullmatch(RUN_ID, paused_run)
-    assert lines
-    return [line for line in lines if paused_run not in line]
-
-
-def test_a_second_run_is_refused_on_this_machine_and_on_another(
-    ready: Cluster, paused: subprocess.Popen[str], tmp_path: Path
-) -> None:
-    before = changes_of_other_runs(ready)
-    refused = ready.mesosctl("bootstrap", "--yes", expect=4).stderr
-    assert f"process {paused.pid}" in refused
-    assert f"@{socket.gethostname()}" in refused
-    assert "bootstrap" in refused
-    assert changes_of_other_runs(ready) == before
-    ready.mesosctl("plan", expect=2)  # looking is allowed
-
-    other = tmp_path / "machine-id"
-    other.write_text("0123456789abcdef0123456789abcdef\n")
-    elsewhere = ("unshare", "--mount", "sh", "-c", f'mount --bind {other} /etc/machine-id && exec "$@"', "sh")
-    process = start(ready, prefix=elsewhere, MESOSCTL_STATE=str(tmp_path / "state"))
-    said, _ = process.communicate(timeout=TIMEOUT)
-    assert process.returncode == 4, said
-    assert re.search(rf"h1-h3 are locked by \w+@{socket.gethostname()} for bootstrap since ", said), said
-    assert changes_of_other_runs(ready) == before
-
-
-def test_a_lock_of_another_machine_ends(three: Cluster) -> None:
-    three.sh("h1", f"echo another-run another-machine $(($(date +%s) + 600)) 1 eve@elsewhere >{LOCK}")
-    refused = three.mesosctl("bootstrap", "--yes", expect=4).stderr
-    assert "h1 is locked by eve@elsewhere" in refused
-    assert holder(three, "h1") == "another-run"
-    assert holder(three, "h2") == "", "the other hosts' locks are given back"
-    three.sh("h1", f"echo another-run another-machine $(($(date +%s) - 1)) 1 eve@elsewhere >{LOCK}")
-    three.mesosctl("bootstrap", "--yes")

@@ -11,27 +11,34 @@ from kazoo.exceptions import NoAuthError
 
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
-from mesosctl.lab import ImageKind
 from mesosctl.model import NODE_KEY
 from mesosctl.model.state import ClusterState
 from tests.bench.budgets import assert_within_budgets
 from tests.cluster import intruder
-from tests.cluster.labs import initialized
+from tests.cluster.accounts import colleague
+from tests.cluster.conftest import Cluster
+from tests.cluster.labs import initialize
+from tests.cluster.sites import site_of
 from tests.cluster.updates import started, update_on, version
-from tests.cluster.workload import Workload
+from tests.cluster.workload import DATABASE, Workload
+from tests.site_table import GATE
+from tests.waiting import eventually
+
+pytestmark = pytest.mark.hosts
 
 ROLES = {"h1": "zookeeper master marathon agent", "h2": "agent", "h3": "agent"}
 OURS = "/var/lib/mesosctl /var/lib/mesos /opt/mesos /usr/local/etc/mesos /etc/zookeeper/conf/zoo.cfg"
 
 
 @pytest.fixture(scope="module")
-def cluster(make_lab, tmp_path_factory):
+def cluster(state_home, tmp_path_factory):
     """One server and two further agents; h4 and h5 are spare."""
-    inventory = tmp_path_factory.mktemp("membership") / "inventory.yaml"
-    cluster = initialized(make_lab("membership", 5, ImageKind.BAKED), ROLES, inventory)
-    cluster.mesosctl("bootstrap", "--yes")
-    cluster.mesosctl("start-cluster")
-    return cluster
+    folder = tmp_path_factory.mktemp("membership")
+    with site_of("membership", GATE["membership"], 5, folder) as site:
+        cluster = initialize(Cluster(site.lab, folder / "inventory.yaml", site=site), ROLES)
+        cluster.mesosctl("bootstrap", "--yes")
+        cluster.mesosctl("start-cluster")
+        yield cluster
 
 
 @pytest.fixture(scope="module")
@@ -40,7 +47,7 @@ def workload(cluster):
 
 
 def spare(cluster, name):
-    return f"{name}={cluster.lab.host(name).address}"
+    return f"{name}={cluster.entry(name)}"
 
 
 def servers(cluster):
@@ -121,11 +128,24 @@ def test_a_server_is_patched_and_rebooted(cluster, workload):
     assert cluster.status()["masters"]["drained"] == []
 
 
-def test_a_running_server_is_replaced(cluster, workload):
+def starts(cluster, host):
+    """The tasks that have started on the volume of /moving, if that is on this host."""
+    return cluster.sh(host, "cat /var/lib/mesos/agent/volumes/roles/*/moving*/starts 2>/dev/null || :").split()
+
+
+def test_a_running_server_is_replaced_and_its_volume_moves(cluster, workload):
+    command = DATABASE["cmd"].replace("100002", "100003")
+    workload.run({**DATABASE, "id": "/moving", "cmd": command, "constraints": [["hostname", "LIKE", "h3|h4"]]})
+    [first] = eventually(lambda: starts(cluster, "h3"))
+
     with workload.unharmed(leaving="h3"):
         cluster.mesosctl("replace", "h3", spare(cluster, "h4"), "--yes")
+
     assert servers(cluster) == {"h1", "h2", "h4"}
     assert cluster.sh("h3", f"ls -d {OURS} 2>/dev/null || :") == ""
+    [second] = workload.tasks("/moving")
+    eventually(lambda: starts(cluster, "h4") == [first, second])
+    cluster.mesosctl("app", "destroy", "/moving", "--yes")
 
 
 def ids(cluster, *names):
@@ -177,13 +197,18 @@ def test_a_dead_server_is_replaced_and_stays_out_when_it_returns(cluster, worklo
     cluster.mesosctl("plan")
 
 
-def test_a_removed_server_keeps_nothing(cluster, workload):
-    before = cluster.inventory.read_text()
-    plan = cluster.mesosctl("remove", "h5", "--dry-run", expect=ExitCode.CHANGES_PENDING).stdout
+def test_a_server_that_a_colleague_removes_keeps_nothing(cluster, workload, tmp_path):
+    ben = colleague(cluster, tmp_path)
+    before = ben.inventory.read_text()
+    plan = ben.mesosctl("remove", "h5", "--dry-run", expect=ExitCode.CHANGES_PENDING).stdout
     assert "h5 will leave; the members will be h1, h2" in plan
-    assert cluster.inventory.read_text() == before
+    assert ben.inventory.read_text() == before
+
     with workload.unharmed(leaving="h5"):
-        cluster.mesosctl("remove", "h5", "--yes")
+        ben.mesosctl("remove", "h5", "--yes")
+        cluster.inventory.write_text(ben.inventory.read_text())  # as `git pull` would
+
+    cluster.mesosctl("plan")
     assert servers(cluster) == {"h1", "h2"}
     assert cluster.sh("h5", f"ls -d {OURS} 2>/dev/null || :") == ""
 

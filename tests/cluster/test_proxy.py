@@ -11,12 +11,11 @@ from typing import Any
 import pytest
 
 from mesosctl.errors import ExitCode
-from mesosctl.lab import ImageKind
+from mesosctl.lab import Lab
 from tests.cluster import proxy_site
 from tests.cluster.conftest import Cluster
-from tests.cluster.labs import cluster_of
+from tests.cluster.labs import cluster_on
 from tests.cluster.proxy_site import Site
-from tests.conftest import LabFactory
 
 NAME = "inside.corp.example"
 """A name below a domain of no_proxy; it stands for the address that is reached through the proxy otherwise."""
@@ -52,11 +51,9 @@ for file in info/docker.io.*; do mv $file info/docker-ce.${file#info/docker.io.}
 
 
 @pytest.fixture(scope="module")
-def cluster(make_lab: LabFactory, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+def cluster(used_host: Lab, tmp_path_factory: pytest.TempPathFactory) -> Cluster:
     """One host, a master and agent."""
-    folder = tmp_path_factory.mktemp("proxy")
-    with cluster_of(make_lab, "proxy", {"h1": "master agent"}, ImageKind.BAKED, folder) as cluster:
-        yield cluster
+    return cluster_on(used_host, {"h1": "master agent"}, tmp_path_factory.mktemp("proxy") / "inventory.yaml")
 
 
 @pytest.fixture(scope="module")
@@ -273,3 +270,9 @@ def test_bootstrap_agrees_and_unset_gives_back_what_was_there(told: Cluster, ori
     assert daemon > before[1]
     pid = told.sh("h1", "systemctl show -p MainPID --value docker").strip()
     assert "PROXY" not in told.sh("h1", f"cat /proc/{pid}/environ")
+
+
+def test_reset_leaves_the_vendors_docker_and_its_container(told: Cluster) -> None:
+    container, _ = start_times(told)
+    told.mesosctl("reset", "--data", "--yes-really", told.lab.name, "--limit", "h1")
+    assert start_times(told)[0] == container

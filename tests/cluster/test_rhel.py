@@ -16,13 +16,14 @@ from mesosctl.lab import load
 from mesosctl.resources.program import APPLY, compile_program
 from mesosctl.resources.types import File, Updates
 from mesosctl.tasks.zookeeper.package import PINNED_SHA256, PINNED_VERSION
-from tests.cluster import proxy_site
+from tests.cluster import proxy_site, sites
 from tests.cluster.conftest import Cluster, page
-from tests.cluster.labs import initialized
+from tests.cluster.labs import initialize
 from tests.cluster.proxy_site import Site
 from tests.cluster.rhel import RPMS, mirror_zookeeper, rhel_lab, serve, use_repository
 from tests.cluster.rhel_packages import ENGINE, SSH_VERSIONS, TOOLS, packages, write
 from tests.demo import APP, get
+from tests.site_table import GATE
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.hosts
@@ -36,9 +37,10 @@ OWN_UNIT = "/etc/systemd/system/docker.service.d/own.conf"
 @pytest.fixture(scope="module")
 def made(state_home: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     """One host with all roles, in the secured inventory that `init` writes."""
-    with rhel_lab("rhel", 1) as lab:
-        inventory = tmp_path_factory.mktemp("rhel") / "inventory.yaml"
-        yield initialized(lab, {"h1": "zookeeper master marathon agent ingress"}, inventory)
+    folder = tmp_path_factory.mktemp("rhel")
+    with rhel_lab("rhel", 1) as lab, sites.arranged(lab, GATE["rhel"], folder) as site:
+        cluster = Cluster(lab, folder / "inventory.yaml", site=site)
+        yield initialize(cluster, {"h1": "zookeeper master marathon agent ingress"})
 
 
 @pytest.fixture(scope="module")

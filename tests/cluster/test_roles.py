@@ -15,21 +15,16 @@ from tests.cluster.labs import cluster_of
 from tests.cluster.playbooks import ROLES, play, run
 from tests.conftest import LabFactory
 
+pytestmark = pytest.mark.slow
 
-@pytest.mark.parametrize("with_changes", [False, pytest.param(True, marks=pytest.mark.slow)])
-def test_the_roles_and_mesosctl_change_nothing_after_each_other(make_lab, tmp_path, with_changes):
+
+def test_the_roles_and_mesosctl_change_nothing_after_each_other(make_lab, tmp_path):
     """Three servers of ZooKeeper, which need each other to start; then one that refuses a setting, and only one."""
     roles = {"h1": "zookeeper master marathon agent", "h2": "zookeeper", "h3": "zookeeper"}
     with cluster_of(make_lab, "roles", roles, ImageKind.BAKED, tmp_path) as site:
         site.edit(lambda document: document.update(proxy=PROXY))
-        assert play(site, "--check")["h1"] > 10
-        assert site.status()["masters"]["leaders"] == []
         assert play(site)["h1"] > 10
         site.mesosctl("plan", expect=ExitCode.OK)
-        site.green_status()
-        site.mesosctl("verify")
-        if not with_changes:
-            return
 
         site.edit(lambda document: document.update(limits={"nofile": 70000}))
         assert site.changed("bootstrap", "--yes")
@@ -44,7 +39,6 @@ def test_the_roles_and_mesosctl_change_nothing_after_each_other(make_lab, tmp_pa
         assert (ensemble["verdict"], len(ensemble["missing"])) == ("degraded", 1)
 
 
-@pytest.mark.slow
 def test_own_ansible_inventory_gives_known_hosts_and_tells_of_secrets(make_lab: LabFactory, tmp_path: Path) -> None:
     with cluster_of(make_lab, "own", {"h1": "master", "h2": "agent"}, ImageKind.BAKED, tmp_path) as site:
         site.inventory.unlink()

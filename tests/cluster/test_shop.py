@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import os
+import json
 import re
-import shutil
-import sys
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -13,10 +12,11 @@ import yaml
 
 from mesosctl.lab import ImageKind
 from tests.cluster.conftest import Cluster
-from tests.cluster.desk import Desk, blocks
+from tests.cluster.desk import blocks
 from tests.cluster.shop import EXAMPLE, Customers, failed, load_images
+from tests.cluster.sites import site_of
 from tests.cluster.updates import update_on, version
-from tests.conftest import temporary_lab
+from tests.site_table import GATE
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.hosts
@@ -37,23 +37,23 @@ http.server.HTTPServer(("", 9999), Webhook).serve_forever()
 
 
 @pytest.fixture
-def cluster(request, state_home, tmp_path):
-    with temporary_lab("shop", len(HOSTS), request.param) as hosts:
-        yield Cluster(hosts, tmp_path / "inventory.yaml")
+def site(request, state_home, tmp_path):
+    layout, kind = request.param
+    with site_of("tutorial", layout, len(HOSTS), tmp_path, kind) as made:
+        yield made
 
 
 @pytest.fixture
-def desk(cluster, tmp_path):
-    placeholders = {
-        "~/.ssh/id_ed25519": str(cluster.lab.key),
-        "~/.local/state": str(tmp_path / "state"),
-        **{f"10.0.0.1{name[1]}": cluster.lab.host(name).address for name in HOSTS},
-    }
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-        patch.setenv("PATH", str(Path(sys.executable).parent), prepend=os.pathsep)
-        patch.setenv("no_proxy", "*")
-        yield Desk(tmp_path, dict(os.environ), placeholders)
+def cluster(site):
+    return Cluster(site.lab, site.desk.folder / "inventory.yaml", site=site)
+
+
+@pytest.fixture
+def desk(site):
+    examples = {name: f"10.0.0.1{name[1]}" for name in HOSTS}
+    entries = {f"{name}={example}": f"{name}={site.entries[name]}" for name, example in examples.items()}
+    addresses = {example: site.lab.host(name).address for name, example in examples.items()}
+    return replace(site.desk, environment={**site.desk.environment, "no_proxy": "*"}, placeholders=entries | addresses)
 
 
 def open_shop(cluster, desk):
@@ -64,7 +64,8 @@ def open_shop(cluster, desk):
     desk.follow(TUTORIAL, "Run a service", "Break it")
     assert desk.skipped(TUTORIAL) == []
 
-    shutil.copytree(EXAMPLE, desk.folder, dirs_exist_ok=True)
+    for definition in EXAMPLE.glob("*.yaml"):
+        desk.save(definition.name, definition.read_text())
     desk.seconds.clear()
     desk.follow(SHOP, "Deploy")
     typed = [*setup, *desk.seconds]
@@ -87,20 +88,20 @@ def booted(cluster, host):
     return int(cluster.sh(host, "systemctl show --timestamp=unix --value -p UserspaceTimestamp").strip("@\n"))
 
 
-@pytest.mark.parametrize("cluster", [ImageKind.BAKED], indirect=True)
+@pytest.mark.parametrize("site", [(GATE["tutorial"], ImageKind.BAKED)], indirect=True, ids=["baked"])
 def test_the_tutorial_leads_to_a_shop_behind_https(cluster, desk):
     open_shop(cluster, desk)
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(3600)
-@pytest.mark.parametrize("cluster", [ImageKind.PLAIN], indirect=True)
+@pytest.mark.parametrize("site", [(GATE["plain"], ImageKind.PLAIN)], indirect=True, ids=["plain"])
 def test_a_shop_on_bare_hosts_keeps_serving_through_releases_and_reboots(cluster, desk):
     open_shop(cluster, desk)
     hosts = yaml.safe_load(cluster.inventory.read_text())["hosts"]
     ingresses = [host["address"] for host in hosts.values() if "ingress" in host["roles"]]
     assert len(ingresses) == 2
-    customers = Customers(ingresses, desk.folder / "state/mesosctl/mesos/ca.pem")
+    customers = Customers(ingresses, desk.folder / ".local/state/mesosctl/mesos/ca.pem")
 
     with customers.shopping():
         desk.type("sed 's/30 2 /* * /' dump.yaml | mesosctl job apply -")
@@ -123,7 +124,8 @@ def test_a_shop_on_bare_hosts_keeps_serving_through_releases_and_reboots(cluster
     print(f"{len(refused)} of {len(customers.orders)} orders, within {refused[-1].at - refused[0].at:.0f} s")
     assert failed(customers.visits) == []
     assert {(order.status, order.text) for order in refused} == {(503, "The database is unavailable.\n")}
-    (volume,) = (volume for volume in cluster.report("volume", "list")["volumes"] if volume["state"] == "live")
+    volumes = json.loads(desk.type("mesosctl volume list --output json"))["volumes"]
+    (volume,) = (volume for volume in volumes if volume["state"] == "live")
     assert [host for host in HOSTS if refused[0].at <= boots[host] + 1 <= refused[-1].at] == [volume["host"]]
     committed = {order.path.removeprefix("/orders/") for order in customers.orders if order.status == 200}
     assert committed | {"teapot"} <= set(customers.ask("GET", "/orders").text.split())

@@ -1,24 +1,24 @@
-"""The README's inventory and commands at ordinary sites, whose hosts have no way out but a proxy."""
+"""The README's inventory and commands on small labs, with every pair of the values in tests/site_table.py."""
 
 from __future__ import annotations
 
 import json
 import re
 import subprocess
-from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pytest
 from playwright.sync_api import HttpCredentials, expect
 
 from mesosctl import lab
-from mesosctl.lab import ImageKind, Lab
 from tests import lab_proxy
-from tests.cluster import sites
-from tests.cluster.sites import ROOT, Site
-from tests.conftest import temporary_lab
+from tests.cluster.control_machines import ROOT, sh
+from tests.cluster.sites import Site, site_of
 from tests.integration.browser import chromium, watched
+from tests.lab_proxy import LabProxy
+from tests.site_table import PAIRS, Control, Downloads, Layout, Listing, Login
 from tests.waiting import eventually, wait_for_port
 
 pytestmark = pytest.mark.slow
@@ -26,72 +26,70 @@ pytestmark = pytest.mark.slow
 HELLO = {"id": "/hello", "cmd": "echo hello from a task; sleep 3600", "cpus": 0.1, "mem": 32}
 
 
-@contextmanager
-def running_cluster(
-    make_site: Callable[[Lab, Path], AbstractContextManager[Site]], folder: Path, *, hosts: int, masters: list[str]
-) -> Iterator[Site]:
-    """Goes from bare hosts to a verified cluster with two apps, whose agent is h2."""
-    with temporary_lab("site", hosts, ImageKind.BAKED) as made, make_site(made, folder) as site:
-        lab_proxy.cut_off(made)
-        address = made.hosts[0].address
-        with lab_proxy.running(address, folder / "old") as old, lab_proxy.running(address, folder / "new") as new:
-            site.write_inventory(masters=masters, zookeepers=["h1"], slaves=["h2"], proxy=old.url)
-            site.type("mesosctl bootstrap inventory.yaml")
-            assert any("InRelease" in request for request in old.requests())
-            assert re.search(r"status \S+: green", site.type("mesosctl start-cluster"))
+@pytest.mark.parametrize("layout", PAIRS, ids=str)
+def test_the_chain_leads_to_a_verified_cluster_with_two_apps(layout: Layout, tmp_path: Path) -> None:
+    with site_of("site", layout, 2, tmp_path) as site, ExitStack() as stack:
+        proxies = []
+        if layout.downloads is Downloads.PROXY:
+            lab_proxy.cut_off(site.lab)
+            address = site.lab.hosts[0].address
+            proxies = [stack.enter_context(lab_proxy.running(address, tmp_path / name)) for name in ("old", "new")]
 
-            run_apps(site)
+        masters = ["h1", "h2"] if layout.control is Control.BASTION else ["h1"]
+        site.write_inventory(masters=masters, zookeepers=["h1"], slaves=["h2"], proxy=proxies and proxies[0].url)
+        site.type("mesosctl bootstrap inventory.yaml")
+        started = site.type("mesosctl start-cluster")
+        assert re.search(r"status \S+: green", started)
+        assert ("mesosctl ssh" in started) == (layout.control is Control.BASTION), "only there do pages need a tunnel"
 
-            site.type(f"sed -i 's|{old.url}|{new.url}|' inventory.yaml")
-            lab_proxy.stop(old.folder)
-            site.type("mesosctl proxy set")
-            sites.sh(made, "h2", "apt-get -q update")
-            assert any("InRelease" in request for request in new.requests())
+        run_apps(site)
+        if proxies:
+            change_the_proxy(site, *proxies)
+        assert " 0 failed" in site.type("mesosctl verify")
+        site.type("mesosctl plan")
 
-            assert " 0 failed" in site.type("mesosctl verify")
-            site.type("mesosctl plan")
-            yield site
+        if layout.control is Control.FIRST_MASTER:
+            own_login = f"ssh -o BatchMode=yes -o StrictHostKeyChecking=accept-new {site.entries['h2']} id"
+            assert f"({site.account})" in site.type(own_login)
+        if (layout.listing, layout.control) == (Listing.ALIAS, Control.BASTION):
+            use_every_kind_of_tunnel(site)
+
+
+def change_the_proxy(site: Site, old: LabProxy, new: LabProxy) -> None:
+    assert any("InRelease" in request for request in old.requests())
+    site.type(f"sed -i 's|{old.url}|{new.url}|' inventory.yaml")
+    lab_proxy.stop(old.folder)
+
+    site.type("mesosctl proxy set")
+    sh(site.lab, "h2", "apt-get -q update")
+    assert any("InRelease" in request for request in new.requests())
 
 
 def run_apps(site: Site) -> None:
-    site.write("hello.json", json.dumps(HELLO))
+    site.desk.save("hello.json", json.dumps(HELLO))
     assert "1 of 1 running" in site.type("mesosctl app apply hello.json")
     eventually(lambda: "hello from a task" in site.type("mesosctl app logs /hello"))
 
     lab.load(site.lab, "nginx", ["h2"])
-    site.write("nginx.json", (ROOT / "examples/nginx.json").read_text())
+    site.desk.save("nginx.json", (ROOT / "examples/nginx.json").read_text())
     [port] = set(re.findall(r":(3\d{4})\b", site.type("mesosctl app apply nginx.json")))
-    fetch = ["curl", "--silent", "--noproxy", "*", f"http://{site.lab.host('h2').address}:{port}/"]
-    eventually(lambda: b"Welcome to nginx!" in site.lab.exec("h1", fetch).stdout)
+    eventually(lambda: "Welcome to nginx!" in site.page(f"http://{site.lab.host('h2').address}:{port}/"))
 
 
-def test_hosts_are_listed_by_names_of_a_name_server(tmp_path: Path) -> None:
-    with running_cluster(sites.with_names, tmp_path, hosts=2, masters=["h1"]) as site:
-        assert sites.sh(site.lab, "h2", f"getent hosts {site.entries['h2']}").startswith("127.0.1.1")
-        assert "mesosctl ssh" not in site.type("mesosctl status"), "the pages open without a tunnel"
+def use_every_kind_of_tunnel(site: Site) -> None:
+    assert "from inside" in site.type("mesosctl app exec /hello -- echo from inside </dev/null")
+    site.type("mesosctl doctor")
+    site.type("PHRASE=only-for-this-test mesosctl backup cluster.backup --passphrase env:PHRASE")
+    for command in ("nodes", "tasks", "volume list", "secret list", "job list", "api /v2/apps"):
+        site.type(f"mesosctl {command}")
 
-
-def test_root_runs_mesosctl_on_the_first_master(tmp_path: Path) -> None:
-    with running_cluster(sites.on_first_master, tmp_path, hosts=2, masters=["h1"]) as site:
-        own_login = f"ssh -o BatchMode=yes -o StrictHostKeyChecking=accept-new {site.entries['h2']} id"
-        assert "uid=0(root)" in site.type(own_login)
-
-
-def test_hosts_are_aliases_behind_a_bastion_without_root_logins(tmp_path: Path) -> None:
-    with running_cluster(sites.behind_bastion, tmp_path, hosts=3, masters=["h1", "h2"]) as site:
-        assert "from inside" in site.type("mesosctl app exec /hello -- echo from inside </dev/null")
-        site.type("mesosctl doctor")
-        site.type("PHRASE=only-for-this-test mesosctl backup cluster.backup --passphrase env:PHRASE")
-        for command in ("nodes", "tasks", "volume list", "secret list", "job list", "api /v2/apps"):
-            site.type(f"mesosctl {command}")
-
-        with pages_forwarded(site) as (marathon, master):
-            password = next(site.desk.folder.glob(".local/state/mesosctl/*/operator-password"))
-            curl = f"curl --fail --silent --noproxy '*' --cacert {password.with_name('ca.pem')}"
-            curl += f" --user operator:$(cat {password})"
-            assert "/hello" in site.type(f"{curl} {marathon}/v2/apps")
-            assert "hello" in site.type(f"{curl} {master}/tasks")
-            assert_pages_show_apps(marathon, master, password.read_text().strip())
+    with pages_forwarded(site) as (marathon, master):
+        password = next(site.desk.folder.glob(".local/state/mesosctl/*/operator-password"))
+        curl = f"curl --fail --silent --noproxy '*' --cacert {password.with_name('ca.pem')}"
+        curl += f" --user operator:$(cat {password})"
+        assert "/hello" in site.type(f"{curl} {marathon}/v2/apps")
+        assert "hello" in site.type(f"{curl} {master}/tasks")
+        assert_pages_show_apps(marathon, master, password.read_text().strip())
 
 
 @contextmanager
@@ -124,11 +122,12 @@ def assert_pages_show_apps(marathon: str, master: str, password: str) -> None:
 
 
 def test_root_installs_a_single_host_as_localhost(tmp_path: Path) -> None:
-    with temporary_lab("alone", 1, ImageKind.BAKED) as made, sites.on_first_master(made, tmp_path) as site:
-        site.write("inventory.yaml", "masters: [localhost]\nslaves: [localhost]\n")
+    layout = Layout(Listing.ADDRESS, Control.FIRST_MASTER, Login.ROOT, Downloads.DIRECT)
+    with site_of("alone", layout, 1, tmp_path) as site:
+        site.desk.save("inventory.yaml", "masters: [localhost]\nslaves: [localhost]\n")
         site.type("mesosctl hosts trust --yes && mesosctl bootstrap --yes && mesosctl start-cluster")
 
-        site.write("hello.json", json.dumps(HELLO))
+        site.desk.save("hello.json", json.dumps(HELLO))
         assert "1 of 1 running" in site.type("mesosctl app apply hello.json")
         assert " 0 failed" in site.type("mesosctl verify")
         site.type("mesosctl plan")

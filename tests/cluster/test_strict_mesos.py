@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ipaddress
 import os
 import shlex
 import subprocess
@@ -11,12 +10,10 @@ from pathlib import Path
 import yaml
 
 from mesosctl.errors import ExitCode
-from mesosctl.lab import ImageKind
-from tests import recorded, strict_mesos
+from mesosctl.lab import Lab
+from tests import forked, recorded, strict_mesos
 from tests.cluster.conftest import Cluster
-from tests.cluster.labs import cluster_of
-from tests.conftest import LabFactory
-from tests.strict_mesos import forked
+from tests.cluster.labs import cluster_on, further_addresses
 from tests.strict_mesos.tour import STEPS, Step
 
 SMALL = {"cpus": 0.1, "mem": 32}
@@ -42,20 +39,15 @@ PROBED = {
 PROCESSES = "pgrep -xf 'sleep 10000'; systemctl show -p MainPID zookeeper mesos-master mesos-agent marathon"
 
 
-def prepare(cluster: Cluster, folder: Path) -> dict[str, str]:
-    """Install the stand-in, and write the files that the tour reads. Returns the values of its placeholders."""
-    strict_mesos.install(cluster.lab, "h1", folder / "bundles")
+def prepare(cluster: Cluster, folder: Path, second: str) -> None:
+    """Write the files that the tour reads."""
     marathon = {"secrets": True, "flags": {"mesos_role": "marathon"}}
     cluster.edit(lambda document: document.update(distribution="preinstalled", secure=True, marathon=marathon))
-    # The only host cannot leave, so it gets two more addresses and stands in for the other hosts of dry runs.
-    address, second, third = (str(ipaddress.ip_address(cluster.lab.host("h1").address) + step) for step in range(3))
-    cluster.sh("h1", f"ip address add {second}/32 dev eth0 && ip address add {third}/32 dev eth0")
     two = yaml.safe_load(cluster.inventory.read_text())
     two["hosts"]["h2"] = {"address": second, "roles": ["agent"]}
     for name, content in {**DEFINITIONS, "two": two}.items():
         (folder / f"{name}.yaml").write_text(yaml.safe_dump(content))
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", folder / "colleague"], check=True)
-    return {"address": address, "third": third, "key": str(cluster.lab.key)}
 
 
 def mistake(cluster: Cluster, step: Step, values: dict[str, str]) -> str:
@@ -63,7 +55,8 @@ def mistake(cluster: Cluster, step: Step, values: dict[str, str]) -> str:
     folder, line = cluster.inventory.parent, step.command + step.arguments.format(**values)
     environment = os.environ | {"PASSPHRASE": recorded.PASSPHRASE, "HOME": str(folder)}
     before = cluster.sh("h1", PROCESSES) if step.code == ExitCode.REFUSED else None
-    code, printed = forked.mesosctl(shlex.split(line), folder, environment, stdin=line)
+    done = forked.mesosctl(shlex.split(line), folder, environment, stdin=line)
+    code, printed = done.returncode, done.stdout + done.stderr
     if code != step.code or step.prints not in printed:
         return f"expected {step}, but it ended with {code}:\n{printed}"
     if before and cluster.sh("h1", PROCESSES) != before:
@@ -71,13 +64,14 @@ def mistake(cluster: Cluster, step: Step, values: dict[str, str]) -> str:
     return ""
 
 
-def test_every_command_works_or_refuses_beforehand(make_lab: LabFactory, tmp_path: Path) -> None:
-    with cluster_of(
-        make_lab, "strict", {"h1": "zookeeper master marathon agent"}, ImageKind.BAKED, tmp_path
-    ) as cluster:
-        values = prepare(cluster, tmp_path)
+def test_every_command_works_or_refuses_beforehand(used_host: Lab, tmp_path: Path) -> None:
+    cluster = cluster_on(used_host, {"h1": "zookeeper master marathon agent"}, tmp_path / "inventory.yaml")
+    with strict_mesos.installed(used_host, "h1", tmp_path / "bundles"), further_addresses(used_host) as (second, third):
+        prepare(cluster, tmp_path, second)
+        values = {"address": cluster.entry("h1"), "third": third, "lab": used_host.name, "key": str(used_host.key)}
         mistakes = [found for step in STEPS if (found := mistake(cluster, step, values))]
         refused = set(cluster.sh("h1", f"cat {strict_mesos.REFUSED}").splitlines())
-        mistakes += [f"Apache Mesos lacks the route: {route}" for route in refused - PROBED]
-        assert not mistakes, "\n".join(mistakes)
-        assert refused, "the stand-in has answered our own routes"
+
+    mistakes += [f"Apache Mesos lacks the route: {route}" for route in refused - PROBED]
+    assert not mistakes, "\n".join(mistakes)
+    assert refused, "the stand-in has answered our own routes"

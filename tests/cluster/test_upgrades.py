@@ -15,12 +15,15 @@ import pytest
 from mesosctl import __version__
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
-from mesosctl.lab import ImageKind
 from mesosctl.model.state import ClusterState
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import assert_finds_its_own_state, initialize, released
+from tests.cluster.sites import site_of
 from tests.cluster.workload import DATABASE, VOLUMES, WEB, Workload
+from tests.site_table import GATE
 from tests.waiting import eventually
+
+pytestmark = pytest.mark.hosts
 
 LAST_RELEASE = "96eb6c48"
 ROLES = {"h1": "zookeeper master marathon agent", "h2": "zookeeper agent", "h3": "zookeeper"}
@@ -29,9 +32,10 @@ TRUSTED = "cat /etc/zookeeper/conf/truststore.pem"
 
 
 @pytest.fixture(scope="module")
-def cluster(make_lab, tmp_path_factory):
-    inventory = tmp_path_factory.mktemp("upgrades") / "inventory.yaml"
-    return Cluster(make_lab("upgrades", 3, ImageKind.BAKED), inventory)
+def cluster(state_home, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("upgrades")
+    with site_of("upgrades", GATE["upgrades"], 3, folder) as site:
+        yield Cluster(site.lab, folder / "inventory.yaml", site=site)
 
 
 @pytest.fixture(scope="module")
@@ -59,7 +63,7 @@ def installed(cluster):
 
 def interrupt(cluster, *arguments, after):
     """Run a command, and press Ctrl-C once it has printed a text."""
-    command = [sys.executable, "-m", "mesosctl", *arguments, "--yes", "--verbose"]
+    command = cluster.command(sys.executable, "-m", "mesosctl", *arguments, "--yes", "--verbose")
     with subprocess.Popen(command, env=cluster.environment(), stdout=subprocess.PIPE, text=True) as process:
         assert any(after in line for line in process.stdout)
         process.send_signal(signal.SIGINT)
@@ -137,16 +141,8 @@ def test_secure_continues_after_an_interruption(cluster, workload):
     cluster.mesosctl("plan")
 
 
-def test_rotation_replaces_the_authority(cluster, workload):
-    before = cluster.sh("h2", TRUSTED)
-    with workload.unharmed():
-        cluster.mesosctl("secure", "--rotate", "--yes")
-    assert before not in cluster.sh("h2", TRUSTED)
-    cluster.mesosctl("plan")
-    cluster.comes_to_break(set())
-
-
-def test_lost_secrets_are_recovered_from_the_hosts(cluster, workload):
+def test_lost_secrets_are_recovered_from_the_hosts_and_rotated(cluster, workload):
+    """This is the rotation of `secure --rotate`, which the slow tier runs by itself."""
     before = cluster.sh("h3", TRUSTED)
     state = ClusterState(load_inventory(cluster.inventory, require_secrets=False).state_dir)
     with workload.unharmed():
@@ -156,6 +152,7 @@ def test_lost_secrets_are_recovered_from_the_hosts(cluster, workload):
         cluster.mesosctl("recover", "secrets", "--yes")
     assert before not in cluster.sh("h3", TRUSTED)
     cluster.mesosctl("plan")
+    cluster.comes_to_break(set())
 
 
 def test_a_backup_brings_back_a_destroyed_app(cluster, workload, tmp_path, monkeypatch):

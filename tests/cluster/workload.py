@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import json
+import os
 import uuid
 from collections.abc import Iterator
 from contextlib import contextmanager
+from unittest import mock
 
 from kazoo.security import OPEN_ACL_UNSAFE
 
@@ -53,7 +55,10 @@ class Workload:
         """As `surviving`; also the cluster is green again, and a client's ZooKeeper session lasts."""
         with self.surviving(leaving=leaving), self.cluster.client() as client:
             if not client.exists(SESSIONS):
-                with session(load_inventory(self.cluster.inventory, require_secrets=False)) as administrator:
+                with (
+                    mock.patch.dict(os.environ, self.cluster.environment()),
+                    session(load_inventory(self.cluster.inventory, require_secrets=False)) as administrator,
+                ):
                     administrator.create(SESSIONS, acl=OPEN_ACL_UNSAFE)
                 client.sync("/")
             node = client.create(f"{SESSIONS}/{uuid.uuid4()}", ephemeral=True)

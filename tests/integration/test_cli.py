@@ -17,9 +17,8 @@ import pytest
 import yaml
 
 from mesosctl.errors import ExitCode
-from mesosctl.lab import ImageKind, Lab
+from mesosctl.lab import Lab
 from tests import bystanders
-from tests.conftest import LabFactory
 
 DIGESTS = (
     "cd / && find etc root home usr/local var/lib/mesos var/lib/zookeeper var/lib/mesosctl -xdev"
@@ -85,14 +84,10 @@ class Site:
         return state.read_text().split()[1]
 
 
-@pytest.fixture(scope="module")
-def lab(make_lab: LabFactory) -> Lab:
-    return make_lab("cli", 1, ImageKind.BAKED)
-
-
 @pytest.fixture
-def site(lab: Lab, tmp_path: Path) -> Iterator[Site]:
+def site(used_host: Lab, tmp_path: Path) -> Iterator[Site]:
     """The host as the lab made it, and again so afterwards."""
+    lab = used_host
     made = Site(lab, tmp_path)
     made.inventory.write_text(lab.inventory_text())
     kept = made.authorized()
@@ -107,6 +102,9 @@ def test_bootstrap_and_reset_leave_the_host_as_it_was(site: Site) -> None:
     pending = site.report("plan", expect=ExitCode.CHANGES_PENDING)["counts"]["pending"]
     done = site.report("bootstrap", "--yes")
     assert done["counts"]["changed"] == pending
+    results = [result for stage in done["hosts"]["h1"]["stages"] for result in stage["results"]]
+    agent = [result for result in results if result["resource"] == "service mesos-agent"]
+    assert [result["message"] for result in agent] == ["enable"], "start-cluster starts it"
     assert site.report("plan")["counts"]["pending"] == 0
     assert site.sh(DIGESTS) != before
     colleague = Site(site.lab, site.folder / "colleague")

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from mesosctl.lab import ImageKind
-from tests.conftest import LabFactory
+from mesosctl.lab import Lab
 from tests.surface import released
 from tests.surface.documents import documents
 
 
-def test_documents_have_the_recorded_fields(make_lab: LabFactory, tmp_path: Path) -> None:
-    printed = documents(make_lab("documents", 1, ImageKind.BAKED), tmp_path)
-    released.check(printed, released.lines("document"), "python -m tests.surface --documents")
+def test_documents_have_the_recorded_fields(used_host: Lab, tmp_path: Path) -> None:
+    released.check(documents(used_host, tmp_path), released.lines("document"), "python -m tests.surface --documents")

@@ -6,6 +6,8 @@ The calls of the v1 APIs need no filter: `test_protocol_definitions.py` holds ou
 from __future__ import annotations
 
 import json
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from mesosctl.distribution import bundled
@@ -38,10 +40,11 @@ def interface(role: str) -> dict[str, list[str]]:
     }
 
 
-def install(lab: Lab, host: str, scratch: Path) -> None:
-    """Put the programs where `distribution: preinstalled` expects them."""
+@contextmanager
+def installed(lab: Lab, host: str, scratch: Path) -> Iterator[None]:
+    """During the block, the programs are where `distribution: preinstalled` expects them."""
 
-    def sh(script: str, stdin: bytes) -> None:
+    def sh(script: str, stdin: bytes | None = None) -> None:
         lab.exec(host, ["sh", "-ec", script], stdin=stdin).check_returncode()
 
     release = bundled.bundle(_PLATFORM, scratch).path
@@ -51,3 +54,6 @@ def install(lab: Lab, host: str, scratch: Path) -> None:
         sh(f"cat >{FOLDER}/{role}.json", json.dumps(interface(role)).encode())
         launcher = f'#!/bin/sh\nexec {FOLDER}/lib/mesosctl/bin/python3 -I {FOLDER}/program.py {role} "$@"\n'
         sh(f"cd /usr/local/sbin; cat >mesos-{role}; chmod 755 mesos-{role}", launcher.encode())
+
+    yield
+    sh(f"rm -r {FOLDER} /usr/local/sbin/mesos-master /usr/local/sbin/mesos-agent")

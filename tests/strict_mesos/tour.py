@@ -98,6 +98,7 @@ TOUR = """
 0 unlock: --yes
 2 stop-cluster: --dry-run
 2 reset: --dry-run
+0 reset: --data --yes-really {lab}
 """
 """A line for each step: the exit code, the command, its arguments, and after `=>` a text that it must print.
 

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import ipaddress
 import json
 import os
 import re
 import shlex
 import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -16,7 +14,8 @@ from typing import Any
 import yaml
 
 from mesosctl.lab import Lab
-from tests import recorded
+from tests import forked, recorded
+from tests.cluster.labs import further_addresses
 
 TOUR = """
 0 lab up: --name {lab} --hosts 1
@@ -121,6 +120,7 @@ TOUR = """
 1 doctor: -i closed.yaml
 2 stop-cluster: --dry-run
 2 reset: --dry-run
+0 reset: --data --yes-really {lab}
 """
 """A line for each step: the exit code, the command, and its arguments. Some fail, because failures have fields too."""
 STEPS = re.findall(r"^(\d+) ([a-z -]+):(.*)$", TOUR, re.MULTILINE)
@@ -130,30 +130,23 @@ APP = {"id": "/web", "cmd": "sleep 10000", "cpus": 0.1, "mem": 32}
 
 
 def documents(lab: Lab, folder: Path) -> Iterator[str]:
-    """Take the tour on a new lab, with its files in `folder`."""
-    third = _prepare(lab, folder)
+    """Take the tour on a host without a cluster, with its files in `folder`."""
+    with further_addresses(lab) as (second, third):
+        _prepare(lab, folder, second)
+        yield from _tour(lab, folder, third)
+
+
+def _tour(lab: Lab, folder: Path, third: str) -> Iterator[str]:
     environment = os.environ | {"PASSPHRASE": recorded.PASSPHRASE}
     for code, command, rest in STEPS:
         arguments = [*command.split(), "--output", "json", *shlex.split(rest.format(lab=lab.name, third=third))]
-        done = subprocess.run(
-            [sys.executable, "-m", "mesosctl", *arguments],
-            cwd=folder,
-            env=environment,
-            input=rest,  # each `secret set` gets another value
-            capture_output=True,
-            text=True,
-            timeout=600,
-        )
+        done = forked.mesosctl(arguments, folder, environment, stdin=rest)  # each `secret set` gets another value
         assert done.returncode == int(code), f"mesosctl {shlex.join(arguments)}\n{done.stdout}\n{done.stderr}"
         yield from fields(command, json.loads(done.stdout))
 
 
-def _prepare(lab: Lab, folder: Path) -> str:
-    """Write the files that the tour reads. Returns the address of the host that `replace` would add."""
-    # The only host cannot leave, so it gets two more addresses and stands in for the other hosts of dry runs.
-    second, third = (str(ipaddress.ip_address(lab.hosts[0].address) + step) for step in (1, 2))
-    for address in (second, third):
-        lab.exec("h1", ["ip", "address", "add", f"{address}/32", "dev", "eth0"]).check_returncode()
+def _prepare(lab: Lab, folder: Path, second: str) -> None:
+    """Write the files that the tour reads."""
     inventory = yaml.safe_load(lab.inventory_text()) | {"proxy": {"http": "http://127.0.0.1:9"}}
     inventory["marathon"] = {"secrets": True}
     h2 = {"address": second, "roles": ["agent"]}
@@ -174,7 +167,6 @@ def _prepare(lab: Lab, folder: Path) -> str:
         (folder / f"{name}.yaml").write_text(yaml.safe_dump(content))
     (folder / "bundle.tar").write_bytes(recorded.content("af0853b", "bundle-2.tar.gz"))
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", folder / "colleague"], check=True)
-    return third
 
 
 def fields(command: str, value: Any, path: str = "") -> Iterator[str]:
