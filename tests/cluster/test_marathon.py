@@ -155,6 +155,19 @@ def test_manual_start_as_in_the_guide(cluster: Cluster, nginx: Api) -> None:
     cluster.green_status()
 
 
+def test_a_host_that_reboots_stops_its_container_first(cluster: Cluster, nginx: Api) -> None:
+    def events() -> set[str]:
+        return {event["kind"] for event in cluster.report("app", "history", "nginx")["events"]}
+
+    before = eventually(lambda: nginx.running("nginx"))
+    cluster.lab.exec("h5", ["systemctl", "--no-block", "reboot"])
+
+    eventually(lambda: len(nginx.running("nginx").keys() - before.keys()) == 1)
+    assert "shutdown" in events()
+    assert "crashed" not in events()
+    cluster.green_status()
+
+
 @pytest.mark.slow
 def test_an_image_from_a_registry_of_our_own(cluster: Cluster, nginx: Api) -> None:
     own = re.search(r'^Acquire::http::Proxy "(.+)"', package_source().settings, re.MULTILINE)
