@@ -158,6 +158,19 @@ def test_beside_containers_a_command_has_only_its_own_cpus(
     assert (made.read("c", "cpu.weight"), made.read("c", "cpu.max")) == (weight, f"{quota} 100000")
 
 
+def test_an_agent_that_stops_leaves_executors_enough_cpu_to_reconnect(tmp_path: Path) -> None:
+    made, tiny = sliced(tmp_path, 2, "cpu"), Holding(0.11, 0, 0, cpus_limit=0.11, executor_cpus=0.1)
+    made.create("c")
+    isolator = CpuIsolator(made, enable_cfs=False)
+    isolator.update("c", tiny)
+    assert made.read("c", "cpu.max") == "1000 100000"
+
+    isolator.hand_over()
+    assert made.read("c", "cpu.max") == "11000 100000"
+    isolator.update("c", tiny)
+    assert made.read("c", "cpu.max") == "1000 100000"
+
+
 @pytest.mark.parametrize(
     ("version", "file", "unlimited", "factor"),
     [(1, "memory.memsw.limit_in_bytes", str(2**63 - 4096), 2), (2, "memory.swap.max", "max", 1)],

@@ -156,6 +156,9 @@ class Isolator:
     def adopt(self, executor: ExecutorRecord, held: Holding) -> None:
         """Take over a container that the previous agent prepared."""
 
+    def hand_over(self) -> None:
+        """Prepare the containers for the next agent, which may be of an earlier release."""
+
     def orphans(self, container_ids: set[str]) -> set[str]:
         """Return the containers that the previous agent prepared, except these. Raises OSError."""
         return set()

@@ -100,11 +100,18 @@ class CpuIsolator(CgroupIsolator):
         return prepared | {"runs_first": is_built_in and self._main.is_in_slice(executor.container_id)}
 
     def adopt(self, executor: ExecutorRecord, held: Holding) -> None:
-        """An executor has only seconds to reconnect, so until the next `update` its own cpus count too."""
         super().adopt(executor, held)
-        if self._main.is_in_slice(executor.container_id):
+        self._help_to_reconnect(executor.container_id)
+
+    def hand_over(self) -> None:
+        for container_id in list(self._held):
+            self._help_to_reconnect(container_id)
+
+    def _help_to_reconnect(self, container_id: str) -> None:
+        """An executor has only seconds for that, so until the next `update` its own cpus count too."""
+        if self._main.is_in_slice(container_id):
             with suppress(OSError):
-                self.update(executor.container_id, replace(held, executor_cpus=0.0))
+                self.update(container_id, replace(self._held[container_id], executor_cpus=0.0))
 
     def limit(self, container_id: str, held: Holding, *, first: bool) -> None:
         if self._main.is_in_slice(container_id):

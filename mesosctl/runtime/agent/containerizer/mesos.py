@@ -153,7 +153,8 @@ class MesosContainerizer:
                 self.update(executor)
 
     async def close(self) -> None:
-        pass
+        for isolator in self._isolators:
+            isolator.hand_over()
 
     def _enter(self, container_id: str) -> None:
         self._containers.add(container_id)
