@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from mesosctl import tasks
-from mesosctl.ansible import agent_logins
+from mesosctl.ansible import agent_logins, new_cluster
 from mesosctl.distribution import tarball
 from mesosctl.engine import audit, lock, rolling, upload
 from mesosctl.engine.claim_conflicts import with_occupants
@@ -18,7 +18,7 @@ from mesosctl.engine.gather import gather
 from mesosctl.engine.host_program import Execute, HostProgram
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts import Facts
-from mesosctl.inventory import naming
+from mesosctl.inventory import edition_choice, naming
 from mesosctl.model import Cluster, Host, Role, learned, origins
 from mesosctl.model.report import Result, Status
 from mesosctl.model.state import ClusterState
@@ -175,7 +175,7 @@ class HostComponents:
     def _complete(self, facts: Facts) -> None:
         """A role sees only one host, so what the others have told comes from the control machine's copy."""
         cluster = learned.applied(self._cluster, learned.read(ClusterState(self._cluster.state_dir)))
-        self._cluster = completion.completed(cluster, {self._host.name: facts})
+        self._cluster = new_cluster.with_edition(completion.completed(cluster, {self._host.name: facts}), facts)
 
     def _check(self, names: Sequence[str], facts: Facts, *, write: bool) -> Facts:
         """Raise RefusedError as the runner would. Returns the facts with the extras that the checks needed.
@@ -218,7 +218,11 @@ class HostComponents:
                 self._notes += [] if state.secrets.exists() else [about_secrets(self._cluster)]
                 self._complete(facts)
                 vault.keep(self._cluster)
+            if write:
+                new_cluster.note(self._cluster, self._host, facts)
             self._complete(facts)  # with what other processes have learned meanwhile
+            if write and (note := edition_choice.write(self._cluster, {self._host.name: facts})):
+                self._notes.append(note)
             self._notes += origins.notes(self._cluster.origins.left_out)
             if not facts.enabled and (exposure := open_cluster.warning(self._cluster, is_new=True)):
                 self._notes.append(exposure)

@@ -202,6 +202,7 @@ class FactsReader(PrintedValues):
             uploads=frozenset(self.all("upload")),
             releases=frozenset(self.pairs("release")),
             upgrading=bool(self.first("upgrading")),
+            can_roll_back=bool(self.first("can_roll_back")),
             enabled=frozenset(self.all("enabled")),
             started=frozenset(self.all("started")),
             running=frozenset(self.all("running")),

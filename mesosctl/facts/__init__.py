@@ -145,6 +145,8 @@ class Facts:
     """Path and SHA-256 of the archives that are unpacked already."""
     upgrading: bool = False
     """An upgrade has begun, and has not reached all hosts yet."""
+    can_roll_back: bool = False
+    """It keeps the version from before an upgrade."""
     enabled: frozenset[str] = frozenset()
     """The services that mesosctl has enabled, whatever the host's roles are now."""
     started: frozenset[str] = frozenset()

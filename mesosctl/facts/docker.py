@@ -43,6 +43,8 @@ class DockerFacts:
     """Version of the running daemon, "" if it does not respond."""
     live_restore: bool | None = None
     """Containers survive a restart of the daemon; None if it does not answer."""
+    has_own_live_restore: bool = False
+    """mesosctl has written that setting into daemon.json, to stay."""
     swarm: bool = False
     """The daemon is a member of a swarm, which excludes live-restore."""
     config: str = "/etc/docker/daemon.json"
@@ -98,6 +100,7 @@ def read(answer: PrintedValues) -> DockerFacts:
         restarting=bool(answer.first("docker_restarting")),
         version=version,
         live_restore={"true": True, "false": False}.get(live_restore),
+        has_own_live_restore=bool(answer.first("docker_own_live_restore")),
         swarm=swarm not in ("", "inactive"),
         config=answer.first("docker_config") or known.config,
         settings=base64.b64decode(settings[0]).decode(errors="surrogateescape") if settings else None,

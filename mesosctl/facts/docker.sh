@@ -102,6 +102,7 @@ docker_engine() {
 }
 _pid=
 docker_engine
+[ ! -f "$S/docker-live-restore" ] || note docker_own_live_restore 1
 if [ -n "$docker_mirrors" ] || [ -f "$S/docker-mirrors" ]; then
 	[ ! -f "$_config" ] || note docker_settings "$(base64 -w 0 <"$_config")"
 	[ ! -f "$S/docker-mirrors" ] || tell docker_own_mirrors "$(cat "$S/docker-mirrors")"

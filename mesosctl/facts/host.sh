@@ -125,6 +125,7 @@ fi
 for _file in "$S"/upload/*; do
 	if [ -f "$_file" ]; then note upload "${_file##*/}"; fi
 done
+if [ -f "$S/former/paths" ]; then note can_roll_back 1; fi
 if [ -f "$S/former/paths" ] && [ ! -f "$S/former/complete" ]; then note upgrading 1; fi
 for _file in /opt/*/.mesosctl-archive /opt/*/*/.mesosctl-archive; do
 	# A power cut has emptied a release whose fingerprint is empty: see is_emptied in resources/prelude.sh.

@@ -23,6 +23,8 @@ class ClusterRecord:
     """Every address that the host itself has had in this cluster."""
     zookeeper: ZooKeeperIds = ZooKeeperIds()
     """Only servers record them."""
+    edition: int = 1
+    """As in the cluster's record, which an Ansible role on an agent cannot see, and an earlier release may rewrite."""
 
 
 @frozen(kw_only=True)
@@ -39,12 +41,14 @@ class IdentityFacts:
 
 def read(answer: PrintedValues) -> IdentityFacts:
     """The facts in a host's answer."""
+    edition = answer.first("cluster_edition")
     record = ClusterRecord(
         id=answer.first("cluster_id"),
         name=answer.first("cluster_name"),
         servers=tuple(answer.first("cluster_servers").split()),
         addresses=tuple(answer.first("cluster_addresses").split()),
         zookeeper=_zookeeper_ids(answer),
+        edition=int(edition) if edition.isdecimal() else 1,
     )
     return IdentityFacts(
         record=record if record.name else None,

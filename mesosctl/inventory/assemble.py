@@ -51,13 +51,17 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Clus
         values["mesos"] = replace(values.get("mesos", Mesos()), prefix=Clusterd.PREFIX)
     if "no_proxy" in values:
         values["proxy"] = _with_exceptions(values.get("proxy", Proxy()), values.pop("no_proxy"), reader)
-    if has_lists:
-        values.setdefault("defaults", editions.FIRST)
+    omits_edition = has_lists and "defaults" not in values
+    if omits_edition:
+        values["defaults"] = _cached_edition(ClusterState(folder))
     own = [values.pop(role, None) or section.model() for role, section in OWN.items()]
     cluster = Cluster(
         name=name,
         origins=Origins(
-            has_lists=has_lists, is_unnamed=not reader.given(("name",)), omits_selinux="selinux" not in values
+            has_lists=has_lists,
+            is_unnamed=not reader.given(("name",)),
+            omits_selinux="selinux" not in values,
+            omits_edition=omits_edition,
         ),
         own={type(settings): settings for settings in own},
         hosts=hosts,
@@ -67,8 +71,19 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Clus
         mesos=_mesos(values.pop("mesos", Mesos()), name, hosts, reader),
         **values,
     )
-    cluster = _with_names(editions.without_unsupported_ingress(editions.with_defaults(cluster, reader)))
-    return _secured(cluster, reader) if cluster.secure else cluster
+    cluster = _with_names(editions.without_unsupported_ingress(editions.with_first_edition(cluster, reader)))
+    cluster = _secured(cluster, reader) if cluster.secure else cluster
+    return editions.in_edition(cluster, cluster.defaults) if cluster.defaults else cluster
+
+
+def _cached_edition(state: ClusterState) -> int:
+    """The edition that this machine last saw on the servers. A run asks them again."""
+    if not state.record.exists():
+        return editions.FIRST
+    from mesosctl.model.record import read_cached
+
+    record = read_cached(state)
+    return min(record.edition, editions.LATEST) if record else editions.FIRST
 
 
 def _declared_hosts(values: dict[str, Any], reader: SettingsReader) -> Mapping[str, dict[str, Any]]:

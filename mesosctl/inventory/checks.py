@@ -87,6 +87,7 @@ def check(cluster: Cluster, reader: SettingsReader) -> None:
         _task_variables(cluster, section, flags, reader)
     _volume_retention(cluster, reader)
     _task_limits(cluster, reader)
+    _switches_of_the_bundled_runtime(cluster, reader)
     _marathon_principal(cluster, reader)
     _authentication(cluster, reader)
     _group_users(cluster, reader)
@@ -481,6 +482,16 @@ def _task_limits(cluster: Cluster, reader: SettingsReader) -> None:
         expected = "the flags isolation and container_logger in mesos.agent.flags instead"
         involved = (("distribution",),)
         reader.complain(("tasks",), message, expected=expected, involved=involved, severity=Severity.WARNING)
+
+
+def _switches_of_the_bundled_runtime(cluster: Cluster, reader: SettingsReader) -> None:
+    involved = (("distribution",),)
+    if cluster.mesos.quick_detection and not cluster.can(Capability.QUICK_DETECTION):
+        message = "`mesos.quick_detection` has no effect: only the bundled master has it"
+        reader.complain(("mesos", "quick_detection"), message, involved=involved, severity=Severity.WARNING)
+    if cluster.docker.live_restore and not cluster.can(Capability.DOCKER_RESTART):
+        message = "`docker.live_restore` has no effect: only the bundled agent's tasks survive a restart of Docker"
+        reader.complain(("docker", "live_restore"), message, involved=involved, severity=Severity.WARNING)
 
 
 def _marathon_principal(cluster: Cluster, reader: SettingsReader) -> None:

@@ -194,6 +194,19 @@ def with_name(path: Path, data: bytes, name: str) -> bytes:
         return document.with_key(("name",), name, written).data
 
 
+def with_edition(path: Path, data: bytes, number: int) -> bytes:
+    """The inventory with this edition of the defaults below its name, unless it already has one."""
+    with _or_by_hand(path, f"write `defaults: {number}` into it"):
+        document = Document(data)
+        if document.value(("defaults",)):
+            return data
+        if document.node(("defaults",)):
+            return document.with_value(("defaults",), str(number)).data
+        names = (document.line_numbers((key,)).start + 1 for key in _NAME_KEYS if document.node((key,)))
+        written = f"{number}  # the edition of the defaults that this cluster has"
+        return document.with_key(("defaults",), str(number), written, line=next(names, 0)).data
+
+
 def with_proxy(path: Path, url: ProxyUrl) -> bytes:
     """The inventory in which every proxy is at this address. The login and all other settings stay."""
     with _or_by_hand(path, f"write {url} below `proxy`, then run: mesosctl proxy set"):

@@ -3,11 +3,15 @@
 A released edition never changes, so that a newer mesosctl does not change a running cluster. Better defaults go into
 the next edition. A key that the inventory sets always wins, and a default that the cluster cannot have is left out
 with a note.
+
+Only the hosts can tell which edition an inventory with lists has if it names none (`edition_choice`). So the first
+edition is applied while the file is read, and `in_edition` adds or removes the later ones. These must therefore set
+nothing from which reading derives other settings, as it does from `secure`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from ipaddress import IPv4Network, ip_address
@@ -114,32 +118,67 @@ EDITIONS: Mapping[int, tuple[Default, ...]] = {
         Default("marathon.flags.mesos_authentication_principal", "marathon", (_USUAL_PRINCIPAL,)),
         Default("marathon.flags.enable_features", "task_killing,maintenance_mode", (_KNOWN_MARATHON,)),
     ),
+    2: (
+        Default("mesos.quick_detection", True, (_needs(Capability.QUICK_DETECTION),)),
+        Default("tasks.enforce_cpus", True, (_needs(Capability.TASK_LIMITS),)),
+        Default("tasks.limit_swap", True, (_needs(Capability.TASK_LIMITS),)),
+        Default("docker.live_restore", True, (_needs(Capability.DOCKER_RESTART),)),
+        # The operator's own Marathon does not get it. Only its host can tell, so `tasks.marathon` sees to that.
+        Default("marathon.flags.enable_features", "task_killing,maintenance_mode"),
+    ),
 }
+"""What each edition adds to the one before it."""
 FIRST, LATEST = min(EDITIONS), max(EDITIONS)
 _OWN_SECTIONS = {"ingress": Ingress}
 """The sections with defaults whose values are in `Cluster.own`."""
 
 
-def with_defaults(cluster: Cluster, reader: SettingsReader) -> Cluster:
-    """The cluster with the defaults of its edition wherever the inventory is silent."""
+def with_first_edition(cluster: Cluster, reader: SettingsReader) -> Cluster:
+    """The cluster with the first edition's defaults wherever the inventory is silent, if it has any edition."""
+    keys = (default.key for edition in EDITIONS.values() for default in edition if reader.mentions(default.path))
+    cluster = replace(cluster, origins=replace(cluster.origins, overridden=frozenset(keys)))
+
+    with_them = _with_defaults(cluster, EDITIONS[FIRST])
     if cluster.defaults:
-        return _with_edition(cluster, cluster.defaults, reader)
-    missing = _with_edition(cluster, LATEST, reader).origins.edition
-    return replace(cluster, origins=replace(cluster.origins, missing_defaults=missing))
+        return with_them
+    return replace(cluster, origins=replace(cluster.origins, missing_defaults=with_them.origins.edition))
 
 
-def _with_edition(cluster: Cluster, number: int, reader: SettingsReader) -> Cluster:
-    applied, left_out = [], []
-    for default in EDITIONS[number]:
-        if reader.mentions(default.path) or (default.role and not cluster.with_role(default.role)):
+def in_edition(cluster: Cluster, number: int) -> Cluster:
+    """A cluster that has at least the first edition, as it is in this one."""
+    later = [default for edition, defaults in EDITIONS.items() if edition > FIRST for default in defaults]
+    keys = {default.key for default in later}
+    wanted = [
+        default
+        for edition, defaults in EDITIONS.items()
+        for default in defaults
+        if edition <= number and default.key in keys
+    ]
+    return replace(_with_defaults(_without_defaults(cluster, later), wanted), defaults=number)
+
+
+def _with_defaults(cluster: Cluster, defaults: Iterable[Default]) -> Cluster:
+    applied, left_out = set(cluster.origins.edition), list(cluster.origins.left_out)
+    for default in defaults:
+        if default.key in cluster.origins.overridden or (default.role and not cluster.with_role(default.role)):
             continue
+        left_out = [earlier for earlier in left_out if earlier.key != default.key]
         unmet = next((need for need in default.needs if not need.is_met(cluster)), None)
         if unmet:
             left_out.append(LeftOut(key=default.key, reason=unmet.reason))
         else:
             cluster = _with_setting(cluster, default.path, default.value)
-            applied.append(default.key)
+            applied.add(default.key)
     return replace(cluster, origins=replace(cluster.origins, edition=frozenset(applied), left_out=tuple(left_out)))
+
+
+def _without_defaults(cluster: Cluster, defaults: Sequence[Default]) -> Cluster:
+    keys, origins = {default.key for default in defaults}, cluster.origins
+    for default in defaults:
+        if default.key in origins.edition:
+            cluster = _with_setting(cluster, default.path, None)
+    left_out = tuple(default for default in origins.left_out if default.key not in keys)
+    return replace(cluster, origins=replace(origins, edition=origins.edition - keys, left_out=left_out))
 
 
 def without_unsupported_ingress(cluster: Cluster) -> Cluster:
@@ -161,8 +200,10 @@ def _with_setting(cluster: Cluster, path: KeyPath, value: Any) -> Cluster:
 
 
 def _replaced(settings: Any, path: KeyPath, value: Any) -> Any:
-    """A section of the model, or a mapping of flags, with another value at a path."""
+    """A section of the model, or a mapping of flags, with another value at a path. None removes a flag."""
     name, rest = path[0], path[1:]
+    if isinstance(settings, Mapping) and value is None:
+        return MappingProxyType({flag: text for flag, text in settings.items() if flag != name})
     if isinstance(settings, Mapping):
         return MappingProxyType({**settings, name: value})
     return replace(settings, **{name: _replaced(getattr(settings, name), rest, value) if rest else value})

@@ -216,6 +216,12 @@ DOCKER = Section(
         "For a registry or mirror with a private certificate authority, the file with that authority.",
         example="{registry.example.com: registry-ca.pem}",
     ),
+    Key(
+        "live_restore",
+        BOOLEAN,
+        "Leave Docker's `live-restore` on, so that containers survive its restarts. Needs the bundled runtime.",
+        example="true",
+    ),
 )
 
 JAVA = Section(
@@ -406,6 +412,12 @@ MESOS = Section(
         "Masters that must agree: more than half of them. auto: the smallest such number.",
         default="auto",
     ),
+    Key(
+        "quick_detection",
+        BOOLEAN,
+        "Replace the tasks of a lost host within seconds. Timers in `master.flags` win. Needs the bundled runtime.",
+        example="true",
+    ),
     Key("master", MASTER, MASTER.doc, common=True),
     Key("agent", AGENT, AGENT.doc, synonyms=("slave",), common=True),
     Key("authentication", AUTHENTICATION, AUTHENTICATION.doc),
@@ -502,7 +514,7 @@ INVENTORY = Section(
     Key(
         "defaults",
         Integer(editions.FIRST, editions.LATEST, "an edition"),
-        "Edition of the defaults for production. Default: 1 with lists of hosts, none with `hosts`.",
+        "Edition of the defaults. Default with lists: the cluster's, or the latest if it is new. With `hosts`: none.",
         example=str(editions.LATEST),
     ),
     *spec_lists.KEYS,

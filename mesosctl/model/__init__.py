@@ -316,6 +316,8 @@ class DockerSettings:
     """Addresses of registries that are asked for the images of Docker Hub first."""
     authorities: Mapping[str, str] = field(default_factory=_nothing, hash=False)
     """The certificates that verify a registry, as PEM. Its key is as in `logins`."""
+    live_restore: bool | None = None
+    """Containers survive any restart of the engine."""
 
 
 @frozen(kw_only=True)
@@ -488,6 +490,8 @@ class Mesos:
     zk_path: str = "/mesos"
     quorum: int = 1
     """Masters that must agree; the loader fills in the majority of the masters."""
+    quick_detection: bool | None = None
+    """The bundled masters notice a lost host sooner than Apache's timers do."""
     master: MesosMaster = MesosMaster()
     agent: MesosAgent = MesosAgent()
     authentication: Authentication | None = None

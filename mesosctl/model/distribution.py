@@ -148,6 +148,8 @@ class Capability(Enum):
     """Docker tasks outlive a restart of the engine."""
     HOST_SHUTDOWN = auto()
     """Agents stop their tasks gracefully when their host shuts down."""
+    QUICK_DETECTION = auto()
+    """Masters tell a silent host from an agent that restarts, and so need not wait as long."""
     DOCKER_ON_CGROUP_V2 = auto()
     CONTAINER_PROXY = auto()
     TASK_LIMITS = auto()

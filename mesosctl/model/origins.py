@@ -57,10 +57,14 @@ class Origins:
     """The inventory has no name yet. The first command that changes the cluster writes `Cluster.name` into it."""
     omits_selinux: bool = False
     """The inventory sets no SELinux mode. The default is then an upper limit, which turns SELinux on nowhere."""
+    omits_edition: bool = False
+    """The inventory has lists and names no edition of the defaults. The cluster then has the one that it records."""
+    overridden: frozenset[str] = frozenset()
+    """The keys of any edition that the inventory sets itself."""
     edition: frozenset[str] = frozenset()
     """The keys, as paths with dots, whose values come from the edition of the defaults."""
     missing_defaults: frozenset[str] = frozenset()
-    """For an inventory without an edition, the keys that the latest one would set."""
+    """For an inventory without an edition, the keys that the first one would set."""
     left_out: tuple[LeftOut, ...] = ()
     learned: Learned = Learned()
 

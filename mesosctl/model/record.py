@@ -87,6 +87,8 @@ class Record:
     changes: tuple[RecordedChange, ...] = ()
     """Since the first revision, the oldest first."""
     learned: Learned = Learned()
+    edition: int = 1
+    """The edition of the defaults, for inventories that name none. A cluster without any also has 1 here."""
     issued: tuple[Issued, ...] = ()
     revoked: tuple[Revocation, ...] = ()
     revoked_keys: tuple[str, ...] = ()

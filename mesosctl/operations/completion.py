@@ -6,6 +6,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 
 from mesosctl.facts import Facts
+from mesosctl.inventory import edition_choice
 from mesosctl.model import Cluster, Role
 from mesosctl.operations.parts import key_files, secret_key_file
 from mesosctl.security import users, vault
@@ -22,7 +23,7 @@ _CONFIGURED = frozenset({"zookeeper", "mesos", "marathon"})
 
 def completed(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     """Return the cluster with what its hosts know about it. Plans and checks see only this one. Changes nothing."""
-    return settled(recalled(cluster, facts), facts)
+    return edition_choice.chosen(settled(recalled(cluster, facts), facts), facts)
 
 
 def for_run(survey: SurveyedRun, components: Collection[str], *, store: bool, makes_ssh_keys: bool = True) -> Cluster:

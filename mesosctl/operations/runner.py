@@ -12,7 +12,7 @@ from mesosctl.engine import audit
 from mesosctl.engine.lock import ClusterLock
 from mesosctl.engine.run import Run
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.inventory import naming
+from mesosctl.inventory import edition_choice, naming
 from mesosctl.model import Host, origins
 from mesosctl.model.report import HostReport, Report, new_run_id
 from mesosctl.operations import hooks, membership, proxy_gate
@@ -76,7 +76,8 @@ def _survey(operation: Operation[P, R], context: Context) -> None:
     """Lock the operation's hosts, and gather their facts and those of the cluster's servers."""
     cluster = context.cluster
     makes_secrets = cluster.vault and not authority.has_secrets(cluster)  # then no host at all may have any
-    witnesses = [host for host in cluster.hosts if makes_secrets or host.is_server]
+    may_be_new = makes_secrets or edition_choice.is_open(cluster)
+    witnesses = [host for host in cluster.hosts if may_be_new or host.is_server]
     context.gather(operation.hosts(context), [host for host in witnesses if host.name not in operation.lost()])
 
 
@@ -211,7 +212,8 @@ def _remember(context: Context) -> None:
     cluster = context.ledger.declared or context.cluster
     try:
         cache.remember(cluster)
-        if note := naming.claim(cluster, is_new=context.cluster.origins.is_unnamed):
+        named = naming.claim(cluster, is_new=context.cluster.origins.is_unnamed)
+        for note in filter(None, (named, edition_choice.write(cluster, context.facts))):
             context.events.warn(f"note: {note}")
     except MesosctlError as error:  # it must not hide the operation's own result
         context.events.warn(f"warning: {error}")

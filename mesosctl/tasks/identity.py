@@ -44,6 +44,8 @@ def _lines(record: ClusterRecord) -> Iterator[str]:
         yield f"zookeeper_ids {' '.join(f'{number}={address}' for number, address in record.zookeeper.servers)}"
     if record.zookeeper.retired:
         yield f"retired_ids {' '.join(map(str, record.zookeeper.retired))}"
+    if record.edition > 1:
+        yield f"edition {record.edition}"
 
 
 def removed() -> Resource:
@@ -59,7 +61,12 @@ def record_of(cluster: Cluster, host: Host, facts: Facts) -> ClusterRecord:
     own_id = facts.identity.record.id if facts.identity.record else ""
     cluster_id = cluster.record.id if cluster.record and cluster.record.revision else own_id
     return ClusterRecord(
-        id=cluster_id, name=cluster.name, servers=_addresses_of_servers(cluster), addresses=addresses, zookeeper=ids
+        id=cluster_id,
+        name=cluster.name,
+        servers=_addresses_of_servers(cluster),
+        addresses=addresses,
+        zookeeper=ids,
+        edition=cluster.defaults or 1,
     )
 
 

@@ -158,9 +158,9 @@ class Machine:
 
 
 class Team:
-    """Anna has set up the cluster. Ben and the CI job have only a clone of the inventory."""
+    """Anna has set up the cluster, or is about to. Ben and the CI job have only a clone of the inventory."""
 
-    def __init__(self, folder: Path, monkeypatch):
+    def __init__(self, folder: Path, monkeypatch, *, is_set_up=True):
         self.hosts = RememberingHosts(monkeypatch)
         master = Mock(**{"find.return_value": None, "agents.return_value": [], "tasks.return_value": []})
         monkeypatch.setattr(ClusterApis, "master", lambda apis: master)
@@ -175,7 +175,8 @@ class Team:
         self.machines = (self.anna, self.ben, self.ci)
         monkeypatch.setattr("mesosctl.transport.host_key_scan.verifiable", lambda cluster, hosts: hosts)
         self.anna.run("hosts trust -y")
-        self.anna.run("bootstrap -y")
+        if is_set_up:
+            self.anna.run("bootstrap -y")
 
     def check_out(self, text):
         for machine in self.machines:

@@ -37,7 +37,7 @@ class _LabGroup(click.Group):
 
 WITHOUT_PASSWORDS = (
     "note: this inventory has no passwords, so every account of this machine will be able to run commands as root on "
-    "the hosts. For passwords and TLS, add `defaults: 1` before the first bootstrap."
+    "the hosts. For passwords and TLS, add `defaults: 2` before the first bootstrap."
 )
 
 

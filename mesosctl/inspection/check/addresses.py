@@ -34,5 +34,6 @@ def docker_network(view: HostView) -> Problem:
     return view.error(
         "docker-network",
         f"Docker's network {clashes}, which the host cannot reach while Docker runs",
-        f"{OTHER_NETWORK}, and restart Docker; or remove that network if it is not the default bridge",
+        f"{OTHER_NETWORK}, drain the host, stop its other containers, and restart Docker; or remove that network if it "
+        "is not the default bridge",
     )

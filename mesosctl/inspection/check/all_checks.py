@@ -25,6 +25,7 @@ from mesosctl.inspection.check import (
     zookeeper_tls,
 )
 from mesosctl.inspection.check import host as host_checks
+from mesosctl.inventory import edition_choice
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.model.report import HostFailure
@@ -50,13 +51,13 @@ def findings(
     neither were not asked. `unchecked` are the facts of hosts that are not checked, but share data with those that are.
     """
     all_facts = {**unchecked, **facts}
-    cluster = settled(cluster, all_facts)
+    cluster = edition_choice.chosen(settled(cluster, all_facts), all_facts)
     results = list(_of_hosts(cluster, facts, failures, _host_findings))
     results.append(_authentication(cluster))
     results += _own_clock(facts)
     results += _volume_trash(cluster)
     results += proxy.notes(cluster)
-    results += defaults.findings(cluster)
+    results += defaults.findings(cluster, all_facts)
     results += defaults.ignored_secrets(cluster, all_facts)
     results += zookeeper_tls.findings(cluster, all_facts)
     results += security.findings(cluster, all_facts)

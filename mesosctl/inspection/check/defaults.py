@@ -1,24 +1,26 @@
-"""Suggests the edition of the defaults to an inventory without one, and says which defaults are left out."""
+"""Suggests the latest edition of the defaults to a cluster that lacks it, and says which defaults are left out."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
-from mesosctl.inventory.editions import LATEST
+from mesosctl.inventory.editions import LATEST, in_edition
 from mesosctl.model import Cluster, Role, origins
 from mesosctl.problems import Problem, Severity
 from mesosctl.tasks.mesos.python import has_own_marathon
 
+_EXPLAINED = "docs/inventory.md#defaults says what that changes"
 
-def findings(cluster: Cluster) -> Iterator[Problem]:
+
+def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     if cluster.defaults:
-        notes = origins.notes(cluster.origins.left_out)
-        yield _passed("; ".join((f"the inventory has edition {cluster.defaults} of the defaults", *notes)))
+        yield _of_edition(cluster, facts)
         return
     if not cluster.with_role(Role.AGENT):
         return
     missing = sorted(cluster.origins.missing_defaults - {"secure"})  # the check `authentication` is about that
+    missing += [key for key in _gained(cluster) if key not in missing]
     if not missing:
         yield _passed("the inventory has the settings for production")
         return
@@ -29,10 +31,37 @@ def findings(cluster: Cluster) -> Iterator[Problem]:
         "defaults",
         (),
         f"the inventory has no edition of the defaults, and does not set {', '.join(missing)}",
-        f"{first}add `defaults: {LATEST}` and run mesosctl bootstrap. "
-        f"docs/inventory.md#defaults says what that changes{more}",
+        f"{_finalizing(facts)}{first}add `defaults: {LATEST}` and run mesosctl bootstrap. {_EXPLAINED}{more}",
         severity=Severity.WARNING,
     )
+
+
+def _of_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem:
+    owner = "cluster" if cluster.origins.omits_edition else "inventory"
+    present = f"the {owner} has edition {cluster.defaults} of the defaults"
+    notes = origins.notes(cluster.origins.left_out)
+    gained = _gained(cluster)
+    if not gained:
+        return _passed("; ".join((present, *notes)))
+
+    return Problem(
+        "defaults",
+        (),
+        "; ".join((present, f"edition {LATEST} also sets {', '.join(gained)}", *notes)),
+        f"{_finalizing(facts)}set `defaults: {LATEST}` and run mesosctl bootstrap, which restarts no task. "
+        f"{_EXPLAINED}",
+        severity=Severity.WARNING,
+    )
+
+
+def _gained(cluster: Cluster) -> list[str]:
+    """The keys that the editions after the first would add to what the cluster has."""
+    return sorted(in_edition(cluster, LATEST).origins.edition - cluster.origins.edition)
+
+
+def _finalizing(facts: Mapping[str, Facts]) -> str:
+    can_roll_back = any(of_host.can_roll_back for of_host in facts.values())
+    return "after mesosctl upgrade --finalize, " if can_roll_back else ""
 
 
 def ignored_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:

@@ -142,7 +142,7 @@ def _of_environment(kind: str, path: str, variable: str, instead: str) -> ProxyO
 def _override(tool: str, path: str, value: str, ours: str) -> ProxyOverride:
     fix = "remove the proxy settings from that file"
     if tool == "docker":
-        fix += ", and restart Docker"
+        fix += ", then drain the host and restart Docker, which can end its containers"
     elif tool == "maven":
         fix = "`mesosctl proxy set` puts the inventory's proxy first again"
     message = f"{path} overrides the inventory's proxy for {READERS.get(tool, tool)}: it sets {_instead(value, ours)}"

@@ -25,7 +25,7 @@ from mesosctl.support.text import host_list
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.firewall import open_cluster
 from mesosctl.tasks.network.hosts_file import has_line
-from mesosctl.tasks.safety_checks import authority, state_folder
+from mesosctl.tasks.safety_checks import authority, edition, state_folder
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -84,6 +84,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
         tried = with_dry_run(plan)
         assert tried.report
         if tried.pending and (new_version := implicit.planned(context, tried.report, use_canary=self.use_canary)):
+            refuse(edition.with_upgrade(context.cluster, context.facts), context.accepted)
             return replace(tried, upgrade=new_version)
         # A dry run that nobody asked for is not shown, and does not stand in for the run.
         return tried if context.preview or tried.report.interrupted else plan

@@ -34,6 +34,7 @@ from mesosctl.tasks.mesos.python import runs_mesos
 from mesosctl.tasks.mesos.releases import FORMER_LINK, outdated
 from mesosctl.tasks.monitoring.configuration import FOLDER as PROMETHEUS_FOLDER
 from mesosctl.tasks.monitoring.configuration import SERVICE as PROMETHEUS
+from mesosctl.tasks.record import edition
 from mesosctl.tasks.ssh import client as ssh_client
 from mesosctl.tasks.status import HostStatus, RoleState
 from mesosctl.tasks.zookeeper import members, place
@@ -200,6 +201,8 @@ def not_working(before: HostStatus, after: HostStatus) -> list[str]:
 def beyond_versions(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
     """The changes of the inventory that a rollback could not undo."""
     reasons = [f"{change.host} {'joins' if change.joins else 'leaves'}" for change in members.changes(cluster, facts)]
+    if edition.is_raised(cluster, facts):
+        reasons.append(f"the defaults change to edition {cluster.defaults}")
     for name, host_facts in facts.items():
         host = cluster.host(name)
         move = place.move(cluster, host, host_facts)

@@ -39,6 +39,18 @@ IDS = (
     ),
     declare(
         IdKind.REFUSAL,
+        "edition-older",
+        meaning="The inventory has an earlier edition of the defaults than the cluster, as in an old checkout.",
+        advice="Update the inventory. To return to that edition on purpose: `--accept edition-older`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "edition-rollback",
+        meaning="The edition of the defaults would change during an upgrade, or while one can still be rolled back.",
+        advice="Upgrade with the present edition, run `mesosctl upgrade --finalize`, and then change it.",
+    ),
+    declare(
+        IdKind.REFUSAL,
         "mesos-distribution",
         meaning="The bundled runtime and Apache Mesos do not read each other's data: all tasks, the registry and "
         "Marathon's apps would be lost.",

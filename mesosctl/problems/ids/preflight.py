@@ -167,7 +167,7 @@ IDS = (
     declare(
         IdKind.PREFLIGHT,
         "defaults",
-        meaning="The inventory has an edition of the defaults for production, or sets their keys itself.",
+        meaning="The inventory has the latest edition of the defaults for production, or sets its keys itself.",
     ),
     declare(
         IdKind.PREFLIGHT,

@@ -11,7 +11,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Command, Packages, Resource, Service
 from mesosctl.tasks.common.proxy_url import environment
-from mesosctl.tasks.docker import bridge, registries
+from mesosctl.tasks.docker import bridge, live_restore, registries
 from mesosctl.tasks.docker.repository import origin, own_package, source
 from mesosctl.templates.filters import sh
 
@@ -19,8 +19,11 @@ TITLE = "Docker engine"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    if not host.has(Role.AGENT):
-        return []
+    of_engine = _of_agent(cluster, facts) if host.has(Role.AGENT) else []
+    return [*of_engine, *live_restore.resources(cluster, host, facts)]
+
+
+def _of_agent(cluster: Cluster, facts: Facts) -> list[Resource]:
     of_registries = [*registries.mirrors(cluster, facts), *registries.authorities(cluster, facts)]
     if source(cluster, facts) == "none":
         return of_registries

@@ -23,7 +23,7 @@ from mesosctl.problems import Problem
 from mesosctl.resources.program import without_comments
 from mesosctl.resources.types import Command, File, FileReverted, Resource
 from mesosctl.settings import formats
-from mesosctl.tasks.docker import bridge, daemon_json, restart
+from mesosctl.tasks.docker import bridge, daemon_json, live_restore, restart
 from mesosctl.tasks.docker.repository import source
 from mesosctl.templates.filters import sh
 
@@ -73,10 +73,12 @@ def mirrors(cluster: Cluster, facts: Facts) -> list[Resource]:
     with_bridge = [] if source(cluster, facts) == "none" else bridge.resources(cluster, facts)
     text = with_bridge[0].content if with_bridge else engine.settings or ""
     head = (
-        f"service={sh(engine.service)} docker={sh(engine.client or 'docker')} config={sh(engine.config)} "
-        f"before={_digest(text)}\n{restart.functions()}{_functions()}"
+        f"service={sh(engine.service)} docker={sh(engine.client or 'docker')} config={sh(engine.config)}\n"
+        f"{restart.functions()}{_functions()}"
     )
-    wanted, undone = (_variables(text, addresses, engine.own_mirrors or ()) for addresses in (declared, ()))
+    wanted = _variables(text, declared, engine.own_mirrors or ())
+    # A reset removes live-restore first.
+    undone = _variables(live_restore.without_own_setting(engine, text), (), engine.own_mirrors or ())
     what = f"registry mirrors {', '.join(declared)}" if declared else "removal of registry mirrors"
     command = Command(
         name=f"{what} in {engine.config}",
@@ -126,7 +128,13 @@ def _variables(text: str, declared: Sequence[str], recorded: Sequence[str]) -> s
     else:
         after = formatted({key: value for key, value in settings.items() if key != SETTING})
     in_effect = "".join(dict.fromkeys(f"{address.rstrip('/')}/ " for address in listed))
-    variables = {"own": " ".join(own), "in_effect": in_effect, "to_reload": to_reload, "after": after}
+    variables = {
+        "before": _digest(text),
+        "own": " ".join(own),
+        "in_effect": in_effect,
+        "to_reload": to_reload,
+        "after": after,
+    }
     return " ".join(f"{name}={shlex.quote(value)}" for name, value in variables.items()) + "\n"
 
 

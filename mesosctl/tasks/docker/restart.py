@@ -1,8 +1,9 @@
 """Restarts a running Docker engine for settings that it reads only at its start, and keeps its containers running.
 
 Docker keeps its containers during a restart if `live-restore` is on, a setting of daemon.json that a running daemon can
-reload (docs.docker.com, "Live restore"). It is turned on only for the restart, because the file belongs to the
-operator. `restart.sh` has the commands, and `tasks_restart.sh` those for tasks that fail nevertheless.
+reload (docs.docker.com, "Live restore"). Unless it stays on (`live_restore`), it is turned on only for the restart,
+because the file belongs to the operator. `restart.sh` has the commands, and `tasks_restart.sh` those for tasks that
+fail nevertheless.
 """
 
 from __future__ import annotations

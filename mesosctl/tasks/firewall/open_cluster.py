@@ -22,7 +22,7 @@ def warning(cluster: Cluster, *, is_new: bool) -> str:
     elif cluster.defaults:
         fix = "for passwords and TLS, set `secure: true` in the inventory before the first bootstrap"
     else:
-        fix = "for passwords and TLS, add `defaults: 1` and `secure: true` to the inventory before the first bootstrap"
+        fix = "for passwords and TLS, add `defaults: 2` and `secure: true` to the inventory before the first bootstrap"
 
     any_port = either([f"{port.number} ({port.what})" for port in ports])
     return f"anyone who can connect to port {any_port} will be able to {RUN_COMMANDS}, without a password\n  → {fix}"

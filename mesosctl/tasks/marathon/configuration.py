@@ -79,6 +79,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     flags |= limit_flags(cluster.marathon.limits) | marathon_flags(cluster, host)
     if has_own_marathon(cluster, host, facts) and "secret_keys" not in cluster.marathon.flags:
         flags.pop("secret_keys", None)  # it would not start with a flag that it lacks
+    if has_own_marathon(cluster, host, facts) and "marathon.flags.enable_features" in cluster.origins.edition:
+        del flags["enable_features"]  # nor with a feature that it does not know
     variables = mesos_security.variables(cluster, configuration_directory(cluster))
     if runs_bundled(cluster, host, facts):  # also with Apache Mesos
         variables |= zookeeper_tls.client_variables(cluster)

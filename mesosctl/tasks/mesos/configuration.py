@@ -217,6 +217,8 @@ def master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
         **browser_flags(cluster),
     }
     flags |= _address_flag(host, "ip", mesos.master.flags)
+    if mesos.quick_detection and cluster.can(Capability.QUICK_DETECTION):
+        flags["quick_agent_detection"] = "true"
     if isinstance(cluster.distribution, MesosTarball):
         flags["webui_dir"] = f"{mesos.prefix}/share/mesos/webui"  # it may be built for another prefix
     if _election(cluster):

@@ -18,10 +18,11 @@ from mesosctl.tasks.names import service
 from mesosctl.tasks.status import Description, Health, HostStatus, Probe, RoleState, asked
 
 _SHOWN_PROBLEMS = 3
-_DOCKER_RULES = "if Docker's rules were flushed, restart Docker on that host; otherwise"
+_RESTART = "restart Docker on that host (drain it first, unless `docker info` shows live restore: its containers end)"
+_DOCKER_RULES = f"if Docker's rules were flushed, {_RESTART}; otherwise"
 _FIXES: dict[str, str] = {
     NamesTrouble.ROUTE: "`ip rule` and `ip route show table all` on that host show what takes precedence",
-    NamesTrouble.BRIDGE: "restart Docker on that host, and keep its network manager away from docker0",
+    NamesTrouble.BRIDGE: f"{_RESTART}, and keep its network manager away from docker0",
     NamesTrouble.FIREWALL: "let that host's firewall admit Docker's bridges to this address, by UDP and TCP",
     NamesTrouble.CONTAINER_VIPS: f"{_DOCKER_RULES} let its firewall forward from Docker's bridges to {service.SERVICE}",
     NamesTrouble.TASKS: "open the agents' port range (by default 31000-32000) for the other agents",

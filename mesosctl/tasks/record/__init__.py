@@ -5,6 +5,7 @@ certificate. Only the key of the authority is on no host.
 
     recall     inventory + cache + facts -> the cluster with the newest record, users, passwords and certificates
     members    compares the inventory with the recorded members
+    edition    which edition of the defaults the cluster has, and whether it is new
     revision   the record as a run leaves it, and the resources that store it
     cache      the control machine's copy, for commands that ask no server
     folder     keeps the copies of two clusters with the same name apart

@@ -18,7 +18,7 @@ from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, Resource
 from mesosctl.security import vault
 from mesosctl.tasks import identity
-from mesosctl.tasks.record import members, recall
+from mesosctl.tasks.record import edition, members, recall
 from mesosctl.tasks.ssh.keys import key_of
 from mesosctl.templates.filters import sh
 
@@ -95,6 +95,7 @@ def _with_members(
         members=declared,
         changes=(*record.changes, *changes),
         learned=cluster.origins.learned,
+        edition=edition.declared(cluster),
         other_addresses=tuple(sorted({*record.other_addresses, *configured} - entries)),
     )
 

@@ -11,11 +11,14 @@ import pytest
 from mesosctl.ansible import components
 from mesosctl.ansible.components import Done, HostComponents
 from mesosctl.facts import Facts, assumed
+from mesosctl.facts.mesos import MesosFacts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Role
+from mesosctl.model.record import read_cached
 from mesosctl.model.state import ClusterState
 
 OLD_SYSTEM = replace(assumed("redhat"), os_version="8.10")
+WITH_VOLUME = replace(assumed("debian"), mesos=MesosFacts(volume_paths=("/var/lib/mesos/agent/volumes/roles/a/b",)))
 
 
 @pytest.fixture
@@ -66,3 +69,18 @@ def test_only_a_server_begins_the_record(inventory: Path, monkeypatch: pytest.Mo
     assert not record.exists()
     role(inventory, "192.0.2.1", assumed("debian"), monkeypatch, component="identity")
     assert record.exists()
+
+
+@pytest.mark.parametrize(("last_agent", "edition"), [(assumed("debian"), 2), (WITH_VOLUME, 1)])
+def test_a_cluster_gets_the_latest_edition_once_all_its_hosts_were_found_new(
+    inventory: Path, monkeypatch: pytest.MonkeyPatch, last_agent: Facts, edition: int
+) -> None:
+    for host in ("192.0.2.1", "192.0.2.2"):
+        role(inventory, host, assumed("debian"), monkeypatch)
+    assert "defaults" not in inventory.read_text()
+
+    role(inventory, "192.0.2.3", last_agent, monkeypatch)
+    role(inventory, "192.0.2.1", assumed("debian"), monkeypatch, component="identity")
+    cluster = load_inventory(inventory)
+    assert cluster.defaults == read_cached(ClusterState(cluster.state_dir)).edition == edition
+    assert ("defaults: 2" in inventory.read_text()) is (edition == 2)

@@ -132,7 +132,7 @@ def test_the_first_bootstrap_of_an_open_cluster_says_who_will_be_root(line, code
     said = mesosctl(line, code).err
     assert said.count(AS_ROOT) == 1
     assert re.search(r"anyone who can connect to port 5050 .*, 5051 .* or 8080 ", said)
-    assert "add `defaults: 1` and `secure: true`" in said
+    assert "add `defaults: 2` and `secure: true`" in said
 
 
 def test_the_advice_of_that_warning_closes_the_cluster(mesosctl, hosts):

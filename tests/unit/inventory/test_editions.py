@@ -75,3 +75,14 @@ def test_the_first_edition_keeps_the_defaults_that_depend_on_a_role():
         "ingress.strict_paths": "ingress",
         "ingress.cookie_per_app": "ingress",
     }
+
+
+def test_the_second_edition_keeps_what_it_adds():
+    added = [(default.key, default.value, [need.reason for need in default.needs]) for default in EDITIONS[2]]
+    assert added == [
+        ("mesos.quick_detection", True, [BUNDLED]),
+        ("tasks.enforce_cpus", True, [BUNDLED]),
+        ("tasks.limit_swap", True, [BUNDLED]),
+        ("docker.live_restore", True, [BUNDLED]),
+        ("marathon.flags.enable_features", "task_killing,maintenance_mode", []),
+    ]

@@ -189,8 +189,7 @@ def test_lines_of_zoo_cfg_set_the_ensembles_ports_and_survive_an_edit():
     assert edited(text, "a", "x") == text.replace("a:", "x:")
 
 
-def test_the_first_edition_applies_to_lists_although_a_later_one_exists(monkeypatch):
-    monkeypatch.setattr("mesosctl.inventory.editions.LATEST", 2)
+def test_lists_have_the_first_edition_until_their_hosts_say_otherwise():
     assert cluster_of("masters: m\n").defaults == 1
 
 

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from mesosctl.facts import assumed
+from mesosctl.facts.mesos import MesosFacts
 from mesosctl.inspection.check.all_checks import findings
-from mesosctl.inventory.editions import EDITIONS, Default
+from mesosctl.inventory.editions import EDITIONS, Default, in_edition
 from mesosctl.inventory.effective import EffectiveSetting, effective_settings
 from mesosctl.inventory.initial import initial, targets
 from mesosctl.inventory.load import read_bytes
@@ -20,8 +23,9 @@ from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.protocol.basics import Parameter
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo
+from mesosctl.tasks.marathon import configuration as marathon
 from mesosctl.tasks.marathon.configuration import marathon_flags
-from mesosctl.tasks.mesos.configuration import agent_flags
+from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
 
 INITIAL = initial("c", targets(["10.0.0.1"]))
 PLAIN = "name: c\nhosts: {h1: {address: 10.0.0.1, roles: [zookeeper, master, marathon, agent], zookeeper_id: 1}}\n"
@@ -68,22 +72,91 @@ def test_an_existing_inventory_keeps_its_flags_and_check_suggests_the_edition() 
     assert not MARATHON.keys() & marathon_flags(cluster, cluster.hosts[0]).keys()
     result = suggestion(PLAIN + "tasks: {log_size: 0B}\n")
     assert result.severity == "warning"
-    assert result.fix.startswith("run mesosctl secure, then add `defaults: 1`")
+    assert result.fix.startswith("run mesosctl secure, then add `defaults: 2`")
     assert "tasks.enforce_mem" in result.text
     assert "tasks.log_size" not in result.text
     assert "ingress" not in result.text, "it has none"
 
 
-@pytest.mark.parametrize("default", EDITIONS[1], ids=lambda default: default.key)
-def test_a_default_is_what_writing_its_key_gives(default: Default) -> None:
+@pytest.mark.parametrize(
+    ("number", "default"),
+    [
+        pytest.param(number, default, id=f"{number}-{default.key}")
+        for number, edition in EDITIONS.items()
+        for default in edition
+    ],
+)
+def test_a_default_is_what_writing_its_key_gives(number: int, default: Default) -> None:
     written = flow(default.value)
     for key in reversed(default.path[1:]):
         written = f"{{{key}: {written}}}"
     plain = PLAIN.replace("agent]", "agent, ingress]")
-    implicit = effective(f"{plain}defaults: 1\n")[default.key]
-    explicit = effective(f"{plain}defaults: 1\n{default.path[0]}: {written}\n")[default.key]
+    implicit = effective(f"{plain}defaults: {number}\n")[default.key]
+    explicit = effective(f"{plain}defaults: {number}\n{default.path[0]}: {written}\n")[default.key]
     assert (implicit.origin, explicit.origin, explicit.line) == ("edition", "inventory", 4)
     assert implicit.value == explicit.value
+
+
+def all_flags(cluster: Cluster) -> set[str]:
+    host = cluster.hosts[0]
+    return {*master_flags(cluster, host), *agent_flags(cluster, host), *marathon_flags(cluster, host)}
+
+
+@pytest.mark.parametrize(
+    ("distribution", "added"),
+    [
+        ("bundled", {"quick_agent_detection", "enforce_container_cpus", "limit_container_swap"}),
+        ("clusterd", {"enable_features"}),
+        ("preinstalled", {"enable_features"}),
+    ],
+)
+def test_the_second_edition_adds_only_flags_that_the_programs_have(distribution: str, added: set[str]) -> None:
+    first, second = (cluster_of(f"{PLAIN}distribution: {distribution}\ndefaults: {number}\n") for number in (1, 2))
+
+    assert all_flags(first) ^ all_flags(second) == added
+    assert in_edition(first, 2).origins == second.origins
+    assert in_edition(in_edition(first, 2), 1) == first
+
+
+def test_apache_gets_no_flag_for_settings_that_it_lacks() -> None:
+    plain = f"{PLAIN}distribution: preinstalled\n"
+    text = f"{plain}mesos: {{quick_detection: true}}\ndocker: {{live_restore: true}}\n"
+
+    assert all_flags(cluster_of(text)) == all_flags(cluster_of(plain))
+    assert [warning.partition(" has no effect")[0] for warning in warnings_of(text)] == [
+        "`mesos.quick_detection`",
+        "`docker.live_restore`",
+    ]
+
+
+def test_keys_and_timers_of_the_inventory_win_over_the_second_edition() -> None:
+    opted_out = "mesos: {quick_detection: false}\ntasks: {enforce_cpus: false, limit_swap: false}\n"
+    assert all_flags(cluster_of(f"{PLAIN}defaults: 2\n{opted_out}")) == all_flags(cluster_of(f"{PLAIN}defaults: 1\n"))
+
+    cluster = cluster_of(f"{PLAIN}defaults: 2\nmesos: {{master: {{flags: {{agent_ping_timeout: 1mins}}}}}}\n")
+    assert master_flags(cluster, cluster.hosts[0])["agent_ping_timeout"] == "1mins"
+
+
+@pytest.mark.parametrize(
+    ("present", "own", "has_features"),
+    [("", "", True), ("apache", "", False), ("apache", "marathon: {flags: {enable_features: vips}}", True)],
+)
+def test_the_editions_features_are_only_for_the_bundled_marathon(present: str, own: str, has_features: bool) -> None:
+    cluster = cluster_of(f"{PLAIN}distribution: preinstalled\ndefaults: 2\n{own}\n")
+    facts = replace(assumed("debian"), mesos=MesosFacts(present={"marathon": present}))
+
+    start_script = marathon.resources(cluster, cluster.hosts[0], facts)[0]
+    assert ("--enable_features" in start_script.content) is has_features
+
+
+def test_check_suggests_the_second_edition_unless_it_would_add_nothing() -> None:
+    first = f"{PLAIN}defaults: 1\ndistribution: preinstalled\n"
+    result = suggestion(first)
+    assert result.severity == "warning"
+    assert "edition 2 also sets marathon.flags.enable_features;" in result.text
+    assert result.fix.startswith("set `defaults: 2`")
+
+    assert suggestion(f"{first}marathon: {{flags: {{enable_features: task_killing}}}}\n").severity == "ok"
 
 
 def test_explicit_keys_override_the_edition_one_by_one() -> None:

@@ -1,4 +1,4 @@
 name: demo
 master: [m]
 slaves: [a]
-defaults: 2
+defaults: 99

@@ -1,0 +1,57 @@
+"""The edition of the defaults for an inventory with lists that names none.
+
+A new cluster gets the latest, which is then written into the file. An existing one keeps what its servers record, so
+neither a newer mesosctl nor an older checkout of the file changes it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from mesosctl.errors import MesosctlError
+from mesosctl.facts import Facts
+from mesosctl.inventory import edit
+from mesosctl.inventory.editions import FIRST, LATEST, in_edition
+from mesosctl.model import Cluster
+from mesosctl.model.private_files import state_folder
+from mesosctl.model.state import ClusterState
+from mesosctl.tasks.record import edition
+
+
+def is_open(cluster: Cluster) -> bool:
+    """Whether this machine has never seen the cluster, so that every host has to say if it is new."""
+    return cluster.origins.omits_edition and not ClusterState(cluster.state_dir).record.exists()
+
+
+def chosen(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
+    """The cluster in the edition that these facts decide on."""
+    if not cluster.origins.omits_edition:
+        return cluster
+    # The safety checks refuse a cluster with an edition that only a later release knows.
+    number = LATEST if edition.is_new(cluster, facts) else min(edition.recorded(cluster, facts), LATEST)
+    return cluster if number == cluster.defaults else in_edition(cluster, number)
+
+
+def write(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
+    """Write a new cluster's edition into its inventory. Returns what the operator should know, or "".
+
+    `facts` are those from before the run. Several processes may call this at once. Raises MesosctlError if the
+    cluster's state cannot be written.
+    """
+    number = cluster.defaults or FIRST
+    # A run that was killed has written neither line. A checkout that is merely old stays clean, and can be updated.
+    is_first_run = cluster.origins.is_unnamed or all(map(edition.is_blank, facts.values()))
+    if not (cluster.origins.omits_edition and is_first_run) or number == FIRST:
+        return ""
+
+    has_edition = f"the cluster has edition {number} of the defaults"
+    with state_folder(ClusterState(cluster.state_dir)):
+        try:
+            before = edit.read(cluster.path)
+            after = edit.with_edition(cluster.path, before, number)
+            if after == before:
+                return ""
+            edit.write(cluster.path, after)
+        except (OSError, MesosctlError):
+            return f"{has_edition}. Add `defaults: {number}` to {cluster.path}, which could not be written"
+    return f"{has_edition}; {cluster.path.name} now says so. Commit that line"

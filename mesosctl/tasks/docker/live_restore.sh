@@ -1,0 +1,102 @@
+# shellcheck shell=sh disable=SC2154
+# Turns live-restore on for good, and off again. It follows restart.sh and has its variables.
+#
+# OWN exists while the key in daemon.json is ours. It says `leaving` while we remove the key, which is false for a moment.
+# OWN.created exists if there was no such file before.
+OWN=$S/docker-live-restore
+KEY='"live-restore"[[:space:]]*:[[:space:]]*'
+
+# in_file PATTERN: whether daemon.json has the key with such a value.
+in_file() { tr -d '\n' 2>/dev/null <"$config" | grep -q "$KEY$1"; }
+
+# is_overruled: whether the operator has changed our setting.
+is_overruled() { [ "$(cat "$OWN" 2>/dev/null)" = on ] && in_file false; }
+
+# obstacle: prints why live-restore is not ours to turn on; fails if it is.
+obstacle() {
+	if [ ! -d /run/systemd/system ]; then
+		echo "without systemd, containers would not be stopped at shutdown"
+	elif [ ! -e "$OWN" ] && in_file ''; then
+		echo "$config sets it"
+	elif _pid=$(daemon_pid) && grep -aqs -e --live-restore "/proc/$_pid/cmdline"; then
+		echo "Docker's command line sets it"
+	elif [ -n "$_pid" ] && [ "$_pid" != 0 ] && in_swarm; then
+		echo "the engine is part of a swarm"
+	else
+		return 1
+	fi
+}
+
+in_swarm() {
+	case $(timeout 20 "$docker" info --format '{{.Swarm.LocalNodeState}}' 2>/dev/null) in '' | inactive) return 1 ;; esac
+}
+
+# is_in_effect VALUE: a question would start a stopped engine through its socket.
+is_in_effect() { ! daemon_pid >/dev/null || live_restore "$1"; }
+
+is_settled_for_good() {
+	! is_overruled || return 1
+	if [ "$(cat "$OWN" 2>/dev/null)" = on ] && in_file true && is_in_effect true; then return 0; fi
+	_reason=$(obstacle) || return 1
+	is_in_effect true || echo "note: a restart of Docker by hand ends its containers; live-restore stays off, because $_reason"
+}
+
+# without_key: standard input without the key. Where we have inserted it, the text is exactly as it was before.
+without_key() { sed -Ez "s/[[:space:]]*$KEY(true|false)[[:space:]]*,|,?[[:space:]]*$KEY(true|false)//"; }
+
+# rewrite VALUE: daemon.json with this value, or without the key if that is empty. Its mode and owner stay.
+rewrite() {
+	_new=$_file.mesosctl-new
+	if [ -e "$_file" ]; then
+		cp -p "$_file" "$_new"
+	else
+		(umask 022 && mkdir -p "${_file%/*}" && : >"$_new" && : >"$OWN.created")
+	fi || return
+	cat "$_file" 2>/dev/null | without_key | if [ -n "$1" ]; then with_live_restore "$1"; else cat; fi >"$_new" &&
+		place "$_new" "$_file" && label "$_file"
+}
+
+# take_effect VALUE: lets a running daemon read the file, which takes it a moment.
+take_effect() {
+	_pid=$(daemon_pid) || return 0
+	kill -HUP "$_pid" || return
+	for _ in 1 2 3 4 5 6 7 8 9 10; do
+		! live_restore "$1" || return 0
+		command sleep 1
+	done
+	return 1
+}
+
+turn_on_for_good() {
+	! is_overruled || rm -f "$OWN" "$OWN.created"
+	! obstacle >/dev/null || return 0
+	find_config && echo on >"$OWN" && sync "$OWN" && rewrite true || return
+	take_effect true && return
+	drop_key
+	echo "Docker did not turn on live-restore, and $config is as it was; its log may say why: journalctl -u $service"
+	return 1
+}
+
+remove_own_setting() {
+	if is_overruled; then
+		rm -f "$OWN" "$OWN.created"
+		return
+	fi
+	# The daemon keeps a setting that is gone from the file.
+	find_config && echo leaving >"$OWN" && rewrite false || return
+	if ! take_effect false; then
+		echo "Docker did not turn off live-restore; its log may say why: journalctl -u $service"
+		return 1
+	fi
+	drop_key
+}
+
+drop_key() {
+	rewrite '' || return
+	if [ -e "$OWN.created" ] && [ "$(tr -d ' \t\r\n' <"$_file")" = '{}' ]; then
+		rm -f "$_file"
+	elif [ -e "$OWN.created" ] && [ -e "$S/docker-mirrors" ]; then
+		: >"$S/docker-mirrors.created" # the file is now there for the mirrors alone
+	fi
+	rm -f "$OWN" "$OWN.created"
+}

@@ -1,0 +1,54 @@
+"""Which edition of the defaults a cluster has according to its hosts, and whether it is new."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster
+from mesosctl.model.record import merge_records
+from mesosctl.model.state import ClusterState
+from mesosctl.tasks import identity
+from mesosctl.tasks.record import recall
+
+_UNRECORDED = 1
+"""Earlier releases recorded no edition, and knew no other."""
+
+
+def declared(cluster: Cluster) -> int:
+    """The edition to record for this inventory."""
+    return cluster.defaults or _UNRECORDED
+
+
+def recorded(cluster: Cluster, facts: Mapping[str, Facts]) -> int:
+    """The edition that the cluster has had so far. Agents are only believed if no server was asked."""
+    copies = recall.copies(cluster, facts)
+    in_record = merge_records(copies).edition if copies else _UNRECORDED
+    marks = (host.identity.record for host in recall.servers(cluster, facts) or facts.values())
+    return max((in_record, *(mark.edition for mark in marks if mark)))
+
+
+def is_raised(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
+    """Whether the inventory takes an existing cluster to an edition that its previous version may not know."""
+    return declared(cluster) > recorded(cluster, facts) and not all(map(is_blank, facts.values()))
+
+
+def is_new(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
+    """Whether no host has our mark or data, and no state was imported.
+
+    All servers must have answered. Other hosts may be silent, unless this machine remembers the cluster.
+    """
+    if ClusterState(cluster.state_dir).imported.exists() or not facts or not all(map(is_blank, facts.values())):
+        return False
+    witnesses = cluster.hosts if recall.copies(cluster, facts) else identity.servers(cluster)
+    return all(host.name in facts for host in witnesses)
+
+
+def is_blank(facts: Facts) -> bool:
+    """Whether a host has never been part of a cluster. Installed packages do not count."""
+    mesos, zookeeper = facts.mesos, facts.zookeeper
+    has_mark = facts.identity.record or facts.record.copy or mesos.installed or zookeeper.ours
+    has_run = mesos.strangers or any(program and program.started for program in (mesos.master, mesos.agent))
+    has_mesos_data = mesos.data or mesos.tasks or mesos.volume_paths or mesos.registered_as
+    has_zookeeper_data = any(directory.logs or directory.commits for directory in zookeeper.directories.values())
+    return not (has_mark or has_run or has_mesos_data or has_zookeeper_data)

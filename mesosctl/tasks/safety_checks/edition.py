@@ -1,0 +1,46 @@
+"""Refuses a change of the edition of the defaults that nobody may have meant, or that a rollback could not undo."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster
+from mesosctl.problems import Problem
+from mesosctl.tasks.record import edition
+
+
+def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    recorded = edition.recorded(cluster, facts)
+    if edition.declared(cluster) < recorded and not all(map(edition.is_blank, facts.values())):
+        yield _older(cluster, recorded)
+
+    upgraded = tuple(name for name, of_host in facts.items() if of_host.can_roll_back)
+    if upgraded and edition.is_raised(cluster, facts):
+        yield Problem(
+            "edition-rollback",
+            upgraded,
+            f"the last upgrade can still be rolled back, but not with edition {cluster.defaults} of the defaults",
+            "keep the new version with `mesosctl upgrade --finalize`, or undo the change of `defaults`",
+        )
+
+
+def with_upgrade(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:
+    """For a run that also installs another version, and keeps the present one for a rollback."""
+    if not edition.is_raised(cluster, facts):
+        return []
+    what = (
+        f"this run would upgrade the hosts, and its rollback could not undo edition {cluster.defaults} of the defaults"
+    )
+    fix = "undo the change of `defaults`, run `mesosctl upgrade` and `mesosctl upgrade --finalize`, and change it again"
+    return [Problem("edition-rollback", (), what, fix)]
+
+
+def _older(cluster: Cluster, recorded: int) -> Problem:
+    has_edition = f"the cluster has edition {recorded} of the defaults"
+    if cluster.origins.omits_edition:
+        return Problem("edition-older", (), f"{has_edition}, which this mesosctl does not know", "use a later mesosctl")
+
+    declared = f"edition {cluster.defaults}" if cluster.defaults else "none"
+    fix = f"update your checkout of the inventory, or set `defaults: {recorded}`"
+    return Problem("edition-older", (), f"{has_edition}, and the inventory has {declared}", fix, may_be_accepted=True)
