@@ -160,6 +160,12 @@ def test_the_unhealthy_go_first() -> None:
     assert [i.id for i in found] == ["ill"]
 
 
+def test_a_healthy_replacement_outlives_an_instance_that_is_back_but_not_checked() -> None:
+    there = [instance("back", 1, "a1"), instance("replacement", 2, "a2")]
+    found = select(App("/a"), there, 1, (), lambda i: True if i.id == "replacement" else None)
+    assert [i.id for i in found] == ["back"]
+
+
 def test_groups_stay_even() -> None:
     spread = App("/a", constraints=(Constraint("rack", "GROUP_BY", "3"),))
     there = [

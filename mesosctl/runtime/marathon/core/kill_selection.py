@@ -18,6 +18,8 @@ _ORDER = (
     Condition.STAGING,
     Condition.STARTING,
 )
+_BY_HEALTH = (False, None, True)
+"""An instance that has returned with its agent gets no requests until it is checked, so its replacement must stay."""
 
 
 def select(
@@ -29,19 +31,19 @@ def select(
 ) -> tuple[Instance, ...]:
     """The `count` instances to kill.
 
-    In this order: those that were asked for (`preferred`); those that do not run; unhealthy ones; those of another
-    configuration; those in the largest groups of the app's GROUP_BY constraints; and then by age, as `killSelection`
-    says.
+    In this order: those that were asked for (`preferred`); those that do not run; unhealthy ones; those whose health
+    is unknown; those of another configuration; those in the largest groups of the app's GROUP_BY constraints; and then
+    by age, as `killSelection` says.
     """
     present = config_version(app)
     left = sorted(instances, key=lambda i: i.created, reverse=app.killSelection == "YOUNGEST_FIRST")
     fields = [constraint.fieldName for constraint in app.constraints if constraint.operator == "GROUP_BY"]
     groups = {field: Counter(field_value(i.agent, field) for i in left if i.agent) for field in fields}
 
-    def rank(instance: Instance) -> tuple[bool, int, bool, bool, list[int]]:
+    def rank(instance: Instance) -> tuple[bool, int, int, bool, list[int]]:
         crowds = [-groups[field][field_value(instance.agent, field)] if instance.agent else 0 for field in fields]
         is_present = config_version(instance.app) == present
-        return (instance.id not in preferred, _rank(instance), healthy(instance) is not False, is_present, crowds)
+        return (instance.id not in preferred, _rank(instance), _BY_HEALTH.index(healthy(instance)), is_present, crowds)
 
     if not fields:
         return tuple(sorted(left, key=rank)[:count])
