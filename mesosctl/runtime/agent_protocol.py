@@ -3,7 +3,7 @@
 An agent POSTs to `/internal/agent` of the leading master. The body is a RecordIO stream of `FromAgent` messages (JSON)
 that begins with `Register`, the answer a stream of `ToAgent` messages. Both last as long as the agent is connected, so
 an agent has one connection, and a message needs no request. A lost connection does not mean a lost agent: missed pings
-do (`agent_ping_timeout` times `max_agent_ping_timeouts`).
+do (`agent_ping_timeout` times `max_agent_ping_timeouts`), and so may a silent host (`master/host_watch.py`).
 
 Masters and agents of neighbouring releases work together. Unknown fields are ignored, so a field with a default may be
 added at any time. Any other change (a message, a value of an enum, a meaning) needs version 2 of the protocol, and may
@@ -91,6 +91,8 @@ class Register(Message, frozen=True, tag="Register"):
     delegation_key: str | None = field(name="delegation_key", default=None)
     """Signs the requests that the master passes on to this agent (`http/delegation.py`). It is never stored."""
     withheld: Withheld = field(name="withheld", default=Withheld())
+    was_registered: bool = field(name="was_registered", default=False)
+    """Whether this process has been registered before. If most have not, the whole cluster is starting."""
 
 
 class StatusUpdate(Message, frozen=True, tag="StatusUpdate"):

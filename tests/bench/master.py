@@ -51,6 +51,7 @@ class Master:
         """Seconds until it answers."""
         start = time.monotonic()
         flags = [f"--ip={HOST}", f"--port={self.port}", f"--work_dir={self._folder}", "--offer_timeout=1hrs"]
+        flags.append("--quick_agent_detection")
         with (self._folder / "log").open("ab") as log:
             self._process = subprocess.Popen(
                 [sys.executable, "-m", "mesosctl.runtime.master", *flags], stdout=log, stderr=log

@@ -105,6 +105,7 @@ class MasterLink:
         self._watchdog: Timer | None = None
         self._response: aiohttp.ClientResponse | None = None
         self._leaves = False
+        self._was_registered = False
         self.withheld = agent_protocol.Withheld()
 
     def withhold(self, withheld: agent_protocol.Withheld) -> None:
@@ -230,7 +231,10 @@ class MasterLink:
         """Iterate over the messages to the master: the registration, then, once the agent is admitted, all others."""
         self._outgoing = outgoing
         registration = msgspec.structs.replace(
-            self._agent.registration(), delegation_key=self._delegation_key, withheld=self.withheld
+            self._agent.registration(),
+            delegation_key=self._delegation_key,
+            withheld=self.withheld,
+            was_registered=self._was_registered,
         )
         yield frame(_encoder.encode(registration))
         await admitted.wait()
@@ -247,6 +251,7 @@ class MasterLink:
                 match message:
                     case agent_protocol.Registered():
                         ping_seconds, self._cluster_size = message.ping_seconds, message.cluster_size
+                        self._was_registered = True
                         admitted.set()
                         log.info("Registered as %s", message.agent_id.value)
                         self._agent.registered(message.agent_id, message.master)

@@ -141,9 +141,13 @@ class Flags:
     owner_only: bool | None = optional(SWITCH, "Answer only processes of this host that run as this user or as root.")
     version: bool = flag(SWITCH, "false", "Prints the version and exits.")
 
-    def __init__(self, accepted: Mapping[str, str], values: Mapping[str, Any]) -> None:
-        """`values`: those of all declared flags. `accepted`: those of flags without effect."""
+    def __init__(self, accepted: Mapping[str, str], values: Mapping[str, Any], given: frozenset[str]) -> None:
+        """`values`: those of all declared flags. `accepted`: those of flags without effect.
+
+        `given`: the names of the flags that were set, even if to their defaults.
+        """
         self.accepted = accepted
+        self.given = given
         self.__dict__.update(values)
 
     @classmethod
@@ -205,7 +209,7 @@ def load(flags: type[F], arguments: Sequence[str], environment: Mapping[str, str
         warnings += [
             ignored_values[item].warning(f"'{item}' in flag '{name}'") for item in listed if item in ignored_values
         ]
-    return flags(accepted, values), warnings
+    return flags(accepted, values, frozenset(given)), warnings
 
 
 _COLUMN = 44

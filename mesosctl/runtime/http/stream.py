@@ -45,6 +45,11 @@ class RecordStream:
     def closed(self) -> bool:
         return self._closed
 
+    @property
+    def transport(self) -> asyncio.Transport | None:
+        """The connection, once the stream runs."""
+        return self._transport
+
     def send(self, record: bytes) -> None:
         """Write a record as soon as the client can read it. A closed stream drops it."""
         if self._closed:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from enum import Enum, auto
 from typing import NamedTuple
 
 from mesosctl.runtime import agent_protocol
@@ -38,6 +39,28 @@ class CloseAgent(NamedTuple):
     stream: str
 
 
+class ProbeHost(NamedTuple):
+    """Find out within a round of `host_watch` whether an agent's host is there, then call `Master.host_probed`."""
+
+    agent_id: str
+    ip: str
+    port: int
+    stream: str | None
+    """If the host has acknowledged everything on this stream, no connection to the port is needed."""
+
+
+class HostAnswer(Enum):
+    """The result of a `ProbeHost`."""
+
+    ALIVE = auto()
+    """It has acknowledged the stream, or accepted a connection."""
+    REFUSED = auto()
+    """It is there, but the agent is not listening."""
+    SILENT = auto()
+    UNKNOWN = auto()
+    """The probe could not be sent."""
+
+
 class Persist(NamedTuple):
     """Write these changes to the registry, then call `Master.persisted`. There is one at a time."""
 
@@ -50,7 +73,7 @@ class Abort(NamedTuple):
     reason: str
 
 
-Action = ToScheduler | CloseScheduler | ToAgent | CloseAgent | Persist | Abort
+Action = ToScheduler | CloseScheduler | ToAgent | CloseAgent | ProbeHost | Persist | Abort
 Emit = Callable[[Action], None]
 
 

@@ -28,7 +28,7 @@ class AgentReconciler:
         self._tasks = tasks
         self._frameworks = frameworks
 
-    def reconcile(self, agent: RegisteredAgent, message: agent_protocol.Register) -> None:
+    def reconcile(self, agent: RegisteredAgent, message: agent_protocol.Register, *, was_unreachable: bool) -> None:
         """Replace the tasks and executors that the master assumes by those that the agent runs."""
         infos = {info.id.value: info for info in message.frameworks if info.id}
         ids = {task.framework_id.value for task in message.tasks}
@@ -37,7 +37,7 @@ class AgentReconciler:
         self._remove_missing_executors(agent, message)
         for framework in frameworks:
             self._add_new_executors(agent, framework, message)
-        self._compare_tasks(agent, message.tasks)
+        self._compare_tasks(agent, message.tasks, was_unreachable)
 
     def _remove_missing_executors(self, agent: RegisteredAgent, message: agent_protocol.Register) -> None:
         running = {(report.framework_id.value, report.executor.executor_id.value) for report in message.executors}
@@ -68,7 +68,9 @@ class AgentReconciler:
             return None
         return self._frameworks.recover(info)
 
-    def _compare_tasks(self, agent: RegisteredAgent, reported: Sequence[agent_protocol.RunningTask]) -> None:
+    def _compare_tasks(
+        self, agent: RegisteredAgent, reported: Sequence[agent_protocol.RunningTask], was_unreachable: bool
+    ) -> None:
         there = {(report.framework_id.value, report.task.task_id.value): report for report in reported}
         for key, task in [*agent.tasks.items()]:
             if key not in there:
@@ -78,7 +80,7 @@ class AgentReconciler:
         for key, running in there.items():
             framework = self._state.frameworks.get(running.framework_id.value)
             if framework is not None and key not in agent.tasks and not _is_over(agent, running.status):
-                self._bring(framework, agent, running)
+                self._bring(framework, agent, running, was_unreachable)
         for framework in self._state.frameworks.values():
             for task in [task for task in framework.unreachable.values() if task.agent_id == agent.id]:
                 self._not_brought(framework, task)
@@ -107,9 +109,11 @@ class AgentReconciler:
         del framework.unreachable[task.id]
         framework.complete(task)
 
-    def _bring(self, framework: Framework, agent: RegisteredAgent, running: agent_protocol.RunningTask) -> None:
+    def _bring(
+        self, framework: Framework, agent: RegisteredAgent, running: agent_protocol.RunningTask, was_unreachable: bool
+    ) -> None:
         """Add a task that the master does not know: after a failover, or because the agent was unreachable."""
-        was_unreachable = framework.unreachable.pop(running.task.task_id.value, None)
+        before = framework.unreachable.pop(running.task.task_id.value, None)
         task = MasterTask(
             running.task,
             framework.id,
@@ -117,11 +121,13 @@ class AgentReconciler:
             running.executor_id.value if running.executor_id else None,
             resources_of(running.task.resources),
             state=running.status.state,
-            statuses=was_unreachable.statuses if was_unreachable else (replace(running.status, data=None),),
+            statuses=before.statuses if before else (replace(running.status, data=None),),
             told=running.status,
         )
         self._tasks.add(framework, agent, task)
-        if was_unreachable:
+        # If the agent was lost before or during a failover, this master has not known the task. The framework must
+        # still hear of it, or the task would run beside its replacement until the next reconciliation.
+        if before or was_unreachable:
             status = self._state.status(
                 framework,
                 task.id,
@@ -130,6 +136,7 @@ class AgentReconciler:
                 _Reason.REASON_AGENT_REREGISTERED,
                 "Unreachable agent re-registered",
             )
+            status = replace(status, healthy=running.status.healthy)
             self._state.update(framework, status)
             task.statuses += (status,)
 

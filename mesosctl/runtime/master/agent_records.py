@@ -19,6 +19,7 @@ class AgentRecord(Struct, frozen=True, omit_defaults=True):
     ip: str = field(name="ip")
     registered: float = field(name="registered")
     unreachable: float | None = field(name="unreachable", default=None)
+    answers_probes: bool = field(name="answers_probes", default=False)
 
 
 AGENTS = RecordKind("agents", AgentRecord)
@@ -38,16 +39,17 @@ class AgentRecords:
             agent = RegisteredAgent(
                 id=agent_id, info=record.info, ip=record.ip, version="", total=total, registered=record.registered
             )
+            agent.answers_probes = record.answers_probes
             yield agent, record.unreachable
 
     def problem(self, agent: RegisteredAgent) -> str | None:
         """Return why the agent cannot be stored, or None."""
-        record = AgentRecord(agent.info, agent.ip, agent.registered, unreachable=agent.registered)
+        record = AgentRecord(agent.info, agent.ip, agent.registered, unreachable=agent.registered, answers_probes=True)
         return self._registrar.problem(AGENTS, agent.id, record)
 
     def hold(self, agent: RegisteredAgent, unreachable: float | None, done: Done) -> None:
         """Store that an agent is admitted, or since when it is unreachable. Does not write what is stored already."""
-        record = AgentRecord(agent.info, agent.ip, agent.registered, unreachable)
+        record = AgentRecord(agent.info, agent.ip, agent.registered, unreachable, agent.answers_probes)
         if record == self._durable.get(agent.id):
             done()
             return

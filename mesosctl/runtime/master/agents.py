@@ -4,7 +4,7 @@ An agent that the master knows is in one of four collections of `State`:
 
     recovered      in the registry, but not yet back since this master began to lead
     agents         registered; while its stream is broken it keeps its tasks, but is not offered
-    unreachable    it missed its pings, or did not come back in time; it may return with its tasks
+    unreachable    it missed its pings, did not come back in time, or its host is silent; it may return with its tasks
     gone           an operator has given it up, and its id is refused
 
 Invariants:
@@ -32,6 +32,7 @@ from mesosctl.runtime.agent_protocol import TERMINAL
 from mesosctl.runtime.master.actions import Abort, AgentAdded, AgentRemoved, CloseAgent, ToAgent
 from mesosctl.runtime.master.agent_reconciler import AgentReconciler
 from mesosctl.runtime.master.agent_records import AgentRecords
+from mesosctl.runtime.master.host_watch import HostWatch
 from mesosctl.runtime.master.offers import Offers
 from mesosctl.runtime.master.rate_limits import RateLimiter
 from mesosctl.runtime.master.records import Framework, MasterTask, RegisteredAgent, Unreachable
@@ -56,6 +57,7 @@ class Agents:
         self._reconciler = reconciler
         self._records = AgentRecords(state.registrar)
         self._removals = RateLimiter(state.clock, state.options.agent_removal_interval)
+        self.hosts = HostWatch(state, self._host_lost, self._store_again)
         self._returning: set[str] = set()
         """Agents whose admission is being written to the registry."""
         self._arriving: set[str] = set()
@@ -75,6 +77,7 @@ class Agents:
 
     def start(self) -> None:
         """Wait for the agents, as this master leads now. They have `agent_reregister_timeout` to reregister."""
+        self.hosts.start()
         expected = len(self._state.recovered)
         if expected:
             self._state.clock.after(
@@ -163,6 +166,7 @@ class Agents:
         )
         if before:
             agent.acknowledged = before.acknowledged
+            agent.answers_probes = before.answers_probes and before.pid == agent.pid
         return agent
 
     def _admit(self, stream: str, agent: RegisteredAgent, message: agent_protocol.Register) -> None:
@@ -180,7 +184,8 @@ class Agents:
         # Two agents cannot listen on one port, so the other has ended. Its tasks need not wait for the pings' timeout.
         if other is not None and other.id != agent.id:
             self.remove(other, "a new agent registered at the same address", "registered")
-        self._state.unreachable.pop(agent.id, None)
+        self.hosts.admitted(agent, has_restarted=not message.was_registered)
+        was_unreachable = self._state.unreachable.pop(agent.id, None) is not None
         self._state.recovered.pop(agent.id, None)
         if not agent.reregistered:
             self._give_up_predecessors(agent)
@@ -210,7 +215,7 @@ class Agents:
         if agent.reregistered:
             self._describe(agent)
         # Its tasks are counted before the allocator gets the agent, or their resources would be offered again.
-        self._reconciler.reconcile(agent, message)
+        self._reconciler.reconcile(agent, message, was_unreachable=was_unreachable)
         self._state.allocator.add_agent(agent.id, agent.info, agent.total, dict(agent.used))
         self._state.allocator.withhold(agent.id, message.withheld)
         for follow in self._state.admitted:
@@ -253,11 +258,13 @@ class Agents:
             return
         log.warning("Agent %s is disconnected", agent)
         self._state.disconnect(agent)
+        self.hosts.disconnected(agent)
         self._rescind_offers(agent)
         self._state.allocator.deactivate_agent(agent.id)
 
     def ponged(self, agent: RegisteredAgent, withheld: agent_protocol.Withheld) -> None:
         agent.missed_pings, agent.ponged = 0, True
+        self.hosts.heard(agent)
         if withheld != self._state.allocator.withheld(agent.id):
             self._state.allocator.withhold(agent.id, withheld)
             self._rescind_offers(agent)  # also for what is given back: a disk or a port alone is not offered
@@ -357,10 +364,24 @@ class Agents:
         self._state.tell(agent, agent_protocol.Ping())
         agent.ping = self._state.clock.after(self._state.options.agent_ping_timeout, lambda: self._ping(agent))
 
+    def _host_lost(self, agent: RegisteredAgent) -> None:
+        """Stop waiting for an agent before its timer has run out."""
+        if agent.id in self._state.recovered:
+            self._removals.acquire(partial(self._give_up, agent))
+        else:
+            self._state.counters["slave_unreachable_scheduled"] += 1
+            self._removals.acquire(partial(self._timed_out, agent))
+
+    def _store_again(self, agent: RegisteredAgent) -> None:
+        """Update the record of a registered agent, unless that would overwrite a newer one."""
+        if agent.id not in self._departing and agent.id not in self._returning:
+            self._records.hold(agent, None, lambda: None)
+
     def _timed_out(self, agent: RegisteredAgent) -> None:
         """Mark an agent unreachable now that it is its turn, unless it answered in the meantime."""
         is_here = self._state.agents.get(agent.id) is agent and agent.id not in self._departing
-        if is_here and agent.missed_pings >= self._state.options.max_agent_ping_timeouts:
+        has_missed_pings = agent.missed_pings >= self._state.options.max_agent_ping_timeouts
+        if is_here and (has_missed_pings or self.hosts.is_lost(agent)):
             self.mark_unreachable(agent)
         else:
             self._state.counters["slave_unreachable_canceled"] += 1

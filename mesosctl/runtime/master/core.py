@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Mapping
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.master.accept_offers import OfferAcceptor
-from mesosctl.runtime.master.actions import Emit
+from mesosctl.runtime.master.actions import Emit, HostAnswer
 from mesosctl.runtime.master.agent_reconciler import AgentReconciler
 from mesosctl.runtime.master.agents import Agents
 from mesosctl.runtime.master.allocator import Allocator
@@ -203,6 +203,10 @@ class Master:
 
     def agent_disconnected(self, stream: str) -> None:
         self._agents.disconnected(stream)
+
+    def host_probed(self, agent_id: str, answer: HostAnswer) -> None:
+        """Called with the result of a `ProbeHost`."""
+        self._agents.hosts.probed(agent_id, answer)
 
     def agent_message(self, stream: str, message: agent_protocol.FromAgent) -> None:
         """Handle any other message of an agent. Raises Refusal (400) if it is not registered on that stream."""

@@ -23,6 +23,10 @@ class MasterOptions(msgspec.Struct, frozen=True):
     agent_ping_timeout: float = 15.0
     max_agent_ping_timeouts: int = 5
     agent_reregister_timeout: float = 600.0
+    watch_hosts: bool = False
+    """Whether an agent whose host is silent is marked unreachable before its pings time out (`host_watch`)."""
+    watch_hosts_after_failover: bool = False
+    """The same before `agent_reregister_timeout`. Needs `watch_hosts`."""
     agent_removal_interval: float = 0.0
     """The least time between marking two agents unreachable."""
     recovery_agent_removal_limit: float = 1.0

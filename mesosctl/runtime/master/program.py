@@ -42,6 +42,9 @@ PROGRAM = "mesos-master"
 COLLECT_AFTER = 50_000
 """New objects before Python collects garbage. Most of a master's objects are permanent, and searching them took a
 third of its time."""
+_PING_TIMERS = frozenset({"agent_ping_timeout", "max_agent_ping_timeouts"})
+_FAILOVER_TIMERS = frozenset({"agent_reregister_timeout", "recovery_agent_removal_limit"})
+"""Whoever sets one of these has decided how long to wait, so it takes precedence over `quick_agent_detection`."""
 log = logging.getLogger(PROGRAM)
 
 
@@ -119,6 +122,7 @@ def storage(flags: MasterFlags, election: Election | None) -> Storage:
 
 
 def options(flags: MasterFlags, address: ServerAddress) -> MasterOptions:
+    watch_hosts = bool(flags.quick_agent_detection) and not flags.given & _PING_TIMERS
     return MasterOptions(
         info=replace(master_info(address), domain=flags.domain),
         allocation=allocation_options(flags),
@@ -126,6 +130,8 @@ def options(flags: MasterFlags, address: ServerAddress) -> MasterOptions:
         agent_ping_timeout=flags.agent_ping_timeout,
         max_agent_ping_timeouts=flags.max_agent_ping_timeouts,
         agent_reregister_timeout=flags.agent_reregister_timeout,
+        watch_hosts=watch_hosts,
+        watch_hosts_after_failover=watch_hosts and not flags.given & _FAILOVER_TIMERS,
         agent_removal_interval=flags.agent_removal_rate_limit or 0.0,
         recovery_agent_removal_limit=flags.recovery_agent_removal_limit,
         registry_fetch_timeout=flags.registry_fetch_timeout,

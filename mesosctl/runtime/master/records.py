@@ -241,6 +241,8 @@ class RegisteredAgent:
     ping: Timer | None = None
     missed_pings: int = 0
     ponged: bool = True
+    answers_probes: bool = False
+    """Whether a leader's probes reach its port, so that no firewall would explain their silence (`host_watch`)."""
 
     @property
     def connected(self) -> bool:
@@ -272,6 +274,7 @@ class RegisteredAgent:
         self.info, self.ip, self.version, self.total = agent.info, agent.ip, agent.version, agent.total
         self.reregistered, self.checkpointed = agent.reregistered, agent.checkpointed
         self.capabilities, self.order = agent.capabilities, agent.order
+        self.answers_probes = agent.answers_probes
 
     def hold(self, framework: Framework, resources: Resources) -> None:
         """Account for resources that a framework uses from now on."""

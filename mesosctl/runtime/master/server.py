@@ -25,8 +25,18 @@ from mesosctl.runtime.http.authentication import permit_of, principal_of
 from mesosctl.runtime.http.long_messages import prepare
 from mesosctl.runtime.http.request_bodies import read_body, read_message
 from mesosctl.runtime.http.stream import EventStream, RecordStream
-from mesosctl.runtime.master.actions import Abort, Action, CloseAgent, CloseScheduler, Persist, ToAgent, ToScheduler
+from mesosctl.runtime.master.actions import (
+    Abort,
+    Action,
+    CloseAgent,
+    CloseScheduler,
+    Persist,
+    ProbeHost,
+    ToAgent,
+    ToScheduler,
+)
 from mesosctl.runtime.master.core import Master, check_call
+from mesosctl.runtime.master.host_probe import probe
 from mesosctl.runtime.master.leadership import abort
 from mesosctl.runtime.master.options import MasterOptions
 from mesosctl.runtime.master.validation.call_limits import check_limits
@@ -64,6 +74,7 @@ class Server:
         self.master = Master(options, LoopClock(), self._carry_out)
         self.storage = storage or MemoryStorage()
         self._persisting: asyncio.Task[None] | None = None
+        self._probes: set[asyncio.Task[None]] = set()
         self.guard: Callable[[], None] = lambda: None
         """Called before any message is sent."""
         self.schedulers: dict[str, SchedulerStream] = {}
@@ -214,10 +225,19 @@ class Server:
             case CloseAgent(stream_id):
                 if agent := self._agents.get(stream_id):
                     agent.close()
+            case ProbeHost():
+                task = asyncio.create_task(self._probe(action))
+                self._probes.add(task)
+                task.add_done_callback(self._probes.discard)
             case Abort(reason):
                 abort(reason)
             case Persist(changes):
                 self._persisting = asyncio.create_task(self._persist(changes))
+
+    async def _probe(self, host: ProbeHost) -> None:
+        stream = self._agents.get(host.stream or "")
+        answer = await probe(host.ip, host.port, stream.transport if stream else None)
+        self.master.host_probed(host.agent_id, answer)
 
     async def _persist(self, changes: Changes) -> None:
         began = time.monotonic()

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent.master_link import spread
 from mesosctl.runtime.clock import Timer
@@ -33,6 +35,7 @@ class Link:
         self._line: Line | None = None
         self._connected = False
         self._admitted = False
+        self._was_registered = False
         self._outgoing: deque[agent_protocol.FromAgent] | None = None
         self._ping_seconds = 15.0
         self._watchdog: Timer | None = None
@@ -75,7 +78,7 @@ class Link:
     def _register(self) -> None:
         process, master, attempt = self._process, self._master, self._attempt
         self._outgoing = deque()
-        message = process.agent.registration()
+        message = replace(process.agent.registration(), was_registered=self._was_registered)
         self._world.log(process.name, "->", master, message)
         self._connected = True
         self._line = Line(self._world, process.host, master)
@@ -105,7 +108,7 @@ class Link:
             case agent_protocol.Registered():
                 self._limit = 1.0
                 self._ping_seconds, self._cluster_size = message.ping_seconds, message.cluster_size
-                self._admitted = True
+                self._admitted = self._was_registered = True
                 self._speak()
                 process.agent.registered(message.agent_id, message.master)
             case agent_protocol.Refused():

@@ -58,6 +58,7 @@ class Host:
         self.starting = False
         if self.agent is None:
             self.agent = AgentProcess(self)
+            self.world.listening.add(self.name)
             self.agent.run(self.agent.start)
 
     def start_soon(self, seconds: float) -> None:
@@ -133,6 +134,7 @@ class AgentProcess(Process):
             return
         super().kill()
         self._place.agent = None
+        self.world.listening.discard(self.name)
         self._link.drop()
         for framework, record in self._launching.values():
             if self.world.chance(0.5):

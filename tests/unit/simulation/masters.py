@@ -4,18 +4,31 @@ from __future__ import annotations
 
 from random import Random
 
+from msgspec.structs import replace
+
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.coordination.registry import Changes
-from mesosctl.runtime.master.actions import Abort, Action, CloseAgent, CloseScheduler, Persist, ToAgent, ToScheduler
+from mesosctl.runtime.master.actions import (
+    Abort,
+    Action,
+    CloseAgent,
+    CloseScheduler,
+    HostAnswer,
+    Persist,
+    ProbeHost,
+    ToAgent,
+    ToScheduler,
+)
 from mesosctl.runtime.master.allocator import AllocatorOptions
 from mesosctl.runtime.master.core import Master, check_call
+from mesosctl.runtime.master.host_probe import PROBE_SECONDS
 from mesosctl.runtime.master.options import MasterOptions
 from mesosctl.runtime.protocol.cluster import MasterInfo
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.scheduler import Call
 from tests.unit.simulation.books import Books
 from tests.unit.simulation.coordination import ZooKeeper
-from tests.unit.simulation.world import DiedError, Process, Stream, ViolationError, World
+from tests.unit.simulation.world import DiedError, Firewall, Process, Stream, ViolationError, World
 
 _STORE_TIMEOUT_SECONDS = 20.0
 
@@ -41,7 +54,7 @@ class MasterProcess(Process):
             agent_reregister_timeout=60.0,
             agent_removal_interval=world.random.choice([0.0, 10.0]),
         )
-        self.master = Master(options, self, self._carry_out)
+        self.master = Master(replace(options, **world.master_options), self, self._carry_out)
         self.master.state.allocator._random = Random(world.random.random())
         world.clock.after(world.between(0, 2), lambda: self.run(lambda: zookeeper.enter(self)))
 
@@ -115,6 +128,10 @@ class MasterProcess(Process):
                 if stream := self._streams.get(stream_id):
                     stream.close_server()
                     self.after(0, lambda: self._ended(stream_id))
+            case ProbeHost():
+                answer = self._answer(action)
+                seconds = PROBE_SECONDS if answer is HostAnswer.SILENT else 0.01
+                self.after(seconds, lambda: self.master.host_probed(action.agent_id, answer))
             case Abort(reason):
                 raise DiedError(reason)
             case Persist(changes):
@@ -122,6 +139,15 @@ class MasterProcess(Process):
                 self._writing = True
                 deadline = self.now() + _STORE_TIMEOUT_SECONDS
                 self.after(self.world.latency(), lambda: self._write(changes, deadline))
+
+    def _answer(self, probe: ProbeHost) -> HostAnswer:
+        """What the kernel of a host does, whether or not its agent is stopped."""
+        if {(self.host, probe.ip), (probe.ip, self.host)} & self.world.blocked:
+            return HostAnswer.SILENT
+        firewall = self.world.firewalls.get(probe.ip)
+        if probe.ip in self.world.listening:
+            return HostAnswer.SILENT if firewall is Firewall.ALWAYS and not probe.stream else HostAnswer.ALIVE
+        return HostAnswer.SILENT if firewall else HostAnswer.REFUSED
 
     def _write(self, changes: Changes, deadline: float) -> None:
         if not self._zookeeper.reaches(self):

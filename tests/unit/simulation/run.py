@@ -27,6 +27,7 @@ _RESOURCES = ["cpus:4;mem:1024;disk:512;ports:[1-6]", "cpus:2;mem:512;disk:64;po
 _MEMORY = Path("/dev/shm")
 PEACE_SECONDS = 900.0
 _STEP_SECONDS = 30.0
+_QUICK_DETECTION_EVERY = 4
 
 
 class Cluster:
@@ -89,6 +90,8 @@ def simulated(world: World) -> Iterator[Path]:
 def run(seed: int, *, traced: bool = False) -> World:
     """Raises SimulationError for whatever goes wrong. The world tells what happened."""
     world = World(seed, traced=traced)
+    if seed % _QUICK_DETECTION_EVERY == 0:
+        world.master_options = {"watch_hosts": True, "watch_hosts_after_failover": True}
     with simulated(world) as folder:
         cluster = Cluster(world, folder)
         world.books = cluster.books

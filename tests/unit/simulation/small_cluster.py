@@ -104,14 +104,21 @@ class SmallCluster:
 
 
 @contextmanager
-def small_cluster(seed: int = 1, resources: str = _RESOURCES) -> Iterator[SmallCluster]:
-    world = World(seed)
+def endless_tasks(world: World) -> Iterator[Path]:
+    """Like `simulated`, with tasks that run until they are killed."""
     with (
         simulated(world) as folder,
         mock.patch.object(executors, "_Command", _EndlessCommand),
         mock.patch.object(_EndlessCommand, "prober", _SilentProber, create=True),
         mock.patch.object(executors._Outside, "prober", _SilentProber, create=True),
     ):
+        yield folder
+
+
+@contextmanager
+def small_cluster(seed: int = 1, resources: str = _RESOURCES) -> Iterator[SmallCluster]:
+    world = World(seed)
+    with endless_tasks(world) as folder:
         cluster = SmallCluster(world, folder, resources)
         try:
             yield cluster

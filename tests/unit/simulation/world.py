@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
+from enum import Enum, auto
 from random import Random
 from typing import Any
 
@@ -30,12 +31,24 @@ class DiedError(Exception):
     """Raised by a process that ends itself in the middle of what it does."""
 
 
+class Firewall(Enum):
+    """Which new connections to an agent's port its host drops."""
+
+    ALWAYS = auto()
+    WHILE_CLOSED = auto()
+
+
 class World:
     def __init__(self, seed: int, *, traced: bool = False) -> None:
         self.random = Random(seed)
         self.clock = SimulatedClock()
         self.blocked: set[tuple[str, str]] = set()
         """From which host to which nothing comes through."""
+        self.listening: set[str] = set()
+        """The hosts whose agents are running."""
+        self.firewalls: dict[str, Firewall] = {}
+        self.master_options: dict[str, Any] = {}
+        """Override the short timers that masters have here."""
         self.slowness = 1.0
         self.trace: list[str] = []
         self.current: Process | None = None
