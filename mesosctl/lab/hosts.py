@@ -96,8 +96,14 @@ class Lab:
         return self.docker.exec(self.host(host).container, argv, stdin=stdin, timeout=timeout)
 
     def stop(self, *names: str) -> None:
-        """Cut the power of hosts. One that is off stays off."""
+        """Kill all processes of hosts, whose connections are closed. One that is off stays off."""
         each([self.host(name) for name in names], lambda host: self._if_running("kill", host))
+
+    def cut_power(self, *names: str) -> None:
+        """Stop hosts as a power cut does: the others notice nothing but silence."""
+        mute = ("iptables", "--table", "raw", "--insert", "OUTPUT", "--jump", "DROP")
+        each([self.host(name) for name in names], lambda host: self._if_running("exec", host, *mute))
+        self.stop(*names)
 
     def start(self, *names: str) -> None:
         """Switch hosts on and wait until they answer over SSH. Addresses and cuts are as before.

@@ -154,7 +154,7 @@ def stop(name: str, hosts: tuple[str, ...], dry_run: bool) -> ExitCode:
     """Power hosts off without a shutdown."""
     if dry_run:
         return would(f"power off {_known(name, hosts)}")
-    labs.find(name).stop(*hosts)
+    labs.find(name).cut_power(*hosts)
     echo(f"off: {', '.join(hosts)}")
     return ExitCode.OK
 
