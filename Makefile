@@ -120,6 +120,7 @@ $(VENV)/nomad/bin/nomad: | $(VENV)/.ready
 bench-runtime: system $(VENV)/.ready $(filter-out none,$(NOMAD))  ## Speed of the bundled runtime: beside Nomad, and with simulated agents
 	$(BIN)/python -m tests.bench.beside_nomad --nomad $(NOMAD) --json bench-nomad.json
 	$(BIN)/python -m tests.bench.failover --nomad $(NOMAD) --json bench-failover.json
+	$(BIN)/python -m tests.bench.lost_host --nomad $(NOMAD) --json bench-lost-host.json
 	$(BIN)/python -m tests.bench.tasks --json bench-tasks.json
 	$(BIN)/python -m tests.bench.app --json bench-app.json
 	$(BIN)/python -m tests.bench.listening

@@ -17,11 +17,13 @@ from tests.bench import (
     controllers,
     failover,
     fake_ssh_hosts,
+    false_alarms,
     growth,
     health,
     large_plan,
     limits,
     listening,
+    lost_host,
     marathon,
     master,
     payload,
@@ -119,6 +121,19 @@ def test_killed_leaders_are_measured() -> None:
     samples = failover.in_namespaces("none", ["killed"], 1)
     assert samples["killed"].keys() == {"master", "marathon", "ingress"}
     assert failover.table(samples).splitlines()[2].count(" to ") == 3
+
+
+@needs_root
+def test_lost_hosts_are_measured() -> None:
+    samples = lost_host.measure("none", list(lost_host.ROWS), 1)
+    assert [line.count(" to ") for line in lost_host.table(samples).splitlines()[2:]] == [1, 1]
+
+
+@needs_root
+def test_ten_minutes_of_restarts_on_saturated_cores_replace_no_task() -> None:
+    figures = false_alarms.in_namespaces(minutes=10, nice=0)
+    assert figures["restarts of both"] > 0
+    assert (figures["agents marked unreachable"], figures["tasks replaced"]) == (0, 0)
 
 
 def test_a_master_with_simulated_agents(tmp_path: Path) -> None:
