@@ -11,7 +11,7 @@ from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError
 from tests.chaos.deposed import LateOrders, MarathonOrders, MasterOrders
 from tests.chaos.steps import until
-from tests.chaos.tasks import create, remove
+from tests.chaos.tasks import WANDERER, create, remove, runs_wanderer
 from tests.cluster.campaign import AGENTS, MASTERS
 from tests.cluster.conftest import Cluster
 
@@ -70,7 +70,9 @@ class Fault:
     pinned: bool = False
     """Whether the task that is launched meanwhile has to run on the host that is hit."""
     powerless: bool = False
-    """Whether tasks of the host that is hit end with it."""
+    """Whether the tasks of `OTHER_AGENT` end with its host."""
+    stays_off: bool = False
+    """Whether `OTHER_AGENT` is off until its task runs on the other agent, and longer."""
     needs: Callable[[], object] = lambda: None
     """Raises MesosctlError where this machine lacks something for it."""
     late_orders: Callable[[Cluster, MarathonClient, str], LateOrders] | None = None
@@ -122,11 +124,28 @@ def signal(service: str, name: str) -> Action:
 
 
 def power_off(site: Site, host: str) -> None:
-    site.cluster.lab.stop(host)
+    site.cluster.lab.cut_power(host)
 
 
 def power_on(site: Site, host: str) -> None:
     site.cluster.lab.start(host)
+
+
+def power_off_with_agent(site: Site, host: str) -> None:
+    site.cluster.lab.cut_power(host, OTHER_AGENT)
+
+
+def power_on_with_agent(site: Site, host: str) -> None:
+    site.cluster.lab.start(host, OTHER_AGENT)
+
+
+def place_wanderer(site: Site) -> None:
+    """Run a task on `OTHER_AGENT` that may run anywhere. An agent that is stopped is not offered."""
+    site.cluster.sh(DISK_AGENT, "systemctl stop mesos-agent")
+    create(site.marathon, WANDERER)
+    until(f"{WANDERER['id']} runs on {OTHER_AGENT}", lambda: runs_wanderer(site.cluster, OTHER_AGENT))
+    site.cluster.sh(DISK_AGENT, "systemctl start mesos-agent")
+    site.green()
 
 
 def cut(site: Site, host: str) -> None:
@@ -235,6 +254,15 @@ FAULTS = (
     Fault("kill-agent", lambda site: OTHER_AGENT, signal("mesos-agent", "KILL")),
     Fault("power-leaders", both_leaders, power_off, power_on),
     Fault("power-agent", lambda site: OTHER_AGENT, power_off, power_on, powerless=True),
+    Fault("lost-agent", lambda site: OTHER_AGENT, power_off, power_on, powerless=True, stays_off=True),
+    Fault(
+        "lost-agent-and-leaders",
+        both_leaders,
+        power_off_with_agent,
+        power_on_with_agent,
+        powerless=True,
+        stays_off=True,
+    ),
     Fault("partition-master", leading_master, cut, heal),
     Fault(
         "stop-master",

@@ -8,9 +8,10 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 from mesosctl.clients.marathon import MarathonClient
+from mesosctl.support.polling import wait_until
 from mesosctl.transport.http import HttpServer
 from tests.chaos import tasks
-from tests.chaos.faults import Fault, Site
+from tests.chaos.faults import DISK_AGENT, OTHER_AGENT, Fault, Site, place_wanderer
 from tests.chaos.report import Round, requests
 from tests.chaos.traffic import Traffic
 from tests.cluster.campaign import MASTERS
@@ -20,6 +21,8 @@ HELD = 30.0
 """Seconds that a fault lasts which does not pass at once: three times the session timeout of masters and Marathons."""
 LIMIT = 300.0
 """Seconds until all must be well again."""
+REPLACEMENT_LIMIT = 60.0
+"""Seconds until the task of a lost host must run elsewhere: less than Apache Mesos' timers need."""
 STEADY = 15.0
 """Seconds that the cluster must stay green: what was killed is missed only after its session with ZooKeeper."""
 
@@ -49,6 +52,9 @@ def one_round(site: Site, fault: Fault) -> Round:
 def _measured(site: Site, fault: Fault, hit: str, app: tasks.App) -> Round:
     cluster = site.cluster
     before = app.start()
+    if fault.stays_off:
+        place_wanderer(site)
+    replaced = None
     orders = fault.late_orders(cluster, site.marathon, hit) if fault.late_orders else None
     addresses = {host.name: host.address for host in cluster.lab.hosts}
     traffic = Traffic(marathons(cluster), addresses, tasks.APP["id"])
@@ -62,6 +68,10 @@ def _measured(site: Site, fault: Fault, hit: str, app: tasks.App) -> Round:
             since = time.monotonic()
             place = hit if fault.pinned else None
             runs = pool.submit(tasks.seconds_to_run, marathon(cluster, without=hit), place, LIMIT, enough)
+            if fault.stays_off and wait_until(
+                lambda: tasks.runs_wanderer(cluster, DISK_AGENT), timeout=REPLACEMENT_LIMIT, interval=0.5
+            ):
+                replaced = time.monotonic() - since
             if end:
                 time.sleep(HELD)
                 if orders:
@@ -79,6 +89,7 @@ def _measured(site: Site, fault: Fault, hit: str, app: tasks.App) -> Round:
                 end(site, hit)
     deposed = orders.effects() if orders else None
     app.remove()
+    not_replaced = [tasks.WANDERER["id"]] if fault.stays_off and replaced is None else []
     return Round(
         fault=fault.name,
         hit=hit,
@@ -89,8 +100,9 @@ def _measured(site: Site, fault: Fault, hit: str, app: tasks.App) -> Round:
         new_task=new_task,
         green=green,
         twice=tasks.twice(now),
-        lost=tasks.lost(before, now, hit if fault.powerless else None),
+        lost=tasks.lost(before, now, OTHER_AGENT if fault.powerless else None) + not_replaced,
         deposed=deposed,
+        replaced=replaced,
     )
 
 

@@ -38,6 +38,8 @@ class Round:
     lost: list[str] = field(default_factory=list)
     deposed: list[str] | None = None
     """What a deposed leader still did; None if it got no orders."""
+    replaced: float | None = None
+    """Seconds until the task of a host that stays off ran on another one."""
 
     @property
     def good(self) -> bool:
@@ -69,6 +71,7 @@ HEADS = (
     "twice",
     "lost",
     "deposed",
+    "replaced",
 )
 
 
@@ -89,4 +92,5 @@ def _cells(found: Round) -> tuple[str, ...]:
         str(len(found.twice)),
         str(len(found.lost)),
         "-" if found.deposed is None else str(len(found.deposed)),
+        "-" if found.replaced is None else f"{found.replaced:.0f}",
     )

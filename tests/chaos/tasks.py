@@ -47,6 +47,8 @@ APP: dict[str, Any] = {
 }
 PROBE: dict[str, Any] = {"id": "/probe", "cmd": "exec sleep 100000", "cpus": 0.01, "mem": 16}
 """Shows when the cluster starts something new."""
+WANDERER: dict[str, Any] = {"id": "/wanderer", "cmd": "exec sleep 200000", "cpus": 0.01, "mem": 16}
+"""Shows when the task of a lost host is replaced. Those of `APP` are not: its constraint leaves them no room."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,7 +113,7 @@ class App:
 
     def remove(self) -> None:
         """With all that it has left on the hosts, and the new task."""
-        for app in (APP, PROBE):
+        for app in (APP, PROBE, WANDERER):
             remove(self._marathon, app["id"])
         until(
             f"the tasks of {APP['id']} have ended with it",
@@ -122,6 +124,10 @@ class App:
     def _on_agents(self, script: str) -> list[str]:
         """The lines that a script writes on all of them."""
         return [line for host in AGENTS for line in self._cluster.sh(host, script).splitlines()]
+
+
+def runs_wanderer(cluster: Cluster, host: str) -> bool:
+    return bool(cluster.sh(host, "pgrep -fx 'sleep 200000' || :"))
 
 
 def insist(ask: Callable[[], Answer]) -> Answer:

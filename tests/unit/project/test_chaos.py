@@ -112,8 +112,8 @@ def test_the_table() -> None:
     for change in ({"green": None}, {"new_task": None}, {"twice": ["a"]}, {"lost": ["a"]}, {"deposed": ["a"]}):
         assert not replace(GOOD, **change).good
     assert [" ".join(line.split()) for line in table([GOOD, bad]).splitlines()[1:]] == [
-        "kill-agent h5 1 of 20 0 of 30 - 2 of 90 3 13 0 0 -",
-        "disk-agent h5 1 of 20 0 of 30 - 2 of 90 never never 1 2 1",
+        "kill-agent h5 1 of 20 0 of 30 - 2 of 90 3 13 0 0 - -",
+        "disk-agent h5 1 of 20 0 of 30 - 2 of 90 never never 1 2 1 -",
     ]
 
 
