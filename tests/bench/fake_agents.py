@@ -52,7 +52,7 @@ _decode = msgspec.json.Decoder(agent_protocol.ToAgent).decode
 
 def registration(number: int, tasks: int) -> agent_protocol.Register:
     """What an agent says first that was here before, with its tasks."""
-    ip = f"10.{number >> 16}.{number >> 8 & 255}.{number & 255}"
+    ip = f"127.{1 + (number >> 16)}.{number >> 8 & 255}.{number & 255}"  # on loopback, because the master probes it
     agent_id = AgentID(f"swarm-S{number}")
     info = AgentInfo(hostname=f"host{number}", port=5051, resources=TOTAL, id=agent_id)
     running = tuple(_running(f"{number}-{each}", agent_id, ip) for each in range(tasks))
