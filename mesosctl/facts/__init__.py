@@ -132,7 +132,7 @@ class Facts:
     container: bool = False
     """The host is a container: its clock is that of the machine that it runs on."""
     lock: str = ""
-    """The lock that a run holds or left: `RUN MACHINE EXPIRY PID OWNER`, see resources/prelude.sh."""
+    """The lock that a run holds or left: `RUN MACHINE EXPIRY PID OWNER`, see resources/lock.sh."""
     docker_unit_files: tuple[str, ...] = ()
     """/etc/sysconfig/docker, if docker.service reads that file and it sets a proxy."""
     files: Mapping[str, str] = field(default_factory=dict)

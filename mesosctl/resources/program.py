@@ -46,6 +46,9 @@ from mesosctl.support.frozen import frozen
 
 PARTS = (
     "prelude",
+    "files",
+    "blocks",
+    "archives",
     "directories",
     "file_checks",
     "package_locks",
@@ -131,7 +134,7 @@ def compile_program(
     `step_timeout` is in seconds for one package or service step. `dirty` names services that earlier stages of a dry
     run would restart. With `unlock` the lock is released when the program ends, also if it fails.
     """
-    body = [f"d={int(mode.diff)} limit={step_timeout} dirty={_q(' '.join(sorted(dirty)))}\nopen_state\n"]
+    body = [f"wants_diffs={int(mode.diff)} limit={step_timeout} dirty={_q(' '.join(sorted(dirty)))}\nopen_state\n"]
     if lock and mode.write:
         body.append(_log_words(resources, lock))
     managed = [item.path for item in resources if isinstance(item, Directory) and item.entries]
