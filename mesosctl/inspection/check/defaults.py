@@ -20,7 +20,7 @@ def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     if not cluster.with_role(Role.AGENT):
         return
     missing = sorted(cluster.origins.missing_defaults - {"secure"})  # the check `authentication` is about that
-    missing += [key for key in _gained(cluster) if key not in missing]
+    missing += [key for key in _gained(cluster, facts) if key not in missing]
     if not missing:
         yield _passed("the inventory has the settings for production")
         return
@@ -40,7 +40,7 @@ def _of_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem:
     owner = "cluster" if cluster.origins.omits_edition else "inventory"
     present = f"the {owner} has edition {cluster.defaults} of the defaults"
     notes = origins.notes(cluster.origins.left_out)
-    gained = _gained(cluster)
+    gained = _gained(cluster, facts)
     if not gained:
         return _passed("; ".join((present, *notes)))
 
@@ -54,9 +54,16 @@ def _of_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem:
     )
 
 
-def _gained(cluster: Cluster) -> list[str]:
+def _gained(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
     """The keys that the editions after the first would add to what the cluster has."""
-    return sorted(in_edition(cluster, LATEST).origins.edition - cluster.origins.edition)
+    keys = in_edition(cluster, LATEST).origins.edition - cluster.origins.edition
+    if _has_own_marathon(cluster, facts):
+        keys -= {"marathon.flags.enable_features"}
+    return sorted(keys)
+
+
+def _has_own_marathon(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
+    return any(has_own_marathon(cluster, host, facts[host.name]) for host in cluster.hosts if host.name in facts)
 
 
 def _finalizing(facts: Mapping[str, Facts]) -> str:
@@ -66,8 +73,7 @@ def _finalizing(facts: Mapping[str, Facts]) -> str:
 
 def ignored_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Only the hosts know which Marathon runs, so validation cannot say this."""
-    surveyed = (host for host in cluster.hosts if host.name in facts)
-    if cluster.marathon.secrets and any(has_own_marathon(cluster, host, facts[host.name]) for host in surveyed):
+    if cluster.marathon.secrets and _has_own_marathon(cluster, facts):
         message = f"marathon.secrets has no effect on your own Marathon in {cluster.marathon.home}"
         yield Problem("defaults", (), message, "remove it from the inventory", severity=Severity.WARNING)
 

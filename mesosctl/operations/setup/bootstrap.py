@@ -62,6 +62,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
         only_configures = hooks.CONFIGURE in (context.limit.stages or ()) and not _installs(context)
         if only_configures and implicit.is_possible(context):
             refuse(agent_changes.refusals_before_upgrade(context), context.accepted)
+        _refuse_edition_ahead_of_upgrade(context)
         if any("proxy" in step.stage.components for step in plan.steps):
             proxy.review(context, overrides=context.preview)
 
@@ -107,6 +108,15 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
         upgraded = canary.roll_out(context, before, canaries, steps, implicit=True)
         proxy.name_outdated_apps(context)
         return upgraded
+
+
+def _refuse_edition_ahead_of_upgrade(context: Context) -> None:
+    """A run with --limit would record the edition, and leave the upgrade of the other hosts for later."""
+    is_limited = not context.is_whole or context.limit.stages is not None
+    refusals = edition.with_upgrade(context.cluster, context.facts)
+    # With a bundle, only a dry run knows whether the hosts have its runtime.
+    if refusals and is_limited and not context.source and implicit.is_possible(context.on(*context.cluster.hosts)):
+        refuse(refusals, context.accepted)
 
 
 def _exposure(context: Context) -> str:

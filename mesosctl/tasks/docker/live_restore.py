@@ -81,6 +81,7 @@ def _at_shutdown(facts: Facts) -> list[Resource]:
     engine = facts.docker_engine
     script = Shutdown(record=RECORD, config=engine.config, docker=engine.client or "docker")
     return [
+        _unit_reload_at_reset(engine),
         File(path=SCRIPT, content=render(SCRIPT[1:], script)),
         File(path=DROP_IN, content=render(DROP_IN[1:], DropIn(SCRIPT))),
         _unit_reload(engine),
@@ -95,18 +96,28 @@ def _removal(facts: Facts) -> list[Resource]:
         name, is_ours = f"removal of {_name(engine)}", f"[ -e {RECORD} ]"
         desired.append(Command(name=name, check=f"! {is_ours}", apply=remove, revert=remove, revert_if=is_ours))
     if files := [FileReverted(path=path) for path in (DROP_IN, SCRIPT) if path in facts.ownership.paths]:
-        desired += [*files, _unit_reload(engine)]
+        desired += [_unit_reload_at_reset(engine), *files, _unit_reload(engine)]
     return desired
 
 
 def _unit_reload(engine: DockerFacts) -> Command:
     """The drop-in notifies no service, because that would make the next run restart Docker."""
-    is_loaded = f"systemctl show -p ExecStop {sh(engine.service)}.service | grep -qF {SCRIPT}"
+    is_loaded = _is_loaded(engine)
     return Command(
         name="systemd knows how Docker stops at shutdown",
         check=f"if [ -e {DROP_IN} ]; then {is_loaded}; else ! {is_loaded}; fi",
         apply="systemctl daemon-reload",
     )
+
+
+def _unit_reload_at_reset(engine: DockerFacts) -> Command:
+    """It precedes the files, because a reset goes backwards."""
+    name, reload = "systemd's copy of the drop-in for shutdowns", "systemctl daemon-reload"
+    return Command(name=name, check=":", apply=":", revert=reload, revert_if=_is_loaded(engine))
+
+
+def _is_loaded(engine: DockerFacts) -> str:
+    return f"systemctl show -p ExecStop {sh(engine.service)}.service | grep -qF {SCRIPT}"
 
 
 def _name(engine: DockerFacts) -> str:

@@ -26,12 +26,10 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def with_upgrade(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:
-    """For a run that also installs another version, and keeps the present one for a rollback."""
+    """For hosts that are due for another version, and would keep the present one for a rollback."""
     if not edition.is_raised(cluster, facts):
         return []
-    what = (
-        f"this run would upgrade the hosts, and its rollback could not undo edition {cluster.defaults} of the defaults"
-    )
+    what = f"the hosts need an upgrade, and its rollback could not undo edition {cluster.defaults} of the defaults"
     fix = "undo the change of `defaults`, run `mesosctl upgrade` and `mesosctl upgrade --finalize`, and change it again"
     return [Problem("edition-rollback", (), what, fix)]
 

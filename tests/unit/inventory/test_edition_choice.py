@@ -167,13 +167,14 @@ def test_the_edition_does_not_change_while_a_rollback_is_possible(team):
     team.anna.run("plan")
 
 
-def test_the_edition_does_not_change_together_with_the_version(team, monkeypatch):
+@pytest.mark.parametrize("limit", ["", "--limit configure"])
+def test_the_edition_does_not_change_together_with_the_version(team, monkeypatch, limit):
     set_up_with(team, 1)
     monkeypatch.setattr("mesosctl.operations.upgrade.implicit.is_possible", Mock(return_value=True))
     monkeypatch.setattr("mesosctl.operations.upgrade.implicit.planned", Mock())
 
     team.anna.check_out(f"{OPEN}defaults: 2\n")
-    assert "its rollback could not undo edition 2" in team.anna.run("bootstrap -y", 4).text
+    assert "its rollback could not undo edition 2" in team.anna.run(f"bootstrap -y {limit}", 4).text
     assert edition_of(team) == 1
 
 

@@ -37,6 +37,7 @@ STORED = {
         "places": [PLACE],
         "ssh_ports": [],
     },
+    "edition": 2,
     "issued": [["agent@a1", "aa", "ca"]],
     "revoked": [["a2", ["bb"], 0]],
     "revoked_keys": ["ssh-ed25519 AAAA"],
@@ -59,6 +60,11 @@ def server(**record):
 
 def test_the_stored_names_stay():
     assert json.loads(format_record(RECORD)) == STORED
+
+
+def test_a_record_of_an_earlier_release_has_the_first_edition():
+    earlier = {key: value for key, value in STORED.items() if key != "edition"}
+    assert parse_record(json.dumps(earlier)) == replace(RECORD, edition=1)
 
 
 @pytest.mark.parametrize("text", ["", "{", "[]", '{"id": 1}', json.dumps(STORED)[:-9]])
