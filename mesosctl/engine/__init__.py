@@ -9,7 +9,7 @@ The way of `mesosctl bootstrap`, from the command to the shell of a host and bac
 3. `look` checks the resources of all stages with one program a host. That is the whole dry run. Where something
    differs, `stage` has the hosts take the stage together, in batches, or one at a time (`rolling`).
 4. `run` keeps the hosts' connections and the report. `host_program` turns a host's resources into one sh program
-   (`resources/program.py`; its functions are in `resources/prelude.sh`), which the host runs as root (`transport`).
+   (`resources/program.py`; its functions begin in `resources/prelude.sh`), which the host runs as root (`transport`).
 5. `resources/reader.py` turns the lines that the program prints into results. `cli/output/display.py` shows them as
    they come, `cli/output/summary.py` at the end.
 

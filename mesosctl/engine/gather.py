@@ -42,9 +42,9 @@ from mesosctl.model import Cluster, Host
 from mesosctl.resources.program import Lock, assemble, unindented, without_comments
 from mesosctl.resources.reader import Awaited, unheard
 from mesosctl.tasks import ports
+from mesosctl.tasks.common import configuration_directory
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.firewall import rules as firewall_rules
-from mesosctl.tasks.mesos.configuration import configuration_directory
 from mesosctl.tasks.mesos.python import runs_mesos
 from mesosctl.tasks.mesos.service import LAUNCHER
 from mesosctl.tasks.monitoring import certificate_expiry

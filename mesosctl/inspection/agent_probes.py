@@ -24,7 +24,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.inspection.probe_route import SshRoute
 from mesosctl.inspection.probe_tasks import NAME, NEEDS, ProbeTask, launch
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.tasks.mesos.configuration import agent_flags
+from mesosctl.tasks.mesos.flags import agent_flags
 from mesosctl.transport.http import HttpServer
 
 LOG_SECONDS = 15.0

@@ -12,7 +12,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster
 from mesosctl.model.vault import authorities
 from mesosctl.problems import Problem
-from mesosctl.tasks.mesos.configuration import configuration_directory
+from mesosctl.tasks.common import configuration_directory
 from mesosctl.tasks.safety_checks import authority, identity
 
 

@@ -26,11 +26,10 @@ from mesosctl.model.state import ClusterState
 from mesosctl.problems import Problem, Severity, merged
 from mesosctl.security import vault
 from mesosctl.support.text import SHOWN, plural
-from mesosctl.tasks.common import set_aside
+from mesosctl.tasks.common import configuration_directory, set_aside
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.mesos.agent import DOCKER_STOPPED, NOT_MOUNTED
-from mesosctl.tasks.mesos.configuration import configuration_directory
 from mesosctl.tasks.mesos.master import Masters, MasterState
 from mesosctl.tasks.monitoring.certificate_expiry import renewal
 from mesosctl.tasks.safety_checks import zookeeper_members, zookeeper_split

@@ -11,7 +11,7 @@ from mesosctl.model.record import read_cached
 from mesosctl.model.state import ClusterState
 from mesosctl.problems import Problem
 from mesosctl.tasks.common import agent_hostname
-from mesosctl.tasks.mesos.configuration import master_flags
+from mesosctl.tasks.mesos.flags import master_flags
 from mesosctl.tasks.mesos.master import unpacked_agents
 
 

@@ -24,7 +24,7 @@ from mesosctl.shared.marathon_model import absolute, well_formed
 from mesosctl.support.text import host_list
 from mesosctl.tasks import Stage
 from mesosctl.tasks.mesos import logins
-from mesosctl.tasks.mesos.configuration import agent_flags
+from mesosctl.tasks.mesos.flags import agent_flags
 
 SHORTEST_PASSWORD = 12
 _DOCS = "docs/users.md"

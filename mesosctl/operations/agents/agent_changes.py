@@ -16,7 +16,7 @@ from mesosctl.operations.context import Context
 from mesosctl.problems import Problem, merged
 from mesosctl.tasks.mesos import agent_identity, offered
 from mesosctl.tasks.mesos.agent_identity import DETECTED, Changes, Fate, Reconfiguration
-from mesosctl.tasks.mesos.configuration import agent_flags
+from mesosctl.tasks.mesos.flags import agent_flags
 from mesosctl.tasks.safety_checks.agents import IDENTITY, not_drained
 
 if TYPE_CHECKING:

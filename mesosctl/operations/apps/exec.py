@@ -62,7 +62,7 @@ def _over_ssh(cluster: Cluster, hostname: str, container: ContainerId) -> Callab
     from mesosctl.clients.docker_session import DockerSession
     from mesosctl.engine.command import PATH
     from mesosctl.tasks.common import agent_hostname
-    from mesosctl.tasks.mesos.configuration import agent_flags
+    from mesosctl.tasks.mesos.flags import agent_flags
     from mesosctl.transport.ssh import SshTransport
 
     host = next((host for host in cluster.with_role(Role.AGENT) if agent_hostname(cluster, host) == hostname), None)

@@ -27,7 +27,7 @@ from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.ingress.component import COMPONENT as INGRESS
 from mesosctl.tasks.marathon import secret_keys
 from mesosctl.tasks.mesos import offered, task_user
-from mesosctl.tasks.mesos.configuration import agent_flags
+from mesosctl.tasks.mesos.flags import agent_flags
 from mesosctl.tasks.mesos.service import AGENT
 from mesosctl.tasks.names.component import COMPONENT as NAMES
 from mesosctl.tasks.sections.ingress import Ingress

@@ -25,9 +25,9 @@ from mesosctl.operations.parts import services
 from mesosctl.problems import Problem
 from mesosctl.support.text import host_list, plural
 from mesosctl.tasks.marathon.component import COMPONENT as MARATHON
-from mesosctl.tasks.marathon.configuration import marathon_flags
+from mesosctl.tasks.marathon.flags import marathon_flags
 from mesosctl.tasks.marathon.service import framework
-from mesosctl.tasks.mesos.configuration import agent_flags
+from mesosctl.tasks.mesos.flags import agent_flags
 
 LOST_VOLUMES = "lost-volumes"
 COPY_FIRST = "save the data that you need first: mesosctl volume export APP FILE"

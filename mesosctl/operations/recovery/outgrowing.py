@@ -28,8 +28,8 @@ from mesosctl.shared.marathon_model.errors import ValidationError
 from mesosctl.shared.marathon_model.job import JobSpec, job_app
 from mesosctl.shared.marathon_model.output import app_json, pod_json
 from mesosctl.support.text import printable, some
-from mesosctl.tasks.marathon.configuration import marathon_flags
-from mesosctl.tasks.mesos.configuration import agent_flags
+from mesosctl.tasks.marathon.flags import marathon_flags
+from mesosctl.tasks.mesos.flags import agent_flags
 from mesosctl.tasks.safety_checks.runtime import reads_registry_in_zookeeper
 
 Flags = Mapping[str, str]

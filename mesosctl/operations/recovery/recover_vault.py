@@ -28,8 +28,7 @@ from mesosctl.operations.preconditions import LOST, all_hosts_selected
 from mesosctl.security import certificates, held, vault
 from mesosctl.security.secured import secured
 from mesosctl.support.text import host_list
-from mesosctl.tasks.common import has_made_login
-from mesosctl.tasks.mesos.configuration import configuration_directory
+from mesosctl.tasks.common import configuration_directory, has_made_login
 from mesosctl.tasks.mesos.security import SEEDS
 from mesosctl.tasks.safety_checks import authority
 from mesosctl.tasks.zookeeper.tls import KEYSTORE

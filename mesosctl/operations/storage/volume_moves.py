@@ -40,7 +40,7 @@ from mesosctl.operations.storage.volume_data import Meter, await_volume, copy_vo
 from mesosctl.operations.storage.volume_target import UnfitTarget, provide_image, require_space
 from mesosctl.shared.marathon_model.answers.residents import MoveStage, Resident, VolumeSite
 from mesosctl.support.text import printable
-from mesosctl.tasks.mesos.configuration import agent_flags
+from mesosctl.tasks.mesos.flags import agent_flags
 
 HOLD_REASON = "the move of its volume"
 ANY_AGENT = ""

@@ -14,7 +14,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.model import Host
 from mesosctl.operations.context import Context
 from mesosctl.support.text import printable
-from mesosctl.tasks.mesos.configuration import agent_flags
+from mesosctl.tasks.mesos.flags import agent_flags
 
 SECONDS = 1800.0
 """The time limit for adding up the files of a volume, and for a pull."""

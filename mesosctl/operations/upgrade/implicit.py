@@ -17,7 +17,9 @@ from mesosctl.operations.context import Context
 from mesosctl.operations.preconditions import spare_voter
 from mesosctl.operations.upgrade import canary
 from mesosctl.operations.upgrade import steps as upgrade
-from mesosctl.tasks.mesos import configuration, logins, security
+from mesosctl.tasks.common import configuration_directory
+from mesosctl.tasks.mesos import logins, security
+from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from mesosctl.tasks.mesos.package import CURRENT, MARATHON_RELEASE
 from mesosctl.tasks.status import HostStatus
 from mesosctl.tasks.zookeeper import tls
@@ -114,7 +116,7 @@ def _changes_shared(context: Context, host: Host, pending: set[tuple[str, str]])
     cluster = context.cluster
     if host.name not in context.facts:
         return False
-    directory, installed = configuration.configuration_directory(cluster), context.facts[host.name].mesos
+    directory, installed = configuration_directory(cluster), context.facts[host.name].mesos
     shared_files: tuple[str, ...] = ("zk", "masters", *security.READ_BY)
     programs = filter(None, (installed.master, installed.agent))
     if logins.are_used(cluster) and any("logins" not in program.flags for program in programs):
@@ -124,8 +126,8 @@ def _changes_shared(context: Context, host: Host, pending: set[tuple[str, str]])
     return any(
         program.flags.get(flag) != declared(cluster, host).get(flag)
         for program, declared in (
-            (installed.master, configuration.master_flags),
-            (installed.agent, configuration.agent_flags),
+            (installed.master, master_flags),
+            (installed.agent, agent_flags),
         )
         if program
         for flag in SHARED_FLAGS

@@ -19,8 +19,9 @@ from mesosctl.tasks.common import runtime_programs, set_aside
 from mesosctl.tasks.common.local_http import packed
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.marathon import configuration, diagnoses, service
+from mesosctl.tasks.marathon.flags import marathon_flags
 from mesosctl.tasks.mesos import package
-from mesosctl.tasks.mesos.configuration import LOG_ENTRIES
+from mesosctl.tasks.mesos.directories import LOG_ENTRIES
 from mesosctl.tasks.mesos.master import MasterState
 from mesosctl.tasks.mesos.service import RUN_COMMANDS
 from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, asked, following, leaderless, members
@@ -160,7 +161,7 @@ def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 def _open_to_all(cluster: Cluster, host: Host) -> str:
     """Apps can run as any user."""
-    return "" if "http_credentials" in configuration.marathon_flags(cluster, host) else RUN_COMMANDS
+    return "" if "http_credentials" in marathon_flags(cluster, host) else RUN_COMMANDS
 
 
 COMPONENT = Component(

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Command
-from mesosctl.tasks.marathon.configuration import marathon_flags
+from mesosctl.tasks.marathon.flags import marathon_flags
 from mesosctl.tasks.marathon.service import framework
 from mesosctl.tasks.mesos import service as mesos_service
 from mesosctl.templates.filters import sh

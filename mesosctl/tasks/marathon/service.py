@@ -12,7 +12,8 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Resource, Service
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.common.local_http import basic, get
-from mesosctl.tasks.marathon.configuration import NAME, credentials_file, log_file, marathon_flags
+from mesosctl.tasks.marathon.configuration import NAME, credentials_file, log_file
+from mesosctl.tasks.marathon.flags import marathon_flags
 from mesosctl.tasks.mesos.releases import outdated
 from mesosctl.templates.filters import sh
 

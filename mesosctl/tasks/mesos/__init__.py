@@ -2,6 +2,7 @@
 
     package          installs the programs: the bundled runtime, a tarball or OS packages
     configuration    writes mesos-master-env.sh, mesos-agent-env.sh and the lists of masters and agents
+    flags            decides what those two files say
     service          writes the units
     master, agent    start the services, and describe them to `status` and `doctor`
     releases         removes programs that nothing runs any more

@@ -18,7 +18,8 @@ from mesosctl.tasks.common.local_http import packed
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.docker import containers
 from mesosctl.tasks.mesos import service
-from mesosctl.tasks.mesos.configuration import AGENT_ENTRIES, LOG_ENTRIES, agent_flags
+from mesosctl.tasks.mesos.directories import AGENT_ENTRIES, LOG_ENTRIES
+from mesosctl.tasks.mesos.flags import agent_flags
 from mesosctl.tasks.status import Probe, RoleState
 from mesosctl.templates.filters import sh
 

@@ -20,6 +20,8 @@ from mesosctl.tasks.common import runtime_programs, set_aside
 from mesosctl.tasks.common.local_http import packed, unpacked
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.mesos import configuration, package, releases, sbin, service, start_scripts
+from mesosctl.tasks.mesos.directories import LOG_ENTRIES, MASTER_ENTRIES
+from mesosctl.tasks.mesos.flags import master_flags
 from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, asked, following, leaderless, members
 
 TITLE = "Masters"
@@ -201,7 +203,7 @@ def _folders_in_use(facts: Facts) -> Folders:
 
 def _open_to_all(cluster: Cluster, host: Host) -> str:
     """A framework can start tasks, which can run as any user."""
-    flags = configuration.master_flags(cluster, host)
+    flags = master_flags(cluster, host)
     closed = all(service.is_on(flags, f"authenticate_http_{name}") for name in ("frameworks", "readwrite"))
     return "" if closed else service.RUN_COMMANDS
 
@@ -215,7 +217,7 @@ COMPONENT = Component(
     group="mesos_master",
     removed_by=("mesos", "mesos_service"),
     folders=lambda cluster, host: Folders(data=(cluster.mesos.master.work_dir,), logs=(cluster.mesos.log_dir,)),
-    entries=Entries(data=configuration.MASTER_ENTRIES, logs=configuration.LOG_ENTRIES),
+    entries=Entries(data=MASTER_ENTRIES, logs=LOG_ENTRIES),
     folders_in_use=_folders_in_use,
     memory_mb=lambda cluster: 512,
     log=lambda cluster: service.log_file(cluster, service.MASTER),

@@ -18,10 +18,11 @@ from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Capability
 from mesosctl.resources.program import without_comments
 from mesosctl.resources.types import Command, File, FileReverted, Resource, Service, ServiceRemoved
-from mesosctl.tasks.common import endpoint
+from mesosctl.tasks.common import configuration_directory, endpoint
 from mesosctl.tasks.common.local_http import basic, get
 from mesosctl.tasks.mesos import clusterd, logins
-from mesosctl.tasks.mesos.configuration import PROGRAMS, agent_flags, configuration_directory, master_flags, programs_of
+from mesosctl.tasks.mesos.configuration import PROGRAMS, programs_of
+from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from mesosctl.tasks.mesos.security import DOWNGRADE
 from mesosctl.templates import render
 from mesosctl.templates.filters import sh

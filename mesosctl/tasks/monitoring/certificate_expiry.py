@@ -12,7 +12,7 @@ from mesosctl.model import Cluster, Role
 from mesosctl.model.expiry import AUTHORITY, HOST, INGRESS, Expiry
 from mesosctl.problems import Problem, Severity
 from mesosctl.support.text import plural
-from mesosctl.tasks.mesos.configuration import configuration_directory
+from mesosctl.tasks.common import configuration_directory
 from mesosctl.tasks.zookeeper import tls as zookeeper_tls
 from mesosctl.templates.filters import sh
 

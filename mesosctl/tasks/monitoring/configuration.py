@@ -19,7 +19,7 @@ from mesosctl.tasks.marathon import configuration as marathon
 from mesosctl.tasks.marathon import service as marathon_service
 from mesosctl.tasks.mesos import logins, security
 from mesosctl.tasks.mesos import service as mesos
-from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
+from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from mesosctl.tasks.monitoring import access
 from mesosctl.tasks.monitoring.access import USER
 from mesosctl.tasks.monitoring.certificate_expiry import NOTICE

@@ -17,7 +17,7 @@ from mesosctl.problems import Problem, merged
 from mesosctl.support.text import plural, some
 from mesosctl.tasks.mesos import agent_identity, offered, tarball
 from mesosctl.tasks.mesos.agent_identity import Fate, Reconfiguration
-from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
+from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from mesosctl.tasks.mesos.security import DOWNGRADE
 from mesosctl.tasks.mesos.service import is_on
 from mesosctl.tasks.safety_checks.machines import line_for

@@ -18,7 +18,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.support.text import some
 from mesosctl.tasks.mesos import tarball
-from mesosctl.tasks.mesos.configuration import master_flags
+from mesosctl.tasks.mesos.flags import master_flags
 from mesosctl.tasks.safety_checks import runtime
 
 LOST = "quotas, weights, maintenance schedules, and which agents were drained or have gone"

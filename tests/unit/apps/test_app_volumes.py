@@ -17,7 +17,7 @@ from mesosctl.runtime.agent import views
 from mesosctl.runtime.agent.volumes import volume_path
 from mesosctl.runtime.protocol.resources import Resource, Value, Volume
 from mesosctl.runtime.server_address import ServerAddress
-from mesosctl.tasks.mesos.configuration import agent_flags
+from mesosctl.tasks.mesos.flags import agent_flags
 from mesosctl.transport.http import HttpServer
 from tests.unit.agent_bench import Bench, task
 from tests.unit.app_server import serving

@@ -18,7 +18,7 @@ from mesosctl.settings.problem import InvalidInventory
 from mesosctl.tasks.firewall import rules
 from mesosctl.tasks.mesos import agent_identity, security
 from mesosctl.tasks.mesos.agent_identity import Fate
-from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
+from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from mesosctl.tasks.network import hosts_file
 from mesosctl.tasks.safety_checks import agents, machines
 from mesosctl.tasks.safety_checks.network import of_addresses

@@ -17,6 +17,7 @@ from mesosctl.model import Cluster, Host, Mesos, MesosAgent, Role, Tls
 from mesosctl.resources.program import APPLY, Mode, compile_program
 from mesosctl.resources.types import Command, FileReverted
 from mesosctl.tasks.mesos import configuration, executor_tls
+from mesosctl.tasks.mesos.flags import agent_flags
 from tests.authority import Authority
 
 HOST = Host(name="a1", address="127.0.0.1", roles=frozenset({Role.AGENT}))
@@ -46,7 +47,7 @@ def run(cluster: Cluster, mode: Mode, state: Path) -> str:
 
 def executor(cluster: Cluster) -> dict[str, str]:
     """The variables of the agent's executors."""
-    found = json.loads(configuration.agent_flags(cluster, HOST)["executor_environment_variables"])
+    found = json.loads(agent_flags(cluster, HOST)["executor_environment_variables"])
     assert isinstance(found, dict)
     return found
 
@@ -88,7 +89,7 @@ def test_executors_have_a_key_that_only_their_agent_trusts(cluster: Cluster, tmp
     for name in ("LIBPROCESS_SSL_CERT_FILE", "LIBPROCESS_SSL_KEY_FILE"):
         assert Path(variables[name]).stat().st_mode & 0o777 == 0o644, "tasks have users of their own"
     assert Path(variables["LIBPROCESS_SSL_KEY_FILE"]).read_text() != (folder / "key.pem").read_text()
-    flags = configuration.agent_flags(cluster, HOST)
+    flags = agent_flags(cluster, HOST)
     assert handshake(variables, flags["LIBPROCESS_SSL_CA_FILE"]) == ""
     assert "self-signed" in handshake(variables, str(folder / "ca.pem"))
 
@@ -107,13 +108,13 @@ def test_variables_of_the_inventory_are_added(cluster: Cluster) -> None:
         return replace(cluster, mesos=replace(cluster.mesos, agent=agent))
 
     assert executor(given('{"PATH": "/opt/bin"}')) == {**executor(cluster), "PATH": "/opt/bin"}
-    file = configuration.agent_flags(given("file:///etc/variables"), HOST)
+    file = agent_flags(given("file:///etc/variables"), HOST)
     assert file["executor_environment_variables"] == "file:///etc/variables"
 
 
 def test_the_bundled_runtime_needs_none(cluster: Cluster) -> None:
     bundled = replace(cluster, distribution="bundled")
-    assert "executor_environment_variables" not in configuration.agent_flags(bundled, HOST)
+    assert "executor_environment_variables" not in agent_flags(bundled, HOST)
     found = configuration.resources(bundled, HOST, assumed("debian"))
     path = f"{cluster.mesos.prefix}/etc/mesos/{executor_tls.KEY}"
     assert FileReverted(path=path) in found

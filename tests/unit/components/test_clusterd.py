@@ -17,6 +17,7 @@ from mesosctl.problems import Severity
 from mesosctl.resources.types import Directory, File, Packages
 from mesosctl.tasks import ports, safety_checks
 from mesosctl.tasks.mesos import configuration, package, service
+from mesosctl.tasks.mesos.flags import agent_flags
 
 DEBIAN = assumed("debian")
 UBUNTU = replace(DEBIAN, os_id="ubuntu", os_version="24.04", os_codename="noble")
@@ -60,7 +61,7 @@ def test_hosts_with_a_source_get_no_second_one(tmp_path: Path) -> None:
 
 def test_the_name_alone_sets_prefix_and_flags(tmp_path: Path) -> None:
     cluster = loaded(tmp_path, "distribution: clusterd", FLAG)
-    flags = configuration.agent_flags(cluster, cluster.hosts[0])
+    flags = agent_flags(cluster, cluster.hosts[0])
     assert (cluster.mesos.prefix, flags["systemd_enable_support"], flags["cleanup_log_files"]) == ("/usr", "false", "7")
 
 
@@ -76,7 +77,7 @@ def test_what_would_be_ignored_is_rejected(tmp_path: Path, lines: list[str], mes
 @pytest.mark.parametrize("line", [MIRRORED, TARBALL, "distribution: {packages: [aventer-mesos]}"])
 def test_every_source_gets_the_flags_whose_defaults_fail(tmp_path: Path, line: str) -> None:
     cluster = loaded(tmp_path, line)
-    flags = configuration.agent_flags(cluster, cluster.hosts[0])
+    flags = agent_flags(cluster, cluster.hosts[0])
     assert flags["systemd_enable_support"] == "false"
     for flag in ("network_cni_config_dir", "network_cni_plugins_dir"):
         assert Directory(path=flags[flag]) in configuration.resources(cluster, cluster.hosts[0], DEBIAN)

@@ -18,6 +18,7 @@ from mesosctl.settings.mask import Mask
 from mesosctl.shared.logins import LoginEntry
 from mesosctl.shared.marathon_model import parse_app
 from mesosctl.tasks.mesos import configuration, task_user
+from mesosctl.tasks.mesos.flags import agent_flags
 from tests.unit.cli.command_line import INVENTORY
 
 USERS = TaskUsers("mesos-task", by_group=True)
@@ -66,8 +67,8 @@ def test_deploy_runs_only_as_its_groups_account(group: str, id: str, user: str |
 
 def test_agents_and_marathon_get_the_flags_only_if_the_inventory_asks(tmp_path: Path) -> None:
     before, after = (loaded(tmp_path, more).cluster for more in ("", HARDENING))
-    assert not {"group_users", "docker_config"} & configuration.agent_flags(before, before.host("a1")).keys()
-    assert configuration.agent_flags(after, after.host("a1"))["group_users"] == "mesos-task"
+    assert not {"group_users", "docker_config"} & agent_flags(before, before.host("a1")).keys()
+    assert agent_flags(after, after.host("a1"))["group_users"] == "mesos-task"
     assert task_user.marathon_flags(after, bundled=True) == {"task_user": "mesos-task", "group_users": ""}
     assert task_user.GROUP_ACCOUNT == group_accounts.COMMENT
 
@@ -81,7 +82,7 @@ def test_an_agent_pulls_with_the_inventorys_logins_and_shows_none(tmp_path: Path
     assert "tr0ub" not in Mask(cluster)(file.content)
     Path(file.path).parent.mkdir(parents=True)
     Path(file.path).write_text(file.content)
-    given = configuration.agent_flags(cluster, cluster.host("a1"))["docker_config"]
+    given = agent_flags(cluster, cluster.host("a1"))["docker_config"]
     flags = load(AgentFlags, ["--master=127.0.0.1:1", f"--work_dir={tmp_path}", f"--docker_config={given}"], {})[0]
     images = ("registry.example.com:5000/shop/web", "acme/web", "registry.example.com/web")
     logins = [find_login(image, str(tmp_path), flags.docker_config) for image in images]

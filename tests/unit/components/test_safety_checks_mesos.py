@@ -46,7 +46,7 @@ from mesosctl.operations.upgrade.steps import beyond_versions
 from mesosctl.problems import Problem
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.mesos.agent_identity import renewal
-from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
+from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 
 NEW = assumed("debian")
 ENSEMBLE = tuple(

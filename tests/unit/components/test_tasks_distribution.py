@@ -20,7 +20,7 @@ from mesosctl.tasks import safety_checks
 from mesosctl.tasks.marathon import configuration as marathon
 from mesosctl.tasks.mesos import package as mesos_package
 from mesosctl.tasks.mesos import sbin, start_scripts
-from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
+from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from mesosctl.tasks.mesos.python import platform_of
 from mesosctl.tasks.system import java
 from tests import needs

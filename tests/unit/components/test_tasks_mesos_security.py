@@ -22,6 +22,7 @@ from mesosctl.settings.mask import Mask
 from mesosctl.tasks.marathon import configuration as marathon
 from mesosctl.tasks.mesos import configuration as mesos
 from mesosctl.tasks.mesos import service as mesos_service
+from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 
 INVENTORY = """\
 name: demo
@@ -66,7 +67,7 @@ def placed(cluster: Cluster, name: str, folder: Path) -> dict[str, str]:
             secret = path.name in mesos.READ_BY and not path.name.endswith((".sh", "ca.pem"))
             assert item.mode == ("0600" if secret else "0644"), path
             assert ("secret of" in item.content or "PRIVATE" in item.content) <= secret
-    flags = mesos.master_flags(cluster, host) if name == "m1" else mesos.agent_flags(cluster, host)
+    flags = master_flags(cluster, host) if name == "m1" else agent_flags(cluster, host)
     return {
         (key if key.startswith("LIBPROCESS") else f"MESOS_{key}"): value.replace("file:///", f"file://{folder}/")
         for key, value in flags.items()

@@ -16,7 +16,7 @@ from mesosctl.inventory.load import load_inventory, read
 from mesosctl.runtime.flags.kinds import DOMAIN
 from mesosctl.runtime.resources import Resources
 from mesosctl.tasks.docker import registries
-from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
+from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from mesosctl.tasks.safety_checks import agents, disks
 
 HOSTS = {"masters": ["m1"], "agents": ["a1", "a2=192.0.2.22"], "secure": False}

@@ -5,7 +5,7 @@ from __future__ import annotations
 from mesosctl.facts import assumed
 from mesosctl.inventory.load import load_inventory, read
 from mesosctl.tasks.marathon import configuration
-from mesosctl.tasks.mesos.configuration import master_flags
+from mesosctl.tasks.mesos.flags import master_flags
 
 HOSTS = "masters: m1\nagents: a1\nsecure: false\n"
 

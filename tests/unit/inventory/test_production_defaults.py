@@ -24,8 +24,8 @@ from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.protocol.basics import Parameter
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo
 from mesosctl.tasks.marathon import configuration as marathon
-from mesosctl.tasks.marathon.configuration import marathon_flags
-from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
+from mesosctl.tasks.marathon.flags import marathon_flags
+from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 
 INITIAL = initial("c", targets(["10.0.0.1"]))
 PLAIN = "name: c\nhosts: {h1: {address: 10.0.0.1, roles: [zookeeper, master, marathon, agent], zookeeper_id: 1}}\n"

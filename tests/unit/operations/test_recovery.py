@@ -28,7 +28,7 @@ from mesosctl.operations.backup.server_files import ServerState
 from mesosctl.operations.recovery import orphaned_workloads, recover_quorum, restore
 from mesosctl.runtime.coordination.registry_zookeeper import ZooKeeperStorage
 from mesosctl.security import vault
-from mesosctl.tasks.mesos.configuration import agent_flags
+from mesosctl.tasks.mesos.flags import agent_flags
 from mesosctl.tasks.safety_checks import zookeeper_members
 from tests.unit.cli.command_line import PHRASE
 from tests.unit.components.ensembles import DATA, member

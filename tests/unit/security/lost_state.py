@@ -11,7 +11,7 @@ from mesosctl.facts.identity import IdentityFacts
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import authorities
 from mesosctl.operations.recovery import recover_vault
-from mesosctl.tasks.mesos.configuration import configuration_directory
+from mesosctl.tasks.common import configuration_directory
 from tests.unit.operations.every_operation import cluster
 
 

@@ -34,8 +34,9 @@ from mesosctl.runtime.authorization import OBJECTS
 from mesosctl.security import vault
 from mesosctl.security.vault_merge import merged
 from mesosctl.shared.logins import LoginEntry, parse_logins, verify_password
+from mesosctl.tasks.common import configuration_directory
 from mesosctl.tasks.earlier_releases import shared_login
-from mesosctl.tasks.mesos import configuration as mesos
+from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from mesosctl.tasks.safety_checks import agents
 from mesosctl.tasks.ssh import keys as ssh_keys
 
@@ -121,9 +122,7 @@ def test_the_programs_have_only_the_rights_that_they_use(declare):
     cluster = declare()
     own = {"agent@a1": "agent", "agent@a2": "agent", "marathon": "framework", "operator": "admin", METRICS: "metrics"}
     assert kinds(cluster, "m1", "master") == own
-    assert (
-        logins(cluster, "m1", "master")["agent@a1"].host == mesos.agent_flags(cluster, cluster.host("a1"))["hostname"]
-    )
+    assert logins(cluster, "m1", "master")["agent@a1"].host == agent_flags(cluster, cluster.host("a1"))["hostname"]
     assert kinds(cluster, "a1", "agent") == {"operator": "admin", METRICS: "metrics"}
     assert kinds(cluster, "m1", "marathon") == {METRICS: "metrics"}
     of_prometheus = [file.content for file in files(cluster, "m1").values() if file.group == "prometheus"]
@@ -172,8 +171,8 @@ def written(cluster: Cluster, host: str, folder: Path) -> dict[str, str]:
     (folder / host).mkdir(exist_ok=True)
     for name, file in files(cluster, host).items():
         (folder / host / name).write_text(file.content)
-    flags = mesos.agent_flags(cluster, cluster.host(host))
-    directory = mesos.configuration_directory(cluster)
+    flags = agent_flags(cluster, cluster.host(host))
+    directory = configuration_directory(cluster)
     return {name: value.replace(directory, str(folder / host)) for name, value in flags.items() if name.isupper()}
 
 
@@ -296,7 +295,7 @@ def test_agents_keep_sharing_a_credential_that_the_acls_name(declare, tmp_path):
 
 def test_apache_mesos_gets_acls_instead_of_logins(declare):
     cluster = declare(CREDENTIALS + "distribution: preinstalled\nhardening: {admin_credentials: [alice]}\n")
-    assert "logins" not in mesos.master_flags(cluster, cluster.host("m1"))
+    assert "logins" not in master_flags(cluster, cluster.host("m1"))
     lists = json.loads(files(cluster, "m1")["acls.json"].content)
     assert all(rule[OBJECTS[action]] == {"type": "NONE"} for action, rules in lists.items() for rule in rules)
     denied = {action: {rule["principals"]["values"][0] for rule in rules} for action, rules in lists.items()}
@@ -309,7 +308,7 @@ def test_apache_mesos_gets_acls_instead_of_logins(declare):
 @pytest.mark.parametrize(("dropped", "refused"), [((), []), (("jwt_secret_key",), ["agent-authentication"])])
 def test_requiring_tokens_is_refused_only_if_running_executors_have_none(declare, dropped, refused):
     cluster = declare()
-    flags = mesos.agent_flags(cluster, cluster.host("a1"))
+    flags = agent_flags(cluster, cluster.host("a1"))
     assert flags.pop("authenticate_http_executors") == "true"
     agent = Configured(started=True, flags={name: value for name, value in flags.items() if name not in dropped})
     facts = {"a1": replace(assumed("debian"), mesos=MesosFacts(agent=agent, tasks=("web.1",)))}
@@ -334,7 +333,7 @@ def test_check_names_every_option_of_hardening_until_it_is_on(declare, tmp_path)
     (tmp_path / "new.yaml").write_text(initial("new", targets(["192.0.2.1"]), secure=True))
     new = load_inventory(tmp_path / "new.yaml")
     assert not warnings(new, "hardening-keys")
-    assert mesos.master_flags(new, new.hosts[0])["zk_protect_root"] == "true"
+    assert master_flags(new, new.hosts[0])["zk_protect_root"] == "true"
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,7 @@ from mesosctl.facts.mesos import Configured, LoginFacts
 from mesosctl.operations.access import secure
 from mesosctl.security import vault
 from mesosctl.shared.logins import parse_logins
-from mesosctl.tasks.mesos.configuration import configuration_directory
+from mesosctl.tasks.common import configuration_directory
 from tests.unit.operations.every_operation import cluster, hosts, master, mesosctl
 from tests.unit.security.lost_state import lose_state, run, state
 

@@ -31,10 +31,12 @@ from mesosctl.runtime.tls import tls
 from mesosctl.security import vault
 from mesosctl.settings.mask import Mask
 from mesosctl.shared.logins import parse_logins, verify_password
-from mesosctl.tasks.common import zookeeper_logins
+from mesosctl.tasks.common import configuration_directory, zookeeper_logins
 from mesosctl.tasks.components import open_ports
 from mesosctl.tasks.marathon import configuration as marathon
+from mesosctl.tasks.marathon.flags import marathon_flags
 from mesosctl.tasks.mesos import configuration as mesos
+from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from mesosctl.tasks.safety_checks import refusals
 
 INVENTORY = """\
@@ -84,8 +86,8 @@ def test_a_master_is_trusted_under_its_name_and_its_address(cluster: Cluster, tm
     for item in mesos.resources(cluster, cluster.host("m1"), assumed("debian")):
         if isinstance(item, File) and item.path.endswith(".pem"):
             (tmp_path / Path(item.path).name).write_text(item.content)
-    folder = mesos.configuration_directory(cluster)
-    flags = mesos.master_flags(cluster, cluster.host("m1"))
+    folder = configuration_directory(cluster)
+    flags = master_flags(cluster, cluster.host("m1"))
     found = tls({key: value.replace(folder, str(tmp_path)) for key, value in flags.items() if key.isupper()})
     assert found
     client = ssl.create_default_context(cadata=endpoints.authorities(cluster))
@@ -117,7 +119,7 @@ def test_executors_of_every_user_can_verify_their_agent(cluster: Cluster) -> Non
         for item in mesos.resources(cluster, cluster.host("a1"), assumed("debian"))
         if isinstance(item, File)
     }
-    authorities = files[mesos.agent_flags(cluster, cluster.host("a1"))["LIBPROCESS_SSL_CA_FILE"]]
+    authorities = files[agent_flags(cluster, cluster.host("a1"))["LIBPROCESS_SSL_CA_FILE"]]
     assert (authorities.mode, "PRIVATE" in authorities.content) == ("0644", False)
 
 
@@ -269,11 +271,11 @@ def test_programs_have_both_logins_for_zookeeper_during_a_rotation(cluster: Clus
     old, new = (each.zookeeper for each in rotating.vault.generations)
     assert files(rotating, "m1")["zk"] == f"zk://mesos:{old}@127.0.0.1:2181/mesos"
     assert files(rotating, "m1")["zk-logins"] == f"mesos:{new}\n"
-    path = f"{mesos.configuration_directory(rotating)}/zk-logins"
-    for flags in (mesos.master_flags, marathon.marathon_flags):
+    path = f"{configuration_directory(rotating)}/zk-logins"
+    for flags in (master_flags, marathon_flags):
         assert flags(rotating, rotating.host("m1"))["zk_logins"] == path
         assert "zk_logins" not in flags(cluster, cluster.host("m1"))
-    assert marathon.marathon_flags(rotating, rotating.host("m1"))["http_logins"].endswith("/http-logins")
+    assert marathon_flags(rotating, rotating.host("m1"))["http_logins"].endswith("/http-logins")
     assert files(rotating, "m1")["http-logins"] == f"operator:{rotating.vault.generations[1].passwords['operator']}\n"
     assert new not in Mask(rotating)(f"a line with {new} in it")
 
@@ -306,7 +308,7 @@ def test_secrets_of_an_earlier_release_have_one_password_for_zookeeper(inventory
 def test_a_cluster_on_the_way_requires_nothing_yet(inventory: Path) -> None:
     inventory.write_text(INVENTORY.replace("secure: true", "secure: moving"))
     cluster = load_inventory(inventory)
-    for flags in (mesos.master_flags(cluster, cluster.host("m1")), mesos.agent_flags(cluster, cluster.host("a1"))):
+    for flags in (master_flags(cluster, cluster.host("m1")), agent_flags(cluster, cluster.host("a1"))):
         assert flags["LIBPROCESS_SSL_SUPPORT_DOWNGRADE"] == "true"
         assert not [flag for flag in flags if flag.startswith("authenticate")]
     assert endpoints.urls(cluster) == ["http://127.0.0.1:8080"]
@@ -330,9 +332,9 @@ def test_an_inventory_in_one_line_is_left_alone(inventory: Path) -> None:
 
 def running(cluster: Cluster) -> dict[str, Facts]:
     """The facts of hosts that run the services of a cluster, with tasks."""
-    its = mesos.master_flags(cluster, cluster.host("m1")), mesos.agent_flags(cluster, cluster.host("a1"))
+    its = master_flags(cluster, cluster.host("m1")), agent_flags(cluster, cluster.host("a1"))
     master, agent = (Configured(runtime="bundled", started=True, flags=flags) for flags in its)
-    principal = marathon.marathon_flags(cluster, cluster.host("m1")).get("mesos_authentication_principal")
+    principal = marathon_flags(cluster, cluster.host("m1")).get("mesos_authentication_principal")
     flags = {"mesos_authentication_principal": principal} if principal else {}
     framework = Configured(
         runtime="bundled",

@@ -1,0 +1,58 @@
+"""The flags of a host's Marathon. `configuration` writes them into the start script. A switch has the value ""."""
+
+from __future__ import annotations
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.distribution import MesosKind
+from mesosctl.tasks.common import configuration_directory, zookeeper_url
+from mesosctl.tasks.marathon import secret_keys
+from mesosctl.tasks.mesos import logins, task_user
+from mesosctl.tasks.mesos.configuration import marathon_logins
+from mesosctl.tasks.mesos.flags import browser_flags, first_master, limit_flags, login_flags
+from mesosctl.tasks.mesos.python import has_own_marathon, runs_bundled
+
+
+def start_flags(cluster: Cluster, host: Host, facts: Facts) -> dict[str, str]:
+    """All flags, for the kind of Marathon that the host runs."""
+    is_bundled = runs_bundled(cluster, host, facts)
+    flags = task_user.marathon_flags(cluster, bundled=is_bundled)
+    flags |= limit_flags(cluster.marathon.limits)
+    flags |= marathon_flags(cluster, host)
+
+    # The operator's own Marathon would not start with a flag or a feature that it does not know.
+    if has_own_marathon(cluster, host, facts):
+        if "secret_keys" not in cluster.marathon.flags:
+            flags.pop("secret_keys", None)
+        if "marathon.flags.enable_features" in cluster.origins.edition:
+            del flags["enable_features"]
+
+    if is_bundled and cluster.mesos_kind is not MesosKind.BUNDLED:
+        flags.setdefault("apache_mesos", "")
+    return flags
+
+
+def marathon_flags(cluster: Cluster, host: Host) -> dict[str, str]:
+    """The flags that follow from the inventory alone; its `marathon.flags` take precedence."""
+    flags = {
+        "master": zookeeper_url(cluster, cluster.mesos.zk_path) or first_master(cluster),
+        "zk": zookeeper_url(cluster, cluster.marathon.zk_path),  # without ZooKeeper it keeps its state elsewhere
+        "hostname": host.address,
+        "http_port": str(cluster.marathon.port),
+        **browser_flags(cluster),
+        **login_flags(cluster),
+        **logins.flags(cluster, Role.MARATHON),
+        **secret_keys.flags(cluster),
+    }
+    if marathon_logins(cluster):
+        flags["http_logins"] = f"{configuration_directory(cluster)}/http-logins"
+
+    switches = {}
+    authentication = cluster.mesos.authentication
+    if authentication and authentication.marathon:
+        flags["mesos_authentication_principal"] = authentication.marathon
+        flags["mesos_authentication_secret"] = authentication.credentials[authentication.marathon].reveal()
+        switches["mesos_authentication"] = ""
+
+    with_values = {flag: value for flag, value in flags.items() if value}
+    return {**with_values, **switches, **cluster.marathon.flags}

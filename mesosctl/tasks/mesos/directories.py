@@ -1,0 +1,74 @@
+"""The guide's `log_dir` and `work_dir`, and an agent's data disks: where masters and agents write."""
+
+from __future__ import annotations
+
+from pathlib import PurePosixPath
+from typing import NamedTuple
+
+from mesosctl.model import Cluster, DiskType, Host, Role
+from mesosctl.resources.types import Directory
+from mesosctl.tasks.common import configuration_directory as configuration_directory
+from mesosctl.tasks.common import runtime_programs
+
+MASTER_ENTRIES: tuple[str, ...] = ("registry", "registry.lock", "registry.new", "replicated_log/")
+DISK_ENTRIES = ("volumes/roles/", "volumes/trash/", "volumes/previous/")
+AGENT_ENTRIES: tuple[str, ...] = (
+    *("meta/", "slaves/", "containers/*/+stdout", "executor-tls.*", "volumes/rescued/"),
+    *DISK_ENTRIES,
+    "provisioner/containers/",
+)
+"""What the bundled agent writes, then what only Apache's does. For the patterns see `Directory.entries`."""
+LOG_ENTRIES = (
+    *(f"{prefix}mesos-{name}.*" for prefix in ("", "lt-") for name in ("master", "agent", "slave")),
+    "marathon.log*",
+)
+
+
+class _Use(NamedTuple):
+    """A service writes these entries into a directory, whose path comes from that key of the inventory."""
+
+    path: str
+    service: str
+    key: str
+    entries: tuple[str, ...]
+
+
+def resources(cluster: Cluster, host: Host) -> list[Directory]:
+    data_uses = _data_uses(cluster, host)
+    if not data_uses:
+        return []
+
+    log_use = _Use(cluster.mesos.log_dir, data_uses[0].service, "mesos.log_dir", LOG_ENTRIES)
+    closes_logs = _can_close_logs(cluster, data_uses)
+
+    # Several keys may name the same directory, which then has the entries of all.
+    directories: dict[str, Directory] = {}
+    for path, service, key, entries in (log_use, *data_uses):
+        earlier_entries = directories[path].entries if path in directories else ()
+        mode = "0750" if closes_logs and path == log_use.path else "0755"
+        directories[path] = Directory(path=path, mode=mode, service=service, key=key, entries=earlier_entries + entries)
+    return list(directories.values())
+
+
+def _data_uses(cluster: Cluster, host: Host) -> list[_Use]:
+    uses = []
+    if host.has(Role.MASTER):
+        service = runtime_programs.MASTER.service
+        uses.append(_Use(cluster.mesos.master.work_dir, service, "mesos.master.work_dir", MASTER_ENTRIES))
+
+    if host.has(Role.AGENT):
+        agent, service = cluster.agent(host), runtime_programs.AGENT.service
+        uses.append(_Use(agent.work_dir, service, ".".join(host.origin("work_dir")), AGENT_ENTRIES))
+
+        # A MOUNT disk is left alone: its root is a volume, with the mode and owner that the task needs.
+        for disk in agent.disks:
+            if disk.type is DiskType.PATH:
+                uses.append(_Use(disk.path, service, ".".join(host.origin("disks")), DISK_ENTRIES))
+    return uses
+
+
+def _can_close_logs(cluster: Cluster, data_uses: list[_Use]) -> bool:
+    """Logs hold the audit lines of all logins, so other users are kept out, unless tasks need something below them."""
+    needed_by_tasks = [cluster.mesos.prefix, *(use.path for use in data_uses)]
+    holds_only_logs = not any(PurePosixPath(path).is_relative_to(cluster.mesos.log_dir) for path in needed_by_tasks)
+    return bool(cluster.hardening.private_directories) and holds_only_logs
