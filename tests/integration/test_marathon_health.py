@@ -137,11 +137,17 @@ def test_checks_find_out_who_is_well_and_kill_who_is_not(world: World) -> None:
     (task,) = world.app("/well/fixed-port")["tasks"]
     assert task["ports"] == [port]
     spared = {name: world.until(lambda id=f"/ill/{name}": world.ids(id)) for name in ("patient", "never", "ignored")}
-    for app in ill:
-        id = f"/ill/{app['id']}"
-        first = world.until(lambda id=id: world.ids(id))
-        world.until(lambda id=id, first=first: (ids := world.ids(id)) and not ids & first)
-        assert world.app(id)["tasksHealthy"] == 0
+    # All are watched at once, because each replacement takes seconds.
+    tasks_seen: dict[str, set[str]] = {f"/ill/{app['id']}": set() for app in ill}
+
+    def each_was_replaced() -> bool:
+        for task in world.marathon.get("/v2/tasks").json["tasks"]:
+            if task["appId"] in tasks_seen and task["state"] == "TASK_RUNNING":
+                tasks_seen[task["appId"]].add(task["id"])
+        return all(len(ids) > 1 for ids in tasks_seen.values())
+
+    world.until(each_was_replaced)
+    assert [id for id in tasks_seen if world.app(id)["tasksHealthy"]] == []
     world.until(lambda: world.app("/ill/never")["tasksUnhealthy"] == 1)
     assert {name: world.ids(f"/ill/{name}") for name in spared} == spared
     assert "healthCheckResults" not in world.app("/ill/ignored")["tasks"][0]
