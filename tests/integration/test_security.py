@@ -249,6 +249,24 @@ def test_mesosctl_asks_such_programs_how_they_are(programs: Secure, form: str) -
     assert mesos_service.master_address(cluster, host) == f"https://127.0.0.1:{programs.master_port}"
 
 
+def test_the_example_framework_logs_in_and_verifies_the_master(programs: Secure) -> None:
+    programs.start({})
+
+    def example(*options: str, secret: str = f"{SECRET}app") -> subprocess.CompletedProcess[str]:
+        command = [sys.executable, "-m", "mesosctl.runtime.framework.example", *options]
+        command += [f"127.0.0.1:{programs.master_port}", "echo hello"]
+        environment = {name: value for name, value in os.environ.items() if not name.startswith("LIBPROCESS_")}
+        environment["MESOS_SECRET"] = secret
+        return subprocess.run(command, env=environment, capture_output=True, text=True, timeout=WAIT_SECONDS)
+
+    login = ("--principal", "app", "--ca", programs.variables["LIBPROCESS_SSL_CA_FILE"])
+    done = example(*login, "--user", getpass.getuser())
+    assert (done.returncode, done.stdout.count("TASK_FINISHED")) == (0, 1), done.stderr
+
+    assert "401" in example(*login, secret="wrong").stderr
+    assert "set MESOS_SECRET" in example(*login, secret="").stderr
+
+
 def test_an_agent_without_credential_or_trust_is_not_admitted(programs: Secure, tmp_path: Path) -> None:
     programs.start_master(f"--credentials={programs.credentials}", "--authenticate_agents")
     stranger = tmp_path / "stranger"

@@ -2,6 +2,8 @@
 
     python -m mesosctl.runtime.framework.example zk://zk1:2181/mesos 'echo hello' 'sleep 5' true
 
+A secured cluster also needs `--principal`, that principal's secret in the variable MESOS_SECRET, and `--ca`.
+
 A failed task is tried again, up to three times in all. Tasks keep running when a master or this program's connection is
 lost. Exits with 0 if all commands have finished, otherwise with 1.
 """
@@ -12,13 +14,15 @@ import argparse
 import asyncio
 import getpass
 import logging
+import os
+import ssl
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
 
 from mesosctl.runtime.framework.errors import FrameworkError
 from mesosctl.runtime.framework.scheduler import Scheduler
-from mesosctl.runtime.protocol.basics import AgentID, TaskID
+from mesosctl.runtime.protocol.basics import AgentID, Credential, TaskID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.offers import Offer
@@ -128,9 +132,16 @@ def _say(text: str) -> None:
     sys.stdout.flush()
 
 
-async def run(master: str, commands: Sequence[str]) -> bool:
-    info = FrameworkInfo(user=getpass.getuser(), name="example", failover_timeout=60.0, checkpoint=True)
-    async with Scheduler(master, info) as scheduler:
+async def run(
+    master: str,
+    commands: Sequence[str],
+    *,
+    user: str | None = None,
+    credential: Credential | None = None,
+    tls: ssl.SSLContext | None = None,
+) -> bool:
+    info = FrameworkInfo(user=user or getpass.getuser(), name="example", failover_timeout=60.0, checkpoint=True)
+    async with Scheduler(master, info, credential=credential, tls=tls) as scheduler:
         return await Commands(scheduler, commands).run()
 
 
@@ -138,13 +149,37 @@ def main() -> None:
     parser = argparse.ArgumentParser(description="Run commands on a Mesos cluster.")
     parser.add_argument("master", help="host:port, zk://host:port,…/path or file:///path")
     parser.add_argument("command", nargs="+", help="shell command to run on an agent")
+    parser.add_argument("--user", help="the account on the agents that runs the commands; default: your own name")
+    parser.add_argument("--principal", help="log in with this name and the secret in $MESOS_SECRET")
+    parser.add_argument("--ca", metavar="FILE", help="use HTTPS, and verify the masters with this authority")
     arguments = parser.parse_args()
     logging.basicConfig(level=logging.WARNING, format="%(message)s")
+
     try:
-        finished = asyncio.run(run(arguments.master, arguments.command))
+        credential, tls = _credential(arguments.principal), _tls(arguments.ca)
+        work = run(arguments.master, arguments.command, user=arguments.user, credential=credential, tls=tls)
+        finished = asyncio.run(work)
     except (FrameworkError, ValueError, OSError) as error:
         sys.exit(f"example: {error}")
     sys.exit(0 if finished else 1)
+
+
+def _credential(principal: str | None) -> Credential | None:
+    """The secret comes from the environment, because every user of a machine can see a program's arguments."""
+    if not principal:
+        return None
+    if not os.environ.get("MESOS_SECRET"):
+        raise ValueError(f"set MESOS_SECRET to the secret of {principal}")
+    return Credential(principal=principal, secret=os.environ["MESOS_SECRET"])
+
+
+def _tls(ca_file: str | None) -> ssl.SSLContext | None:
+    if not ca_file:
+        return None
+    try:
+        return ssl.create_default_context(cafile=ca_file)
+    except OSError as error:
+        raise ValueError(f"cannot read the authority {ca_file}: {error.strerror}") from None
 
 
 if __name__ == "__main__":
