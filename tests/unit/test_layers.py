@@ -49,6 +49,11 @@ def test_no_package_imports_one_that_is_built_on_it():
     assert not wrong
 
 
+def test_every_folder_of_tasks_has_an_introduction():
+    introductions = {path.parent / "__init__.py" for path in HOME.glob("tasks/**/*.py")}
+    assert [path for path in introductions if not (path.exists() and path.read_text().startswith('"""'))] == []
+
+
 def test_no_command_imports_another():
     """Nor does a module that commands share. Only the `__init__` of a group imports commands, namely its own."""
     modules = {".".join(path.relative_to(HOME.parent).with_suffix("").parts): path for path in HOME.glob("cli/**/*.py")}

@@ -126,19 +126,21 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Marathons | None:
     statuses = asked(cluster, Role.MARATHON, hosts)
     if not statuses:
         return None
+
     election = members(Role.MARATHON, statuses)
     leading = statuses[election.leaders[0]].standings[Role.MARATHON] if election.leaders else None
-    first = leading if isinstance(leading, MarathonState) else MarathonState(standing="")
+    leader = leading if isinstance(leading, MarathonState) else MarathonState(standing="")
     frameworks = _frameworks(hosts)
+
     return Marathons(
         leaders=election.leaders,
         followers=election.followers,
         missing=election.missing,
         address=service.address(cluster, cluster.host(election.leaders[0])) if election.leaders else "",
-        apps=first.apps,
-        tasks=first.tasks,
+        apps=leader.apps,
+        tasks=leader.tasks,
         subscribed=None if frameworks is None or not election.leaders else service.framework(cluster) in frameworks,
-        troubled=first.troubled,
+        troubled=leader.troubled,
     )
 
 

@@ -27,6 +27,7 @@ _CREDENTIAL = basic('"$MARATHON_HTTP_CREDENTIALS"')
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not host.has(Role.MARATHON):
         return []
+
     member = standing(cluster, host)
     service = Service(
         name=NAME,
@@ -45,8 +46,9 @@ def standing(cluster: Cluster, host: Host) -> str:
     """A sh command that prints the state of the host's Marathon, `leader` or `follower`, or nothing if it knows no
     leader: followers forward the request."""
     own = re.escape(_advertised(cluster, host))
-    leader, follower = rf's|.*"leader" *: *"{own}".*|leader|p;t', 's|.*"leader" *: *"[^"].*|follower|p'
-    return f"{get_path(cluster, host, '/v2/leader')} | sed -n -e {sh(leader)} -e {sh(follower)}"
+    say_leader = rf's|.*"leader" *: *"{own}".*|leader|p;t'
+    say_follower = 's|.*"leader" *: *"[^"].*|follower|p'
+    return f"{get_path(cluster, host, '/v2/leader')} | sed -n -e {sh(say_leader)} -e {sh(say_follower)}"
 
 
 def metrics(cluster: Cluster, host: Host) -> str:

@@ -1,6 +1,6 @@
 """The guide's chapters "Env of Mesos", "Start the cluster" and "HA". In the order of a run:
 
-    package          installs the programs: the bundled runtime, a tarball or OS packages
+    package          installs the programs: the bundled runtime, a tarball or `os_packages`
     configuration    writes mesos-master-env.sh, mesos-agent-env.sh and the lists of masters and agents
     flags            decides what those two files say
     service          writes the units

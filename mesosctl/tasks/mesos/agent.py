@@ -105,17 +105,21 @@ def _problems(state: AgentState) -> Iterator[Problem]:
     for path in state.unmounted:
         message = f"no file system is mounted at the disk {path}, and the agent does not start without it"
         yield Problem(NOT_MOUNTED, (), message, "mount it, and add it to /etc/fstab", title="a disk is not mounted")
+
     if state.docker_stopped:
         message = "Docker is not running, so no app with an image starts here"
         yield Problem(DOCKER_STOPPED, (), message, "`mesosctl bootstrap` starts it")
+
     if names := " ".join(state.stray_containers):
         message = f"still running without a task, and holding ports and volumes: {names}"
         fix = f"run `docker stop {names}` on that host"
         yield Problem(STRAY_CONTAINER, (), message, fix, title="a container of Mesos has no task")
+
     for item in state.set_aside:
         if item.kind == RESOURCE:
             fix = "enlarge the machine again, move its tasks with `mesosctl drain HOST`, or give its apps less"
             yield Problem(TOO_SMALL, (), printable(f"{item.id}: {item.reason}"), fix, title="the agent has shrunk")
+
     fix = "remove the cause, and its next task tries again; or delete the volume with `mesosctl app destroy APP`"
     yield from set_aside.problems((item for item in state.set_aside if item.kind != RESOURCE), lambda item: fix)
 

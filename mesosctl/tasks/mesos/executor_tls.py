@@ -40,6 +40,7 @@ def agent_flags(cluster: Cluster, host: Host, directory: str) -> dict[str, str]:
     """The flags of an agent for its executors' TLS; `directory` is where the files are."""
     if not _needed(cluster):
         return {}
+
     flags = {}
     given = _given(cluster.agent(host).flags)
     if given is not None:
@@ -50,6 +51,7 @@ def agent_flags(cluster: Cluster, host: Host, directory: str) -> dict[str, str]:
             "LIBPROCESS_SSL_CIPHERS": CIPHERS,
         }
         flags[FLAG] = json.dumps({**variables, **given})
+
     if cluster.mesos.tls and cluster.mesos.tls.ca:
         flags |= {"LIBPROCESS_SSL_CA_FILE": f"{directory}/{TRUSTED}", "LIBPROCESS_SSL_VERIFY_IPADD": "true"}
     return flags
@@ -68,6 +70,7 @@ def files(cluster: Cluster, host: Host, directory: str) -> list[Resource]:
     """The files, made on hosts with an agent that needs them."""
     if not (_needed(cluster) and host.has(Role.AGENT)):
         return [FileReverted(path=f"{directory}/{name}") for name in (CERTIFICATE, KEY, TRUSTED)]
+
     kind, question = ("IP", "-checkip") if is_address(host.address) else ("DNS", "-checkhost")
     notes = [sh(f"created {directory}/{name}") for name in (CERTIFICATE, KEY, TRUSTED)]
     place = {
@@ -78,9 +81,11 @@ def files(cluster: Cluster, host: Host, directory: str) -> list[Resource]:
         "name": sh(f"{kind}:{host.address}"),
         "question": f"{question} {sh(host.address)}",
     }
+
     is_made, make, trusts, trust = (text.format(**place) for text in (_IS_MADE, _MAKE, _TRUSTS, _TRUST))
     if not (cluster.mesos.tls and cluster.mesos.tls.ca):
         trusts = trust = ":"
+
     gone = "; ".join((f"rm -f {CERTIFICATE} {KEY} {TRUSTED}", *(f"forget - {note}" for note in notes)))
     return [
         Command(

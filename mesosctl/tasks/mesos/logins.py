@@ -48,12 +48,14 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     accepted = cluster.shared_login.accepted
     shared = facts.mesos.logins.accepts_shared if accepted is None else accepted
     users = _merged(cluster, facts.mesos.users) if are_used(cluster) else ()
+
     contents = {_path(cluster, role): "" for role in FILES}
     for role in FILES.keys() & host.roles:
         contents[_path(cluster, role)] = _content(cluster, host, role, shared, users) if flags(cluster, role) else ""
     contents[f"{configuration_directory(cluster)}/{USERS}"] = (
         format_users(users) if users and any(contents.values()) else ""
     )
+
     readers = {
         _path(cluster, program.role): (program.service,) for program in runtime_programs.ALL if program.role in FILES
     }

@@ -125,8 +125,10 @@ fi
 def read(answer: PrintedValues) -> MasterState:
     metrics, agents = answer.metrics(), unpacked_agents(answer.first("slaves"))
     tasks = sum(metrics.get(f"master/tasks_{state}", 0) for state in ("staging", "starting", "running"))
+
     deactivated = [agent for agent in agents if agent.get("deactivated")]
     drains = {str(agent.get("hostname")): agent.get("drain_info") or {} for agent in deactivated}
+
     return MasterState(
         standing=answer.first("standing"),
         agents=sum(agent.get("active", True) or agent.get("deactivated", False) for agent in agents)
@@ -170,20 +172,22 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Masters | None:
     statuses = asked(cluster, Role.MASTER, hosts)
     if not statuses:
         return None
+
     election = members(Role.MASTER, statuses)
     leading = statuses[election.leaders[0]].standings[Role.MASTER] if election.leaders else None
-    first = leading if isinstance(leading, MasterState) else MasterState(standing="")
+    leader = leading if isinstance(leading, MasterState) else MasterState(standing="")
+
     return Masters(
         leaders=election.leaders,
         followers=election.followers,
         missing=election.missing,
         address=service.master_address(cluster, cluster.host(election.leaders[0])) if election.leaders else "",
-        agents=first.agents,
+        agents=leader.agents,
         agents_declared=len(cluster.with_role(Role.AGENT)),
-        drained=first.drained,
-        draining=first.draining,
-        frameworks=first.frameworks,
-        tasks=first.tasks,
+        drained=leader.drained,
+        draining=leader.draining,
+        frameworks=leader.frameworks,
+        tasks=leader.tasks,
     )
 
 

@@ -9,23 +9,19 @@ from. The previous release is kept, so that going back to it sends nothing.
 from __future__ import annotations
 
 import functools
-import hashlib
 from collections.abc import Iterator
 from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.distribution import Bundle, Clusterd, MesosPackages, MesosTarball
+from mesosctl.model.distribution import Bundle, Clusterd, MesosTarball
 from mesosctl.resources.types import Archive, Command, File, FileReverted, Link, Packages, Resource
 from mesosctl.tasks.common import runtime_programs
 from mesosctl.tasks.common.proxy_url import environment
-from mesosctl.tasks.mesos import clusterd, sbin, start_scripts
+from mesosctl.tasks.mesos import clusterd, link_scripts, os_packages, sbin, start_scripts
 from mesosctl.tasks.mesos.python import platform_of, python_of, runs_bundled, runs_mesos
 from mesosctl.tasks.mesos.tarball import APACHE, runtime_of
-from mesosctl.tasks.packages import rpm_key
-from mesosctl.tasks.packages.apt_key import signing_key
 from mesosctl.tasks.zookeeper.package import archive_file
-from mesosctl.templates import render
 from mesosctl.templates.filters import sh
 
 TITLE = "Mesos' programs"
@@ -34,72 +30,8 @@ HOME = "/opt/mesos"
 CURRENT = f"{HOME}/current"
 MARATHON_RELEASE = f"{HOME}/marathon"
 """Link to the bundled release whose Marathon and ingress run with Apache Mesos."""
-SOURCES = "/etc/apt/sources.list.d/mesos.list"
-REPO = "/etc/yum.repos.d/mesos.repo"
 LINKER = "/etc/ld.so.conf.d/mesos.conf"
 """Names the folder of libmesos.so to the linker, which knows /usr/local/lib only on Debian's systems."""
-KEYS = "/etc/apt/keyrings/mesos-"
-"""Prefix of the paths of signing keys for apt."""
-
-# Print the files of a release for a folder, and the links of the folder that lead into a release, one relative path a
-# line.
-_WANTED = """\
-wanted() {{
-	cd {source}/ 2>/dev/null || return 0
-	ls -d {items} 2>/dev/null{others}
-}}
-"""
-_NO_SCRIPTS = " | grep -vxE 'sbin/mesos-(daemon|start-[a-z]+|stop-[a-z]+)[.]sh'"
-"""For a release whose start and stop scripts are replaced."""
-_LINKED_LIBRARIES = """
-	for item in lib/*.so*; do
-		case $item in lib/libmesos*) ;; *) [ ! {prefix}/"$item" -ef "$item" ] || echo "$item" ;; esac
-	done"""
-"""Keeps the links that `_SUPPLY` has made."""
-_PLACED = """\
-placed() {{
-	cd {prefix}/ 2>/dev/null || return 0
-	find {folders} -maxdepth 1 -lname '{source}/*' 2>/dev/null
-}}
-"""
-_REMOVE = """\
-placed | while read -r item; do rm {prefix}/"$item" && ascend - {prefix}/"$item"; done
-"""
-_REFRESH = """\
-[ $? = 0 ] && ldconfig
-"""
-"""Finds libmesos.so: the linker searches its cache, not the folders."""
-_MISSING = """\
-lacking() {{
-	ldd {prefix}/lib/libmesos.so {prefix}/sbin/mesos-agent {prefix}/sbin/mesos-master \\
-		{prefix}/libexec/mesos/mesos-* 2>/dev/null |
-		sed -n -e 's/^[[:space:]]*\\(.*\\) => not found.*/\\1/p' -e "s/.*: version .\\(.*\\)' not found.*/\\1/p" |
-		sort -u | tr '\\n' ' '
-}}
-"""
-_SUPPLY = """\
-supply() {{
-	for name in $(lacking); do
-		[ -e {source}/lib/"$name" ] && parents {prefix}/lib/"$name" &&
-			ln -s {source}/lib/"$name" {prefix}/lib/"$name" && return 0
-	done
-	return 1
-}}
-while ldconfig && supply; do :; done
-"""
-"""Links the libraries that a tarball brings, each of which may need another. Only those that the system lacks: any
-other would replace the system's for all programs of the host."""
-_PLACE = """\
-wanted | while read -r item; do
-	path={prefix}/$item
-	if [ -e "$path" ] || [ -L "$path" ]; then
-		echo "$path is there already and is not mesosctl's: remove it, or set distribution: preinstalled"
-		exit 1
-	fi
-	parents "$path" && ln -s {source}/"$item" "$path" || exit 1
-done
-"""
-
 
 LIBRARIES = {
     "apt": ("libsasl2-modules", "libsvn1"),
@@ -107,12 +39,6 @@ LIBRARIES = {
     "yum": ("cyrus-sasl-md5", "subversion-libs"),
 }
 """Packages with the libraries that every build of Apache Mesos loads and a bare system lacks."""
-
-
-class Repository(NamedTuple):
-    address: str
-    gpg_key: str
-    """The file of the repository for apt, or its address for dnf and yum; "" for none."""
 
 
 class ReleasePart(NamedTuple):
@@ -136,11 +62,10 @@ MARATHON_ALONE = MARATHON._replace(source=f"{MARATHON_RELEASE}/marathon")
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not runs_mesos(host):
         return []
-    source = cluster.distribution
     return [
         _linker_path(cluster),
         *_prerequisites(cluster, host, facts),
-        *(_packages(cluster, source, host, facts) if isinstance(source, MesosPackages) else _no_packages(facts)),
+        *os_packages.resources(cluster, host, facts),
         *_releases(cluster, host, facts),
         *links(cluster, host, facts),
     ]
@@ -207,20 +132,26 @@ def links(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """The links into the present releases."""
     if not runs_mesos(host):
         return []
-    source, home = cluster.distribution, cluster.marathon.home
-    released = source == "bundled" or isinstance(source, MesosTarball)
-    apache = _has_apache_programs(cluster)
-    prefix = cluster.mesos.prefix
-    programs = _links(MESOS, prefix, released=released, some=released, apache=apache)
-    if apache:
-        desired: list[Resource] = [programs, sbin.linked(prefix), _libraries(prefix), *start_scripts.installed(prefix)]
+
+    source, prefix = cluster.distribution, cluster.mesos.prefix
+    is_unpacked = source == "bundled" or isinstance(source, MesosTarball)
+    is_apache = _has_apache_programs(cluster)
+    programs = _links(MESOS, prefix, is_unpacked=is_unpacked, must_exist=is_unpacked, is_apache=is_apache)
+
+    desired: list[Resource]
+    if is_apache:
+        desired = [programs, sbin.linked(prefix), _libraries(prefix), *start_scripts.installed(prefix)]
     else:
-        desired = [*start_scripts.undone(prefix), programs]  # those for Apache's programs would be in the way
-    if apache and host.has(Role.MARATHON) and runs_bundled(cluster, host, facts):
-        desired.append(_links(MARATHON_ALONE, home, released=True, some=True))
-    elif host.has(Role.MARATHON):
-        desired.append(_links(MARATHON, home, released=released, some=source == "bundled"))
-    return desired
+        # The start scripts for Apache's programs would be in the way of the links.
+        desired = [*start_scripts.undone(prefix), programs]
+
+    if not host.has(Role.MARATHON):
+        return desired
+
+    home = cluster.marathon.home
+    if is_apache and runs_bundled(cluster, host, facts):
+        return [*desired, _links(MARATHON_ALONE, home, is_unpacked=True, must_exist=True)]
+    return [*desired, _links(MARATHON, home, is_unpacked=is_unpacked, must_exist=source == "bundled")]
 
 
 def _compiled_release(bundle: Bundle, link: str, services: tuple[str, ...]) -> list[Resource]:
@@ -239,33 +170,33 @@ def _release(bundle: Bundle, link: str, services: tuple[str, ...], warm_up: str 
 
 
 @functools.lru_cache(maxsize=8)
-def _links(part: ReleasePart, prefix: str, *, released: bool, some: bool, apache: bool = False) -> Command:
-    """The links into what a release has; with `some`, one that has nothing is wrong. `apache`: it may have libraries,
-    and start scripts of its own."""
+def _links(part: ReleasePart, prefix: str, *, is_unpacked: bool, must_exist: bool, is_apache: bool = False) -> Command:
+    """The links from a folder to the files of a release.
 
-    def text(*parts: str) -> str:
-        return "".join(parts).format(
-            source=part.source,
-            prefix=sh(prefix),
-            items=part.items,
-            folders=part.folders,
-            others=_NO_SCRIPTS + _LINKED_LIBRARIES.format(prefix=sh(prefix)) if apache else "",
-        )
+    `is_unpacked`: mesosctl installs the release, and so removes the links again. `must_exist`: it is a failure if the
+    release has none of these files. `is_apache`: it may have libraries, and start scripts of its own.
+    """
+    others = link_scripts.NO_SCRIPTS + link_scripts.LINKED_LIBRARIES.format(prefix=sh(prefix)) if is_apache else ""
+    values = {**part._asdict(), "prefix": sh(prefix), "others": others}
 
-    exist = ' && [ -n "$(placed)" ]' if some else ""
-    refresh = _REFRESH if apache else ""
+    check = link_scripts.WANTED + link_scripts.PLACED + '[ "$(wanted | sort)" = "$(placed | sort)" ]'
+    if must_exist:
+        check += ' && [ -n "$(placed)" ]'
+
+    remove = link_scripts.PLACED + link_scripts.REMOVE
+    refresh = link_scripts.REFRESH if is_apache else ""
     return Command(
         name=_name(part, prefix),
-        check=text(_WANTED, _PLACED, '[ "$(wanted | sort)" = "$(placed | sort)" ]', exist),
-        apply=text(_WANTED, _PLACED, _REMOVE, _PLACE, refresh),
-        revert=text(_PLACED, _REMOVE, refresh) if released else "",
+        check=check.format_map(values),
+        apply=(link_scripts.WANTED + remove + link_scripts.PLACE + refresh).format_map(values),
+        revert=(remove + refresh).format_map(values) if is_unpacked else "",
     )
 
 
 def _libraries(prefix: str) -> Command:
     """Fails with the names of all missing libraries, before a service is started."""
-    missing = _MISSING.format(prefix=sh(prefix))
-    supply = _SUPPLY.format(prefix=sh(prefix), source=CURRENT)
+    missing = link_scripts.MISSING.format(prefix=sh(prefix))
+    supply = link_scripts.SUPPLY.format(prefix=sh(prefix), source=CURRENT)
     return Command(
         name="libraries of Mesos",
         check=f'{missing}[ -z "$(lacking)" ]',
@@ -278,51 +209,14 @@ def _libraries(prefix: str) -> Command:
 def all_links(part: ReleasePart, folder: str) -> Command:
     """All links from a `mesos.prefix` or a `marathon.home` into releases, so that they can be removed."""
     place = {"source": part.source, "prefix": sh(folder), "folders": part.folders}
-    placed = _PLACED.format(**place)
+    placed = link_scripts.PLACED.format(**place)
     return Command(
         name=_name(part, folder),
         check=f'{placed}[ -n "$(placed)" ]',
         apply="false",
-        revert=placed + _REMOVE.format(**place) + (_REFRESH if part is MESOS else ""),
+        revert=placed + link_scripts.REMOVE.format(**place) + (link_scripts.REFRESH if part is MESOS else ""),
     )
 
 
 def _name(part: ReleasePart, folder: str) -> str:
     return f"programs of {part.source} in {folder}"
-
-
-def _packages(cluster: Cluster, source: MesosPackages, host: Host, facts: Facts) -> list[Resource]:
-    if not facts.package_manager:
-        return []
-    source = clusterd.packages_for(source, facts)
-    packages = Packages(
-        names=source.packages,
-        manager=facts.package_manager,
-        proxy=environment(cluster),
-        notify=runtime_programs.services_of(host),
-    )
-    if not source.repository:
-        return [*_no_packages(facts), packages]
-    key = source.gpg_key or ""
-    if facts.package_manager != "apt":
-        renewal = [rpm_key.renewal(cluster, "signing key of Mesos' packages", address=key)] if key else []
-        return [File(path=REPO, content=render(REPO[1:], Repository(source.repository, key))), *renewal, packages]
-    prerequisites: list[Resource] = []
-    if "https://" in (source.repository + key):
-        prerequisites.append(Packages(names=("ca-certificates",), manager="apt", proxy=environment(cluster)))
-    if key:
-        # the name depends on the address, so that a new address fetches a new key
-        path = f"{KEYS}{hashlib.sha256(key.encode()).hexdigest()[:8]}.asc"
-        revert = f"rm -f {KEYS}*.asc"
-        prerequisites.append(
-            signing_key(cluster, "signing key of Mesos' packages", address=key, path=path, revert=revert, renews=True)
-        )
-        key = path
-    content = render(SOURCES[1:], Repository(source.repository, key))
-    return [*prerequisites, File(path=SOURCES, content=content, notify=("apt-lists",)), packages]
-
-
-def _no_packages(facts: Facts) -> list[Resource]:
-    if facts.package_manager == "apt":
-        return [FileReverted(path=SOURCES, notify=("apt-lists",))]
-    return [FileReverted(path=REPO)] if facts.package_manager else []

@@ -98,10 +98,12 @@ def _packaged(facts: Facts) -> Python | None:
     """The package to install. The repositories of an old minor release of RHEL may be held to that release."""
     major, _, minor = facts.os_version.partition(".")
     release = int(major or 0)
+
     if _has_choice(facts):
         is_old = minor.isdigit() and int(minor) < PYTHON_312_SINCE[release]
         package = facts.offered_python or ("python3.11" if is_old else "python3.12")
         return Python(f"/usr/bin/{package}", (3, int(package.rpartition(".")[2])), package)
+
     if facts.os_id == "debian":
         number = {12: 11, 13: 13}.get(release)
         package = "python3"
@@ -113,4 +115,5 @@ def _packaged(facts: Facts) -> Python | None:
         package = "python3" if release == 10 else "python3.11"
     else:
         return None
+
     return Python(f"/usr/bin/python3.{number}", (3, number), package) if number else None

@@ -52,6 +52,7 @@ CIPHERS = ":".join(
 def files(cluster: Cluster, host: Host) -> dict[str, str]:
     """The files of a host."""
     contents: dict[str, str] = {}
+
     granted = cluster.mesos.authentication
     if granted:
         if host.has(Role.MASTER):
@@ -60,6 +61,7 @@ def files(cluster: Cluster, host: Host) -> dict[str, str]:
             contents |= _of_agent(cluster, granted, host)
         if host.roles & {Role.MASTER, Role.AGENT} and (rules := acls.content(cluster)):
             contents["acls.json"] = rules
+
     if host.certificate and host.key:
         contents |= {"certificate.pem": host.certificate, "key.pem": host.key.reveal()}
         if cluster.mesos.tls and cluster.mesos.tls.ca:
@@ -184,6 +186,7 @@ def variables(cluster: Cluster, directory: str) -> dict[str, str]:
     tls = cluster.mesos.tls
     if not tls:
         return {}
+
     environment = {
         "LIBPROCESS_SSL_ENABLED": "true",
         "LIBPROCESS_SSL_CERT_FILE": f"{directory}/certificate.pem",
@@ -192,6 +195,7 @@ def variables(cluster: Cluster, directory: str) -> dict[str, str]:
         **({"LIBPROCESS_SSL_CIPHERS": CIPHERS} if not cluster.can(Capability.TLS_WITHOUT_SETUP) else {}),
         **(zookeeper_tls.client_variables(cluster) if cluster.can(Capability.ZOOKEEPER_TLS) else {}),
     }
+
     if logins.are_used(cluster):
         environment["LIBPROCESS_SSL_REVOKED_FILE"] = f"{directory}/{REVOKED}"
     if tls.ca:
@@ -210,15 +214,18 @@ def executor_key(cluster: Cluster, host: Host, directory: str, facts: Facts) -> 
     granted = cluster.mesos.authentication
     if not (granted and granted.operators != "none" and host.has(Role.AGENT)):
         return FileReverted(path=path)
-    word, note = sh(path), sh(f"created {path}")
-    before = facts.mesos.agent.flags.get("jwt_secret_key", "") if facts.mesos.agent else ""
-    made = "head -c 48 /dev/urandom | base64 -w 0"
-    if before not in ("", f"file://{path}"):
-        made = f"{{ cat {sh(before.removeprefix('file://'))} 2>/dev/null || {made}; }}"
+
+    new_key = "head -c 48 /dev/urandom | base64 -w 0"
+    present_flag = facts.mesos.agent.flags.get("jwt_secret_key", "") if facts.mesos.agent else ""
+    has_moved = present_flag not in ("", f"file://{path}")
+    if has_moved:
+        new_key = f"{{ cat {sh(present_flag.removeprefix('file://'))} 2>/dev/null || {new_key}; }}"
+
+    file, manifest_line = sh(path), sh(f"created {path}")
     return Command(
         name=f"key {path}",
-        check=f"[ -s {word} ]",
-        apply=f"record {note} && {made} >{word}",
-        revert=f"rm -f {word} && forget - {note} && ascend - {word}",
+        check=f"[ -s {file} ]",
+        apply=f"record {manifest_line} && {new_key} >{file}",
+        revert=f"rm -f {file} && forget - {manifest_line} && ascend - {file}",
         notify=("mesos-agent",),
     )

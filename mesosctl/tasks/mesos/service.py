@@ -41,11 +41,6 @@ READY_TIMEOUT = 300
 """Seconds until a started master knows the leader, or a started agent is registered."""
 
 
-class Launcher(NamedTuple):
-    configuration: str
-    prefix: str
-
-
 class MesosUnit(NamedTuple):
     cluster: str
     launcher: str
@@ -61,64 +56,51 @@ class MesosUnit(NamedTuple):
     """Whether it starts the unit that stops the tasks at a shutdown."""
 
 
-class TasksUnit(NamedTuple):
-    cluster: str
-    script: str
-    seconds: int
-    nofile: int
-    directories: tuple[str, ...]
-    """Their file systems stay mounted until the tasks have stopped."""
-
-
-class StopTasksScript(NamedTuple):
-    configuration: str
-    prefix: str
-    work_dir: str
-
-
-class HelperScript(NamedTuple):
-    program: str
-    prefix: str
-    log_dir: str
-    control_group: str
-    controllers: str
-    stops_tasks: bool
-    stop_tasks_seconds: int = STOP_TASKS_SECONDS
-
-
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     programs = programs_of(host)
-    gone = [program for program in PROGRAMS.values() if program not in programs]
-    removals = [resource for program in gone for resource in _retired(program, facts)]
-    prefix = cluster.mesos.prefix
+
+    removals: list[Resource] = []
+    for program in PROGRAMS.values():
+        if program not in programs:
+            removals += _retired(program, facts)
+
     if facts.init != "systemd":
-        group, controllers = clusterd.control_group(cluster, host), clusterd.controllers(cluster, host)
-        stops_tasks = _stops_tasks(cluster, host)
-        return removals + [
-            File(
-                path=_unit_path(program, facts),
-                content=render(
-                    "etc/init.d/mesos",
-                    HelperScript(program, prefix, cluster.mesos.log_dir, group, controllers, stops_tasks),
-                ),
-                mode="0755",
-                notify=(program,),
-            )
-            for program in programs
-        ]
-    launcher = render(LAUNCHER[1:], Launcher(configuration_directory(cluster), prefix))
-    units = {_unit_path(program, facts): program for program in programs}
+        return [*removals, *(_init_script(cluster, host, facts, program) for program in programs)]
+
     return [
         *removals,
-        File(path=LAUNCHER, content=launcher, mode="0755", notify=programs)
-        if programs
-        else FileReverted(path=LAUNCHER),
-        *(
-            File(path=path, content=render(path[1:], _unit(cluster, host, program)), notify=(program,))
-            for path, program in units.items()
-        ),
+        _launcher(cluster, programs),
+        *(_unit_file(cluster, host, facts, program) for program in programs),
         *_shutdown_files(cluster, host),
     ]
+
+
+def _launcher(cluster: Cluster, programs: tuple[str, ...]) -> Resource:
+    """The script with which the units read the environment files and start a program."""
+    if not programs:
+        return FileReverted(path=LAUNCHER)
+
+    content = render(LAUNCHER, configuration=configuration_directory(cluster), prefix=cluster.mesos.prefix)
+    return File(path=LAUNCHER, content=content, mode="0755", notify=programs)
+
+
+def _unit_file(cluster: Cluster, host: Host, facts: Facts, program: str) -> File:
+    path = _unit_path(program, facts)
+    return File(path=path, content=render(path, _unit(cluster, host, program)), notify=(program,))
+
+
+def _init_script(cluster: Cluster, host: Host, facts: Facts, program: str) -> File:
+    content = render(
+        "/etc/init.d/mesos",
+        program=program,
+        prefix=cluster.mesos.prefix,
+        log_dir=cluster.mesos.log_dir,
+        control_group=clusterd.control_group(cluster, host),
+        controllers=clusterd.controllers(cluster, host),
+        stops_tasks=_stops_tasks(cluster, host),
+        stop_tasks_seconds=STOP_TASKS_SECONDS,
+    )
+    return File(path=_unit_path(program, facts), content=content, mode="0755", notify=(program,))
 
 
 def _stops_tasks(cluster: Cluster, host: Host) -> bool:
@@ -130,18 +112,21 @@ def _shutdown_files(cluster: Cluster, host: Host) -> list[Resource]:
     if not _stops_tasks(cluster, host):
         return [FileReverted(path=STOP_TASKS), FileReverted(path=TASKS_UNIT)]
 
-    script = StopTasksScript(configuration_directory(cluster), cluster.mesos.prefix, cluster.agent(host).work_dir)
-    unit = TasksUnit(
+    script = render(
+        STOP_TASKS,
+        configuration=configuration_directory(cluster),
+        prefix=cluster.mesos.prefix,
+        work_dir=cluster.agent(host).work_dir,
+    )
+    unit = render(
+        TASKS_UNIT,
         cluster=cluster.name,
         script=STOP_TASKS,
         seconds=STOP_TASKS_SECONDS,
         nofile=cluster.limits.nofile,
-        directories=_unit(cluster, host, AGENT).directories,
+        directories=_unit(cluster, host, AGENT).directories,  # they stay mounted until the tasks have stopped
     )
-    return [
-        File(path=STOP_TASKS, content=render(STOP_TASKS[1:], script), mode="0755"),
-        File(path=TASKS_UNIT, content=render(TASKS_UNIT[1:], unit), notify=(AGENT,)),
-    ]
+    return [File(path=STOP_TASKS, content=script, mode="0755"), File(path=TASKS_UNIT, content=unit, notify=(AGENT,))]
 
 
 def _unit(cluster: Cluster, host: Host, program: str) -> MesosUnit:
@@ -270,9 +255,12 @@ def standing(cluster: Cluster, host: Host) -> str:
     leader: `/redirect` leads to the leader."""
     flags = master_flags(cluster, host)
     own = re.escape(_advertised(flags))
-    to = r"^[Ll]ocation: \(https*:\)*//"  # includes the scheme if the leader's differs from this master's
-    leader, follower = rf"s|{to}{own}\(/.*\)*$|leader|p;t", f"s|{to}.*|follower|p"
-    return f"{_get(flags, '/redirect', 'credentials')} | sed -n -e {sh(leader)} -e {sh(follower)}"
+
+    # The redirect includes the scheme if the leader's differs from this master's.
+    location = r"^[Ll]ocation: \(https*:\)*//"
+    say_leader = rf"s|{location}{own}\(/.*\)*$|leader|p;t"
+    say_follower = f"s|{location}.*|follower|p"
+    return f"{_get(flags, '/redirect', 'credentials')} | sed -n -e {sh(say_leader)} -e {sh(say_follower)}"
 
 
 def leader(cluster: Cluster, host: Host) -> str:
@@ -340,13 +328,13 @@ def _get(flags: Mapping[str, str], path: str, credentials: str = "") -> str:
     appears on no command line.
     """
     file = flags.get(credentials, "").removeprefix("file://")
-    asked = file and is_on(flags, "authenticate_http_readonly")
+    needs_login = file and is_on(flags, "authenticate_http_readonly")
     return get(
         flags.get("ip", flags["hostname"]),
         flags["port"],
         path,
         tls=_only_tls(flags),
-        credential=f"file={sh(file)}; {_CREDENTIAL}" if asked else "",
+        credential=f"file={sh(file)}; {_CREDENTIAL}" if needs_login else "",
     )
 
 

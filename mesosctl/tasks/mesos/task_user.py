@@ -15,9 +15,11 @@ def resources(cluster: Cluster, host: Host) -> list[Resource]:
     name = cluster.hardening.task_user
     if not (name and host.has(Role.AGENT)):
         return []
+
     note = sh(f"user {name}")
     agent = cluster.agent(host)
     places = " ".join(map(sh, (agent.work_dir, *(disk.path for disk in agent.disks))))
+
     # While it has volumes the account stays: a later one could get another id, and would not own them.
     volumes = f"find {places} -maxdepth 4 -user {sh(name)} 2>/dev/null"
     removal = Command(

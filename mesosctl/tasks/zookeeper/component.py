@@ -136,8 +136,10 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ensemble | None:
     statuses = asked(cluster, Role.ZOOKEEPER, hosts)
     if not statuses:
         return None
+
     election = members(Role.ZOOKEEPER, statuses)
     serving, needed = len(election.leaders) + len(election.followers), majority(len(statuses))
+
     if len(election.leaders) > 1:
         verdict = EnsembleVerdict.SPLIT
     elif election.leaders and serving >= needed:
@@ -146,11 +148,9 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ensemble | None:
         unasked = sum(status.failure is not None for status in statuses.values())
         # A server that runs and takes no part would have joined a quorum, if it reached one.
         is_looking = any(_runs(statuses[name]) for name in election.missing) and not serving
-        verdict = (
-            EnsembleVerdict.NO_QUORUM
-            if unasked == 0 or serving + unasked < needed or is_looking
-            else EnsembleVerdict.UNKNOWN
-        )
+        may_have_quorum = unasked > 0 and serving + unasked >= needed and not is_looking
+        verdict = EnsembleVerdict.UNKNOWN if may_have_quorum else EnsembleVerdict.NO_QUORUM
+
     return Ensemble(
         verdict=verdict,
         members=len(statuses),

@@ -27,17 +27,21 @@ def given_out(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
     records = [host.identity.record.zookeeper for host in facts.values() if host.identity.record]
     records.append(cluster.origins.learned.zookeeper)
     retired = {number for record in records for number in record.retired}
+
     configured = [
         (number, peer.address.strip("[]")) for peers in ensembles(cluster, facts) for number, peer in peers.items()
     ]
     recorded = [claim for record in records for claim in record.servers if claim[0] not in retired]
     used = retired | {number for number, _ in (*configured, *recorded)}
+
     if not cluster.origins.has_lists:
         return ZooKeeperIds(retired=tuple(sorted(used - {host.zookeeper_id for host in cluster.hosts})))
+
     own = _own_ids(cluster, facts, [*configured, *recorded])
     known = ZooKeeperIds(servers=_first_claims(cluster, [*own, *configured, *recorded]), retired=tuple(used))
     members = learned.applied(cluster, replace(cluster.origins.learned, zookeeper=known)).with_role(Role.ZOOKEEPER)
     servers = {host.zookeeper_id or 0: host.address for host in members}
+
     if max(servers, default=0) > HIGHEST:
         raise RefusedError(
             f"the ensemble has given out the id {HIGHEST}, and a new ZooKeeper server needs a higher one",

@@ -16,7 +16,7 @@ from mesosctl.model import Cluster, Role
 from mesosctl.problems import Severity
 from mesosctl.resources.types import Directory, File, Packages
 from mesosctl.tasks import ports, safety_checks
-from mesosctl.tasks.mesos import configuration, package, service
+from mesosctl.tasks.mesos import configuration, os_packages, package, service
 from mesosctl.tasks.mesos.flags import agent_flags
 
 DEBIAN = assumed("debian")
@@ -56,7 +56,7 @@ def test_a_bundle_takes_the_repository_of_its_system(tmp_path: Path) -> None:
 def test_hosts_with_a_source_get_no_second_one(tmp_path: Path) -> None:
     cluster = loaded(tmp_path, "distribution: {name: clusterd, mirror: none}")
     written = [item.path for item in package.resources(cluster, cluster.hosts[0], DEBIAN) if isinstance(item, File)]
-    assert package.SOURCES not in written
+    assert os_packages.SOURCES not in written
 
 
 def test_the_name_alone_sets_prefix_and_flags(tmp_path: Path) -> None:

@@ -1,0 +1,72 @@
+"""Mesos from OS packages, such as Clusterd's: the repository, its signing key, and the packages."""
+
+from __future__ import annotations
+
+import hashlib
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host
+from mesosctl.model.distribution import MesosPackages
+from mesosctl.resources.types import File, FileReverted, Packages, Resource
+from mesosctl.tasks.common import runtime_programs
+from mesosctl.tasks.common.proxy_url import environment
+from mesosctl.tasks.mesos import clusterd
+from mesosctl.tasks.packages import rpm_key
+from mesosctl.tasks.packages.apt_key import signing_key
+from mesosctl.templates import render
+
+SOURCES = "/etc/apt/sources.list.d/mesos.list"
+REPO = "/etc/yum.repos.d/mesos.repo"
+KEYS = "/etc/apt/keyrings/mesos-"
+"""Prefix of the paths of signing keys for apt."""
+KEY_NAME = "signing key of Mesos' packages"
+
+
+def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    if not facts.package_manager:
+        return []
+    if not isinstance(cluster.distribution, MesosPackages):
+        return [_no_repository(facts)]
+
+    source = clusterd.packages_for(cluster.distribution, facts)
+    packages = Packages(
+        names=source.packages,
+        manager=facts.package_manager,
+        proxy=environment(cluster),
+        notify=runtime_programs.services_of(host),
+    )
+
+    if not source.repository:  # the host's own sources have the packages
+        return [_no_repository(facts), packages]
+    if facts.package_manager == "apt":
+        return [*_apt_repository(cluster, source.repository, source.gpg_key or ""), packages]
+    return [*_rpm_repository(cluster, source.repository, source.gpg_key or ""), packages]
+
+
+def _apt_repository(cluster: Cluster, url: str, key_url: str) -> list[Resource]:
+    desired: list[Resource] = []
+    if "https://" in url or "https://" in key_url:
+        desired.append(Packages(names=("ca-certificates",), manager="apt", proxy=environment(cluster)))
+
+    key_path = ""
+    if key_url:
+        # The name depends on the address, so that a new address fetches a new key.
+        key_path = f"{KEYS}{hashlib.sha256(key_url.encode()).hexdigest()[:8]}.asc"
+        revert = f"rm -f {KEYS}*.asc"
+        desired.append(signing_key(cluster, KEY_NAME, address=key_url, path=key_path, revert=revert, renews=True))
+
+    content = render(SOURCES, address=url, gpg_key=key_path)
+    return [*desired, File(path=SOURCES, content=content, notify=("apt-lists",))]
+
+
+def _rpm_repository(cluster: Cluster, url: str, key_url: str) -> list[Resource]:
+    repository = File(path=REPO, content=render(REPO, address=url, gpg_key=key_url))
+    if not key_url:
+        return [repository]
+    return [repository, rpm_key.renewal(cluster, KEY_NAME, address=key_url)]
+
+
+def _no_repository(facts: Facts) -> Resource:
+    if facts.package_manager == "apt":
+        return FileReverted(path=SOURCES, notify=("apt-lists",))
+    return FileReverted(path=REPO)
