@@ -16,6 +16,7 @@ from mesosctl.templates.filters import sh
 
 ROLES = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
 FIELDS = ("time", "service", "login", "address", "action", "object", "result")
+_OLDER_LOGS = 9
 _LINE = r"^[0-9-]* [0-9:,]* I access: audit {"
 """From the start of the line, because other messages quote what clients and tasks wrote."""
 
@@ -30,8 +31,9 @@ def collect(run: Run, *, count: int, login: str | None) -> list[dict[str, Any]]:
         for component in COMPONENTS:
             if component.role in ROLES and host.has(component.role):
                 file = sh(component.log(run.cluster))
+                oldest_first = " ".join((*(f"{file}.{number}" for number in range(_OLDER_LOGS, 0, -1)), file))
                 lines += [
-                    f'cat {file}.[2-9] {file}.1 {file} 2>/dev/null | {pick} | sed "s/^[^{{]*/$n file /"',
+                    f'cat {oldest_first} 2>/dev/null | {pick} | sed "s/^[^{{]*/$n file /"',
                     f"journalctl --quiet --no-pager --output=cat --unit={component.service}.service 2>/dev/null"
                     f' | {pick} | sed "s/^[^{{]*/$n journal /"',
                 ]

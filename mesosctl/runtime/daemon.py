@@ -9,6 +9,8 @@ import re
 import sys
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
+from io import TextIOWrapper
+from logging.handlers import RotatingFileHandler
 from pathlib import Path
 from typing import Any, Generic, NoReturn, TypeVar
 
@@ -21,6 +23,8 @@ F = TypeVar("F", bound=Flags)
 
 _CONTROL = re.compile("[\x00-\x08\x0a-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
 """Control characters other than the tab, Unicode's line breaks, and the marks that change the direction of text."""
+_LOG_BYTES, _OLDER_LOGS = 20 * 2**20, 9
+"""As for ZooKeeper."""
 _LEVELS = {
     **dict.fromkeys(("WARNING", "warn"), logging.WARNING),
     **dict.fromkeys(("ERROR", "error", "fatal", "off"), logging.ERROR),
@@ -95,20 +99,31 @@ def _log_to(program: str, flags: Flags) -> None:
     if not flags.quiet:
         handlers.append(logging.StreamHandler())
     if flags.log_dir:
-        handlers.append(_closed_log(Path(log_file(program, flags.log_dir))))
+        handlers.append(ServerLog(Path(log_file(program, flags.log_dir))))
     for handler in handlers:
         handler.setFormatter(PrintableFormatter("%(asctime)s %(levelname).1s %(name)s: %(message)s"))
     logging.basicConfig(level=_LEVELS.get(flags.logging_level, logging.INFO), handlers=handlers, force=True)
 
 
-def _closed_log(path: Path) -> logging.Handler:
-    """Logs hold the audit lines of all logins, so tasks and other accounts must not read them."""
-    path.parent.mkdir(mode=0o750, parents=True, exist_ok=True)
-    handler = logging.FileHandler(path)
-    if path.is_file():  # not a link to /dev/stdout
-        with suppress(PermissionError):  # another account owns it
-            path.chmod(path.stat().st_mode & 0o770)
-    return handler
+class ServerLog(RotatingFileHandler):
+    """A log file that becomes `NAME.1` when it is long. Raises OSError if it cannot be opened."""
+
+    def __init__(self, path: Path, size: int = _LOG_BYTES) -> None:
+        path.parent.mkdir(mode=0o750, parents=True, exist_ok=True)
+        super().__init__(path, maxBytes=size, backupCount=_OLDER_LOGS)
+
+    def _open(self) -> TextIOWrapper:
+        """Logs hold the audit lines of all logins, so tasks and other accounts must not read them."""
+        stream, path = super()._open(), Path(self.baseFilename)
+        if path.is_file():  # not a link to /dev/stdout
+            with suppress(PermissionError):  # another account owns it
+                path.chmod(path.stat().st_mode & 0o770)
+        return stream
+
+    def shouldRollover(self, record: logging.LogRecord) -> bool:
+        """The inherited method formats each line a second time. A link is left alone: somebody else keeps that log."""
+        is_long = self.stream is not None and os.fstat(self.stream.fileno()).st_size >= self.maxBytes
+        return is_long and not os.path.islink(self.baseFilename)
 
 
 class PrintableFormatter(logging.Formatter):

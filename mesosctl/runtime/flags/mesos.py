@@ -135,7 +135,7 @@ class MesosFlags(Flags):
 
     ip: str | None = optional(TEXT, "Address to listen on. Default: the address that the host's name resolves to.")
     jsonp: bool | None = optional(SWITCH, "Answer ?jsonp= with a script, as by default; --no-jsonp refuses it.")
-    log_dir: str | None = optional(PATH, "Directory for the log file. Nothing is written there unless it is given.")
+    log_dir: str | None = optional(PATH, "Directory for the log files. Nothing is written there unless it is given.")
     logging_level: str = flag(TEXT, "INFO", "Lowest level to log: INFO, WARNING or ERROR.")
     quiet: bool = flag(SWITCH, "false", "Do not log to standard error.")
 
