@@ -32,7 +32,14 @@ def engine(folder: Path) -> Iterator[None]:
     """
     if _answers():
         yield
-        return
+    else:
+        with own_engine(folder):
+            yield
+
+
+@contextmanager
+def own_engine(folder: Path) -> Iterator[None]:
+    """An engine whose root is `folder/data`."""
     socket = folder / "socket"
     command = ["dockerd", f"--host=unix://{socket}", "--iptables=false", "--ip6tables=false", f"--bridge={BRIDGE}"]
     command += [f"--data-root={folder / 'data'}", f"--exec-root={folder / 'exec'}", f"--pidfile={folder / 'pid'}"]

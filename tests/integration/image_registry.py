@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import gzip
 import hashlib
+import io
 import json
 import platform
+import tarfile
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -23,19 +25,21 @@ class Registry(ThreadingHTTPServer):
         self._root = root_file_system(("sh", "sleep"))
         self._layer = gzip.compress(self._root, 1)
 
-    def push(self, tag: str) -> str:
-        """Publish a new image under a tag, and return its name."""
+    def push(self, tag: str, megabytes: int = 0) -> str:
+        """Publish a new image under a tag, and return its name. With `megabytes` it has a layer of its own."""
+        own = [_layer_with(tag.encode() + bytes(megabytes * 2**20))] if megabytes else []
+        layers = [self._layer, *(gzip.compress(layer, 1) for layer in own)]
         config = {
             "architecture": {"x86_64": "amd64", "aarch64": "arm64"}[platform.machine()],
             "os": "linux",
             "config": {"Labels": {"build": f"{self.server_port}-{len(self.files)}"}},
-            "rootfs": {"type": "layers", "diff_ids": [_digest(self._root)]},
+            "rootfs": {"type": "layers", "diff_ids": [_digest(layer) for layer in (self._root, *own)]},
         }
         manifest = {
             "schemaVersion": 2,
             "mediaType": MANIFEST,
             "config": self._blob("container.image.v1+json", json.dumps(config).encode()),
-            "layers": [self._blob("image.rootfs.diff.tar.gzip", self._layer)],
+            "layers": [self._blob("image.rootfs.diff.tar.gzip", layer) for layer in layers],
         }
         content = json.dumps(manifest).encode()
         self.files |= {f"/v2/web/manifests/{reference}": content for reference in (tag, _digest(content))}
@@ -63,6 +67,14 @@ class _Handler(BaseHTTPRequestHandler):
 
     def log_message(self, format: str, *args: object) -> None:
         pass
+
+
+def _layer_with(content: bytes) -> bytes:
+    archive, entry = io.BytesIO(), tarfile.TarInfo("release")
+    entry.size = len(content)
+    with tarfile.open(fileobj=archive, mode="w") as tar:
+        tar.addfile(entry, io.BytesIO(content))
+    return archive.getvalue()
 
 
 def _digest(content: bytes) -> str:

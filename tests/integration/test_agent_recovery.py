@@ -214,7 +214,7 @@ def small_disk(tmp_path: Path) -> Iterator[Path]:
     """The agent's work directory, on a disk of its own."""
     work = tmp_path / "work"
     work.mkdir()
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m,mode=755", "none", work], check=True)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m,nr_inodes=4000,mode=755", "none", work], check=True)
     yield work
     subprocess.run(["umount", "--lazy", work], check=True)
 
@@ -252,6 +252,39 @@ def test_a_full_disk_without_a_reserve(small_disk: Path, site: Site) -> None:
     (status,) = site.master.statuses_until(lambda status: status.state in TERMINAL)
     assert (status.task_id.value, status.state) == ("a", "TASK_FAILED")
     assert len(processes_of(f"{SLEEP}62")) == 1
+
+
+def use_up_inodes(folder: Path) -> None:
+    with suppress(OSError):
+        for number in range(4000):
+            folder.joinpath(f"filler-{number}").touch()
+    assert os.statvfs(folder).f_favail == 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("filler", ["a finished task", "somebody else"])
+def test_an_agent_starts_without_free_inodes(small_disk: Path, site: Site, filler: str) -> None:
+    """It removes what is its own, and otherwise lives on its reserve."""
+    site.start()
+    site.running("b", f"exec {SLEEP}63")
+    site.run("a", "echo why it ended")
+    site.master.states_until("FINISHED", "a")
+    eventually(site.meta.joinpath("reserve.inodes", "127").exists)
+    sandbox = site.agent.sandbox("a").resolve()
+    eventually(lambda: any(site.meta.rglob("executors/a/runs/*/executor.sentinel")))
+    site.kill()
+    if filler == "a finished task":
+        shutil.rmtree(site.meta / "reserve.inodes")  # as after an upgrade
+    use_up_inodes(sandbox if filler == "a finished task" else small_disk)
+
+    assert [running.task.task_id.value for running in site.start().tasks] == ["b"]
+    if filler == "a finished task":
+        site.running("c", f"exec {SLEEP}64")
+    else:
+        assert "why it ended" in sandbox.joinpath("stdout").read_text()
+    site.master.send(agent_protocol.KillTask(FRAMEWORK_ID, TaskID("b")))
+    site.master.states_until("KILLED", "b")
+    assert site.agent.process.poll() is None
 
 
 @needs_cgroups

@@ -5,7 +5,7 @@ The layout is Apache Mesos' (src/slave/paths.hpp), the encoding is JSON:
     boot_id
     starts                                      how many agents there were, and the format (not in Apache Mesos)
     resources/resources.info                    dynamic reservations and persistent volumes
-    reserve                                     see `mesosctl.runtime.agent.reserve` (not in Apache Mesos)
+    reserve, reserve.inodes/                    see `mesosctl.runtime.agent.reserve` (not in Apache Mesos)
     volumes.created                             see `mesosctl.runtime.agent.volume_keeper` (not in Apache Mesos)
     slaves/latest                               a link to the newest of:
     slaves/AGENT/slave.info

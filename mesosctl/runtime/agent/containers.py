@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 from mesosctl.runtime import agent_protocol, needed_images
 from mesosctl.runtime.agent import stranded_data
 from mesosctl.runtime.agent.adopted import AdoptedProcesses
+from mesosctl.runtime.agent.collector import Collector
 from mesosctl.runtime.agent.containerizer.base import Containerizer
 from mesosctl.runtime.agent.containerizer.isolation import isolators
 from mesosctl.runtime.agent.containerizer.mesos import MesosContainerizer
@@ -58,7 +59,7 @@ from mesosctl.runtime.protocol.statistics import ResourceStatistics
 from mesosctl.runtime.server_address import ServerAddress
 
 if TYPE_CHECKING:
-    from mesosctl.runtime.agent.image_pruning import ImagePruner
+    from mesosctl.runtime.agent.containerizer.docker import DockerContainerizer
     from mesosctl.runtime.agent.nested.docker_sessions import DockerSessions
 
 log = logging.getLogger(__name__)
@@ -78,6 +79,7 @@ class Containers:
         streams: ExecutorStreams,
         tokens: Tokens | None,
         volumes: VolumeKeeper,
+        collector: Collector,
         make_agent: Callable[[AgentEffects], Agent],
         connect: Callable[[Agent], MasterLink],
     ) -> None:
@@ -97,7 +99,9 @@ class Containers:
         names = [name.strip() for name in flags.containerizers.split(",") if name.strip()]
         self._fork_server = ForkServer(self._spawned, self._exited, [DOCKER_MODULE] if DOCKER in names else [])
         self.fetcher = Fetcher(flags, self._fork_server)
-        self._images: ImagePruner | None = None
+        self._collector = collector
+        collector.watch(self.fetcher)
+        self._docker: DockerContainerizer | None = None
         self.docker_sessions: DockerSessions | None = None
         self._isolators = isolators(flags) if MESOS in names else []
         self._containerizers = {name: self._containerizer(name) for name in names}
@@ -130,14 +134,15 @@ class Containers:
             from mesosctl.runtime.agent.containerizer.docker import DockerContainerizer  # many agents have no engine
             from mesosctl.runtime.agent.nested.docker_sessions import DockerSessions
 
-            docker = DockerContainerizer(self._flags, self._fork_server, clock)
-            self._images, self.docker_sessions = docker.images, DockerSessions(docker.engine)
+            docker = DockerContainerizer(
+                self._flags, self._fork_server, clock, self._executors, self._collector.make_room
+            )
+            self._docker, self.docker_sessions = docker, DockerSessions(docker.engine)
             return docker
         raise ValueError(f"Unknown containerizer '{name}': use '{MESOS}' or '{DOCKER}'")
 
     def start(self) -> None:
         """Prepare for the first task, and take over the adopted containers. Raises OSError."""
-        self.fetcher.start()
         self._fork_server.start()
         adopted = [
             executor
@@ -146,12 +151,18 @@ class Containers:
         ]
         self._secrets.remove_others({executor.container_id for executor in adopted})
         self._spawn(self._recover(adopted))
+        if self._docker:
+            self.master.recipients[needed_images.EXECUTOR_ID.value] = self._docker.images.answered
+            self._docker.images.send = self.master.send
+            self._collector.watch(self._docker.garbage)
 
     async def prune_images(self) -> None:
         """Never returns, unless there is nothing to prune."""
-        if self._images:
-            self.master.recipients[needed_images.EXECUTOR_ID.value] = self._images.answered
-            await self._images.run(self.master.send)
+        if self._docker:
+            await self._docker.images.run()
+
+    def _executors(self) -> list[ExecutorRecord]:
+        return [executor for _, executor in self.agent.registry.executors()]
 
     def sandboxes(self) -> list[str]:
         """Return the sandboxes that are being written to, including those of nested containers."""
@@ -309,8 +320,8 @@ class Containers:
         if executor.info.command and executor.info.command.uris:
             to = Destination(executor.container_id, executor.directory, executor.user)
             await self._fetch(executor.info.command.uris, to)
-        if self._images:
-            self._images.note(framework)
+        if self._docker:
+            self._docker.images.note(framework)
         if self._flags.check_task_ports:
             await self.withholding.require_free_ports(executor)
         await containerizer.launch(executor, environment)

@@ -92,7 +92,7 @@ def routes(
     return [
         web.post("/api/v1/executor", api.handle),
         *AgentOperatorApi(context).routes(),
-        *VolumeApi(agent, volumes).routes(),
+        *VolumeApi(agent, volumes, flags.gc_disk_headroom).routes(),
         *common_routes(context),
         *page_routes("agent"),
         view_route("/monitor/usage", use),

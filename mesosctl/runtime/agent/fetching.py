@@ -17,11 +17,13 @@ from collections import OrderedDict
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 import msgspec
 
 from mesosctl.runtime.agent.fork_server_client import ForkServer
+from mesosctl.runtime.agent.garbage import Garbage, Kind
 from mesosctl.runtime.agent.host import agent_key
 from mesosctl.runtime.agent.records import LaunchError
 from mesosctl.runtime.fetcher.plan import HERE, PLAN, FetchError, Item, Plan, basename
@@ -174,11 +176,30 @@ class Fetcher:
     def _make_room(self) -> None:
         excess = self._used_bytes() - self._flags.fetcher_cache_size
         for key, entry in list(self._entries.items()):
-            if excess > 0 and not entry.users and entry.ready.done():
+            if excess > 0 and self._is_idle(key, entry):
                 excess -= entry.size
-                del self._entries[key]
-                with suppress(OSError):
-                    entry.path.unlink()
+                self._drop(key)
+
+    def _is_idle(self, key: Key, entry: _Entry) -> bool:
+        return self._entries.get(key) is entry and not entry.users and entry.ready.done()
+
+    def _drop(self, key: Key) -> None:
+        with suppress(OSError):
+            self._entries.pop(key).path.unlink()
+
+    async def places(self) -> tuple[Path, ...]:
+        return (self._directory,)
+
+    async def garbage(self, kind: Kind) -> list[Garbage]:
+        async def remove(key: Key, entry: _Entry) -> None:
+            if self._is_idle(key, entry):
+                self._drop(key)
+
+        return [
+            Garbage(kind, str(entry.path), (self._directory,), partial(remove, key, entry))
+            for key, entry in self._entries.items()
+            if kind is Kind.CACHED_FILE and self._is_idle(key, entry)
+        ]
 
     async def _run(self, to: Destination, directory: str, items: Iterable[Item], name: str) -> None:
         flags = self._flags

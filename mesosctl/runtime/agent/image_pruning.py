@@ -1,5 +1,7 @@
 """Removes the Docker images that this agent pulled, once they have been unused for `--image_retention`.
 
+The collector removes them sooner from a disk that fills up. Without a retention they are never removed.
+
 An image is the agent's only by its record, so whatever goes wrong with the record leaves images in place. A recorded
 image stays as long as
 
@@ -32,6 +34,8 @@ log = logging.getLogger(__name__)
 RECORD = f"{META}/images.pulled"
 _SHORTEST_INTERVAL, _LONGEST_INTERVAL = 1.0, 3600.0
 _ANSWER_SECONDS = 30.0
+_URGENT_ANSWER_SECONDS = 5.0
+"""While a disk is filling up."""
 _KEPT_PER_NAME = 2
 """A name such as `web:latest` means a new image after each forced pull. The current and the previous one are needed."""
 
@@ -70,6 +74,8 @@ class ImagePruner:
         self._launches = 0
         """Launches that are looking for their image, or pulling it."""
         self._questions: dict[tuple[str, str], asyncio.Future[frozenset[str]]] = {}
+        self.send: Callable[[agent_protocol.FromAgent], None] = lambda message: None
+        """Reaches the master, once the agent has a connection to it."""
 
     # Launches
 
@@ -120,12 +126,12 @@ class ImagePruner:
 
     # Pruning
 
-    async def run(self, send: Callable[[agent_protocol.FromAgent], None]) -> None:
-        """Prune regularly. `send` reaches the master. Never returns, unless there is no retention."""
+    async def run(self) -> None:
+        """Prune regularly. Never returns, unless there is no retention."""
         while self._retention:
             await asyncio.sleep(min(max(self._retention / 2, _SHORTEST_INTERVAL), _LONGEST_INTERVAL))
             try:
-                await self.prune(send)
+                await self.prune()
             except EngineError as error:
                 log.warning("Cannot prune images: %s", error)
 
@@ -135,40 +141,71 @@ class ImagePruner:
             with suppress(asyncio.InvalidStateError):  # the time ran out a moment ago
                 waiting.set_result(answer.images)
 
-    async def prune(self, send: Callable[[agent_protocol.FromAgent], None]) -> None:
+    async def prune(self) -> None:
         """Remove the images that have expired and are not needed. Raises EngineError."""
         records = self._record.images
         if not records:
             return
-        await self._refresh(records)
-        for id in sorted(await self._unneeded(records, send)):
+        await self._refresh()
+
+        expired = {id for id, image in records.items() if self._has_expired(image)}
+        unneeded, _ = await self._sort_out(expired, min(_ANSWER_SECONDS, max(self._retention, _SHORTEST_INTERVAL)))
+        for id in unneeded:
             async with self._removing:
                 # A launch may have used the image while the frameworks were being asked.
-                if not self._launches and self._has_expired(records[id]):
+                if not self._launches and id in records and self._has_expired(records[id]):
                     await self._remove(id)
         self._save()
 
-    async def _refresh(self, records: dict[str, PulledImage]) -> None:
-        """Forget the images that are gone, and note which are in use."""
-        recorded = set(records)  # before the engine is asked: its answer lacks an image that is pulled meanwhile
-        for id in recorded - {image["Id"] for image in await self._engine.images()}:
-            del records[id]
-        for id in await self._engine.images_in_use() & records.keys():
-            records[id].used_at = self._now()
+    async def dispensable(self) -> tuple[list[str], list[str]]:
+        """Like `_sort_out`, for all unused images, whatever their age. Raises EngineError."""
+        if not (self._retention and self._record.images):
+            return [], []
+        return await self._sort_out(await self._refresh(), _URGENT_ANSWER_SECONDS)
 
-    async def _unneeded(
-        self, records: dict[str, PulledImage], send: Callable[[agent_protocol.FromAgent], None]
-    ) -> set[str]:
-        """The ids of the expired images that none of their frameworks still needs."""
-        expired = {id for id, image in records.items() if self._has_expired(image)}
-        for framework in sorted({name for id in expired for name in records[id].frameworks}):
-            own = {id for id in expired if framework in records[id].frameworks}
-            needed = await self._ask(framework, frozenset(name for id in own for name in records[id].names), send)
-            if needed is None:  # without an answer, it may need all of them
-                expired -= own
+    async def remove_early(self, id: str, wanted: Callable[[], set[str]]) -> None:
+        """Remove a dispensable image, unless it has a name that a task is being started with. Raises EngineError.
+
+        Other launches do not protect it, as they would from `prune`: it is their pulls that need the space.
+        """
+        async with self._removing:
+            images = [await self._engine.image(name) for name in wanted()]
+            if id in self._record.images and id not in {image["Id"] for image in images if image}:
+                await self._remove(id)
+        self._save()
+
+    async def bytes_of(self, id: str) -> int:
+        """Return the size of an image that may be removed one day, or 0. Raises EngineError."""
+        image = await self._engine.image(id) if self._retention and id in self._record.images else None
+        return int(image.get("Size", 0)) if image else 0
+
+    async def _refresh(self) -> set[str]:
+        """Forget the images that are gone, and note which are in use. Returns the others that have only our tags."""
+        records = self._record.images
+        recorded = set(records)  # before the engine is asked: its answer lacks an image that is pulled meanwhile
+        tags = {image["Id"]: _tags(image) for image in await self._engine.images()}
+        for id in recorded - tags.keys():
+            records.pop(id, None)
+
+        in_use = await self._engine.images_in_use()
+        for id in in_use & records.keys():
+            records[id].used_at = self._now()
+        return {id for id in (records.keys() & tags.keys()) - in_use if tags[id] <= records[id].tags}
+
+    async def _sort_out(self, ids: set[str], seconds: float) -> tuple[list[str], list[str]]:
+        """Return the images that no framework needs, least recently used first, and those without an answer."""
+        images = {id: self._record.images[id] for id in ids}
+        needed, undecided = set[str](), set[str]()
+        for framework in sorted({name for image in images.values() for name in image.frameworks}):
+            own = {id for id, image in images.items() if framework in image.frameworks}
+            answer = await self._ask(framework, frozenset(name for id in own for name in images[id].names), seconds)
+            if answer is None:  # it may need all of them
+                undecided |= own
             else:
-                expired -= {id for name in needed for id in self._latest(name)}
-        return expired
+                needed |= {id for name in answer for id in self._latest(name)}
+
+        unneeded = sorted(ids - needed - undecided, key=lambda id: (images[id].used_at, images[id].pulled_at))
+        return unneeded, sorted(undecided - needed)
 
     def _has_expired(self, image: PulledImage) -> bool:
         return self._now() - image.used_at >= self._retention
@@ -177,16 +214,14 @@ class ImagePruner:
         named = sorted((image.pulled_at, id) for id, image in self._record.images.items() if name in image.names)
         return [id for _, id in named[-_KEPT_PER_NAME:]]
 
-    async def _ask(
-        self, framework: str, names: frozenset[str], send: Callable[[agent_protocol.FromAgent], None]
-    ) -> frozenset[str] | None:
+    async def _ask(self, framework: str, names: frozenset[str], seconds: float) -> frozenset[str] | None:
         """Return the names that a framework needs; None if it does not answer."""
         framework_id, question = self._record.frameworks.get(framework, ""), uuid.uuid4().hex
         answer = self._questions[framework_id, question] = asyncio.Future[frozenset[str]]()
         data = msgspec.json.encode(needed_images.ImageList(question, names))
-        send(agent_protocol.ExecutorMessage(FrameworkID(framework_id), needed_images.EXECUTOR_ID, data))
+        self.send(agent_protocol.ExecutorMessage(FrameworkID(framework_id), needed_images.EXECUTOR_ID, data))
         try:
-            return await asyncio.wait_for(answer, min(_ANSWER_SECONDS, max(self._retention, _SHORTEST_INTERVAL)))
+            return await asyncio.wait_for(answer, seconds)
         except TimeoutError:
             log.warning("Keeping the unused images of %s, which does not say whether it needs them", framework)
             return None
@@ -205,7 +240,7 @@ class ImagePruner:
             log.warning("Cannot remove the image %s: %s", ", ".join(sorted(pulled.names)), error)
             return
         log.info("Removed the unused image %s (%s)", ", ".join(sorted(pulled.names)), id)
-        del self._record.images[id]
+        self._record.images.pop(id, None)
 
     def _save(self) -> None:
         content = msgspec.json.encode(self._record)

@@ -15,6 +15,7 @@ from typing import Any
 
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent import host, host_shutdown, stranded_data
+from mesosctl.runtime.agent.collector import Collector
 from mesosctl.runtime.agent.containers import Containers
 from mesosctl.runtime.agent.core import Agent, Settings
 from mesosctl.runtime.agent.drivers.receiver import ExecutorDrivers
@@ -39,7 +40,7 @@ from mesosctl.runtime.agent.recovery import (
     take_over,
 )
 from mesosctl.runtime.agent.reserve import Reserve, is_full
-from mesosctl.runtime.agent.sandbox_gc import SandboxGc, empty_abandoned
+from mesosctl.runtime.agent.sandbox_gc import SandboxGc
 from mesosctl.runtime.agent.security import authentication, executor_tokens, headers_to_master
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.clock import LoopClock
@@ -118,16 +119,18 @@ async def run(flags: AgentFlags) -> None:
         )
 
     streams = ExecutorStreams()
-    volumes = VolumeKeeper(flags.work_dir, flags.volume_retention or 0.0, flags.gc_disk_headroom, clock.now)
-    containers = Containers(flags, address, streams, tokens, volumes, make_agent, connect_to_master)
+    volumes = VolumeKeeper(flags.work_dir, flags.volume_retention or 0.0, clock.now)
+    collector = Collector(flags.gc_disk_headroom, clock.monotonic)
+    containers = Containers(flags, address, streams, tokens, volumes, collector, make_agent, connect_to_master)
     agent, nested = containers.agent, containers.nested
     api = ExecutorApi(agent, streams)
-    collector = SandboxGc(flags.work_dir, flags.gc_delay, flags.gc_disk_headroom, clock, agent.registry, journal)
+    sandboxes = SandboxGc(flags.work_dir, flags.gc_delay, clock, agent.registry, journal)
+    collector.watch(sandboxes, volumes)
     reserve = Reserve(flags.work_dir)
     recovered: dict[str, float] = {}
 
     def metrics() -> dict[str, float]:
-        return containers.metrics() | collector.metrics() | recovered
+        return containers.metrics() | sandboxes.metrics() | recovered
 
     gate = RecoveryGate(PREFIX)
     usage, sessions = containers.usage, containers.docker_sessions
@@ -157,10 +160,12 @@ async def run(flags: AgentFlags) -> None:
     runner = await serve(app, address.listen_ip, port, secure, drivers.receive, own_executors.has, connections)
     log.info("Agent is listening on %s:%d with %s", address.listen_ip, address.listen_port, info.hostname)
     try:
-        recovered_state = await asyncio.to_thread(_take_over, flags, info, reserve, volumes)
+        containers.fetcher.start()  # first: on a full disk, the previous cache is the cheapest thing to lose
+        recovered_state = await _take_over(flags, info, reserve, collector)
         volumes.recover(recovered_state.resources)
         await asyncio.to_thread(stranded_data.rescue, flags.work_dir, recovered_state)
         _recover(flags, agent, nested, recovered_state)
+        sandboxes.has_recovered = True
         recovered["slave/recovery_errors"] = float(recovered_state.errors)
         if flags.recover != CLEANUP:
             containers.start()
@@ -168,8 +173,13 @@ async def run(flags: AgentFlags) -> None:
             gate.open()
             drivers.start()
             recovered["slave/recovery_time_secs"] = clock.monotonic() - began
-            collecting = collector.run(flags.disk_watch_interval, reserve)
-            chores = (collecting, volumes.run(), keep_bounded(outputs, containers.sandboxes), containers.prune_images())
+            chores = (
+                collector.run(flags.disk_watch_interval, reserve),
+                sandboxes.run(flags.disk_watch_interval),
+                volumes.run(),
+                containers.prune_images(),
+                keep_bounded(outputs, containers.sandboxes),
+            )
             await _serve(flags, agent, containers, *chores, containers.withholding.run())
         else:
             await _clean_up(flags, agent, containers)
@@ -179,17 +189,16 @@ async def run(flags: AgentFlags) -> None:
         journal.close()
 
 
-def _take_over(flags: AgentFlags, info: AgentInfo, reserve: Reserve, volumes: VolumeKeeper) -> RecoveredState:
-    """Call `take_over`, after making room for what it writes if tasks have filled the disk."""
-    work = partial(take_over, flags, info)
-    try:
-        return reserve.spend(work)
-    except OSError as error:
-        if not is_full(error):
-            raise
-        empty_abandoned(flags.work_dir)
-        volumes.free_full_disk()
-        return work()
+async def _take_over(flags: AgentFlags, info: AgentInfo, reserve: Reserve, collector: Collector) -> RecoveredState:
+    """Call `take_over`, after making room for what it writes if the disk is full."""
+    work_dir = Path(flags.work_dir)
+    await collector.relieve_full_disk(work_dir)
+    while True:
+        try:
+            return await asyncio.to_thread(reserve.spend, partial(take_over, flags, info))
+        except OSError as error:
+            if not (is_full(error) and await collector.give_up_one(work_dir)):
+                raise
 
 
 def _recover(flags: AgentFlags, agent: Agent, nested: NestedContainers, found: RecoveredState) -> None:

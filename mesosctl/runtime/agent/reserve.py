@@ -1,4 +1,4 @@
-"""Reserves disk space for the agent's own checkpoints, in case tasks fill the disk.
+"""Reserves blocks and inodes for the agent's own checkpoints, in case tasks fill the disk.
 
 Without it the agent could neither start, nor report that a task has ended whose sandbox must be deleted.
 """
@@ -8,22 +8,21 @@ from __future__ import annotations
 import errno
 import logging
 import os
-import shutil
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import TypeVar
 
 from mesosctl.runtime.agent.checkpoint import META
+from mesosctl.shared.disk_space import DiskSpace
 
 log = logging.getLogger(__name__)
 
 T = TypeVar("T")
 SIZE = 4 * 2**20
-ENOUGH = 4 * SIZE
-"""A disk with so many free bytes is not full."""
-_STEP = SIZE // 16
-"""Given up at a time, as tasks may take what the agent does not use."""
+INODES = 128
+_STEPS = 16
+"""One of so many parts is given up at a time, as tasks may take what the agent does not use."""
 
 
 def is_full(error: OSError) -> bool:
@@ -31,20 +30,28 @@ def is_full(error: OSError) -> bool:
 
 
 class Reserve:
-    """A file in `meta` that takes up the space."""
+    """A large file in `meta`, and a folder of empty ones."""
 
     def __init__(self, work_dir: str) -> None:
         self._path = Path(work_dir, META, "reserve")
+        self._inodes = Path(work_dir, META, "reserve.inodes")
 
     def fill(self) -> bool:
-        """Reserve the space if the disk has enough of it. Returns whether it is reserved."""
+        """Reserve what is missing, unless the disk is full. Returns whether all is reserved."""
         with suppress(OSError):
-            if self._path.exists() and self._path.stat().st_size >= SIZE:
+            # The files are created in order, and given up from the last.
+            has_inodes = self._inodes.joinpath(str(INODES - 1)).exists()
+            if has_inodes and self._path.exists() and self._path.stat().st_size >= SIZE:
                 return True
-            if shutil.disk_usage(self._path.parent).free >= ENOUGH:
-                with self._path.open("ab") as file:
-                    os.posix_fallocate(file.fileno(), 0, SIZE)
-                return True
+            if DiskSpace.of(self._path.parent).is_full:
+                return False
+
+            with self._path.open("ab") as file:
+                os.posix_fallocate(file.fileno(), 0, SIZE)
+            self._inodes.mkdir(exist_ok=True)
+            for number in range(INODES):
+                self._inodes.joinpath(str(number)).touch()
+            return True
         return False
 
     def spend(self, write: Callable[[], T]) -> T:
@@ -57,9 +64,23 @@ class Reserve:
                     raise
 
     def _give_up(self) -> bool:
+        """Give up some of both: the error does not say whether blocks or inodes are lacking."""
+        had_blocks, had_inodes = self._give_up_blocks(), self._give_up_inodes()
+        if had_blocks or had_inodes:
+            log.warning("The disk is full: using the space reserved for checkpoints in %s", self._path)
+        return had_blocks or had_inodes
+
+    def _give_up_blocks(self) -> bool:
         with suppress(OSError):
             if size := self._path.stat().st_size:
-                log.warning("The disk is full: using the space reserved for checkpoints in %s", self._path)
-                os.truncate(self._path, max(size - _STEP, 0))
+                os.truncate(self._path, max(size - SIZE // _STEPS, 0))
                 return True
+        return False
+
+    def _give_up_inodes(self) -> bool:
+        with suppress(OSError, ValueError):
+            names = sorted(os.listdir(self._inodes), key=int, reverse=True)
+            for name in names[: INODES // _STEPS]:
+                self._inodes.joinpath(name).unlink(missing_ok=True)
+            return bool(names)
         return False

@@ -1,7 +1,7 @@
 """Deletes the sandboxes and checkpoints of containers that ended long ago.
 
-The modification time of a sandbox says when its container ended. It is kept for `gc_delay`, or less if the disk fills
-up: `gc_delay * (1 - gc_disk_headroom - used)`, as in Apache Mesos (src/slave/slave.cpp).
+The modification time of a sandbox says when its container ended. It is kept for `gc_delay`, unless the
+collector needs its space sooner.
 """
 
 from __future__ import annotations
@@ -13,20 +13,22 @@ import shutil
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from mesosctl.runtime import probe_names
 from mesosctl.runtime.agent.checkpoint import LATEST, META, Store, executor_folder, framework_folder, run_folder
+from mesosctl.runtime.agent.disk_usage import used
+from mesosctl.runtime.agent.garbage import Garbage, Kind
 from mesosctl.runtime.agent.recovery import sandboxed
-from mesosctl.runtime.agent.reserve import ENOUGH, Reserve
 from mesosctl.runtime.agent.sandbox import LATEST as LATEST_RUN
 from mesosctl.runtime.agent.task_registry import TaskRegistry
 from mesosctl.runtime.clock import Clock
 
 log = logging.getLogger(__name__)
 
-_FULL_SECONDS = 5.0
-"""The interval while the disk is full."""
+_RECENT_SECONDS = 600.0
+"""For so long after the end of a task, somebody may be about to read its logs."""
 
 
 @dataclass(frozen=True)
@@ -62,49 +64,18 @@ def mark_ended(directory: str) -> None:
         os.utime(directory)
 
 
-def empty_abandoned(work_dir: str) -> None:
-    """Empty sandboxes in which no process runs, oldest first, until the disk has room again. Raises OSError.
-
-    For an agent that cannot even start because the disk is full. `SandboxGc` deletes the empty folders later.
-    """
-    live = {os.path.realpath(directory) for _, directory in sandboxed()}
-    sandboxes = _sandboxes(Path(work_dir).resolve())
-    ended = [path for path in sandboxes if str(path) not in live and not _holds_mount(path)]
-    for path in sorted(ended, key=lambda path: path.stat().st_mtime):
-        if shutil.disk_usage(work_dir).free >= ENOUGH:
-            return
-        log.warning("The disk is full: emptying the sandbox %s", path)
-        for entry in path.iterdir():
-            if entry.is_dir() and not entry.is_symlink():
-                shutil.rmtree(entry, ignore_errors=True)
-            else:
-                entry.unlink()
-
-
-def allowed_age(delay: float, headroom: float, used: float) -> float:
-    """Return how many seconds sandboxes are kept, on a disk of which the part `used` (0 to 1) is in use."""
-    return delay * max(0.0, 1.0 - headroom - used)
-
-
 class SandboxGc:
-    def __init__(
-        self,
-        work_dir: str,
-        delay: float,
-        headroom: float,
-        clock: Clock,
-        registry: TaskRegistry,
-        store: Store,
-    ) -> None:
+    def __init__(self, work_dir: str, delay: float, clock: Clock, registry: TaskRegistry, store: Store) -> None:
         """Containers in the registry are kept. `delay` is in seconds."""
         self._work_dir = Path(work_dir)
         self._delay = delay
-        self._headroom = headroom
         self._clock = clock
         self._registry = registry
         self._store = store
+        self._removing = asyncio.Lock()
         self._removed = self._failed = self._pending = 0
-        self._allowed_age = 0.0
+        self.has_recovered = False
+        """Whether the registry knows the containers of the previous agent."""
 
     def metrics(self) -> dict[str, float]:
         """Return the metrics, by the names that Mesos uses."""
@@ -112,43 +83,96 @@ class SandboxGc:
             "gc/path_removals_succeeded": float(self._removed),
             "gc/path_removals_failed": float(self._failed),
             "gc/path_removals_pending": float(self._pending),
-            "slave/executor_directory_max_allowed_age_secs": self._allowed_age,
+            "slave/executor_directory_max_allowed_age_secs": self._delay,
         }
 
-    async def run(self, interval: float, reserve: Reserve) -> None:
-        """Collect every `interval` seconds, and more often while the disk has no room for `reserve`. Never returns."""
-        while True:
-            held = await asyncio.to_thread(reserve.fill)
-            await asyncio.sleep(interval if held else min(interval, _FULL_SECONDS))
-            try:
-                await self.collect()
-            except OSError as error:
-                log.warning("Cannot collect garbage: %s", error)
+    # Expiry
 
-    async def collect(self) -> None:
-        """Delete sandboxes that are older than the disk allows. Raises OSError."""
-        usage = shutil.disk_usage(self._work_dir)
-        self._allowed_age = allowed_age(self._delay, self._headroom, usage.used / usage.total)
+    async def run(self, interval: float) -> None:
+        """Delete the expired sandboxes every `interval` seconds. Never returns."""
+        while True:
+            await asyncio.sleep(interval)
+            try:
+                await self.expire()
+            except OSError as error:
+                log.warning("Cannot delete old sandboxes: %s", error)
+
+    async def expire(self) -> None:
+        """Raises OSError."""
+        ended = await self._ended()
+        oldest_kept = self._clock.now() - self._delay
+        for sandbox in (candidate for candidate, at in ended.items() if at <= oldest_kept or candidate.is_of_probe):
+            try:
+                await self._remove(sandbox)
+            except OSError as error:
+                log.warning("Keeping %s: %s", sandbox.path, error)
+
+    # For the collector
+
+    async def places(self) -> tuple[Path, ...]:
+        return (self._directory(),)
+
+    async def garbage(self, kind: Kind) -> list[Garbage]:
+        if kind not in (Kind.OLD_SANDBOX, Kind.RECENT_SANDBOX):
+            return []
+        if self.has_recovered:
+            ended, remove = await self._ended(), self._remove
+        else:
+            ended, remove = await asyncio.to_thread(self._abandoned), _empty
+
+        recent, places = self._clock.now() - _RECENT_SECONDS, await self.places()
+        return [
+            Garbage(kind, str(sandbox.path), places, partial(remove, sandbox), partial(used, str(sandbox.path)))
+            for sandbox in sorted(ended, key=ended.__getitem__)
+            if kind is (Kind.RECENT_SANDBOX if ended[sandbox] > recent else Kind.OLD_SANDBOX)
+        ]
+
+    def _directory(self) -> Path:
+        """The sandboxes may have a file system of their own."""
+        sandboxes = self._work_dir / "slaves"
+        return sandboxes if os.path.isdir(sandboxes) else self._work_dir
+
+    async def _ended(self) -> dict[Sandbox, float]:
         sandboxes = await asyncio.to_thread(self._changed)
         ended = {
             sandbox: at for sandbox, at in sandboxes.items() if not self._registry.find_container(sandbox.container_id)
         }
         self._pending = len(ended)
-        oldest_kept = self._clock.now() - self._allowed_age
-        for sandbox in (candidate for candidate, at in ended.items() if at <= oldest_kept or candidate.is_of_probe):
-            if _holds_mount(sandbox.path):
-                log.warning("Keeping %s: something is mounted in it", sandbox.path)
-                self._failed += 1
-                continue
-            log.info("Removing the sandbox %s", sandbox.path)
-            await asyncio.to_thread(shutil.rmtree, sandbox.path, ignore_errors=True)
-            self._removed += 1
-            self._pending -= 1
-            self._clear(sandbox)
+        return ended
+
+    def _abandoned(self) -> dict[Sandbox, float]:
+        """Return the sandboxes that hold files, and in which no process runs."""
+        live = {os.path.realpath(directory) for _, directory in sandboxed()}
+        return {
+            sandbox: at
+            for sandbox, at in self._changed().items()
+            if os.path.realpath(sandbox.path) not in live and any(sandbox.path.iterdir())
+        }
 
     def _changed(self) -> dict[Sandbox, float]:
         """Return all sandboxes with their modification times."""
-        return {Sandbox(path): path.stat().st_mtime for path in _sandboxes(self._work_dir)}
+        times = {}
+        for path in _sandboxes(self._work_dir):
+            with suppress(FileNotFoundError):
+                times[Sandbox(path)] = path.stat().st_mtime
+        return times
+
+    async def _remove(self, sandbox: Sandbox) -> None:
+        """Raises OSError."""
+        async with self._removing:
+            if not sandbox.path.exists():  # it expired while the collector was at work
+                return
+            try:
+                _refuse_mounts(sandbox.path)
+            except OSError:
+                self._failed += 1
+                raise
+
+            log.info("Removing the sandbox %s", sandbox.path)
+            await asyncio.to_thread(shutil.rmtree, sandbox.path, ignore_errors=True)
+            self._removed += 1
+            self._pending = max(self._pending - 1, 0)
+            self._clear(sandbox)
 
     def _clear(self, sandbox: Sandbox) -> None:
         """Delete the folders that are empty now, and the checkpoints that belong to them."""
@@ -182,8 +206,19 @@ def _sandboxes(work_dir: Path) -> Iterator[Path]:
             yield path
 
 
-def _holds_mount(path: Path) -> bool:
-    """Check whether a file system is mounted below a path (see proc(5), mountinfo)."""
+async def _empty(sandbox: Sandbox) -> None:
+    """For an agent that has not read its checkpoints yet. The empty folder expires with them. Raises OSError."""
+    _refuse_mounts(sandbox.path)
+    for entry in sandbox.path.iterdir():
+        if entry.is_dir() and not entry.is_symlink():
+            await asyncio.to_thread(shutil.rmtree, entry, ignore_errors=True)
+        else:
+            entry.unlink()
+
+
+def _refuse_mounts(path: Path) -> None:
+    """Raise OSError if a file system is mounted below a path (see proc(5), mountinfo)."""
     prefix = f"{path.resolve()}/".encode().replace(b" ", b"\\040")  # the table writes a space in octal
     with open("/proc/self/mountinfo", "rb") as file:
-        return any(line.split(b" ")[4].startswith(prefix) for line in file)
+        if any(line.split(b" ")[4].startswith(prefix) for line in file):
+            raise OSError("something is mounted in it")

@@ -30,11 +30,12 @@ from pathlib import Path
 import msgspec
 from msgspec import field
 
-from mesosctl.runtime.agent.disk_usage import used_bytes
+from mesosctl.runtime.agent.disk_usage import used
 from mesosctl.runtime.agent.reserve import Reserve
 from mesosctl.runtime.agent.volumes import disk_root, is_whole_disk, persistence_id, volume_path
 from mesosctl.runtime.atomic_files import write_durably
 from mesosctl.runtime.protocol.resources import Resource
+from mesosctl.shared.disk_space import Amount
 from mesosctl.shared.durable_folders import sync_folder
 
 log = logging.getLogger(__name__)
@@ -80,24 +81,24 @@ class Entry:
     disk: Path
     is_stuck: bool = False
     """Its volume is destroyed, but the data could not be moved."""
-    _used: int | None = None
+    _used: Amount | None = None
 
     @property
     def inbox(self) -> Path:
         """Where data are received. They may give it any owner and mode, so its parent is what keeps others out."""
         return self.path / self.path.name if self.record.inside else self.path
 
-    def used_bytes(self) -> int:
+    def used(self) -> Amount:
         """Measure the data. That is done once, because they no longer change."""
         if self._used is not None:
             return self._used
         is_kept = self.state is EntryState.KEPT
         try:
-            used = used_bytes(str(self.path if is_kept else self.origin))
+            amount = used(str(self.path if is_kept else self.origin))
         except OSError:
-            return 0
-        self._used = used if is_kept else None
-        return used
+            return Amount()
+        self._used = amount if is_kept else None
+        return amount
 
 
 class Trash:
@@ -264,14 +265,10 @@ class Trash:
         self.condemn(entry)
         self.erase(entry)
 
-    def overdue(self, headroom: float) -> Entry | None:
-        """Return the next entry to delete: an expired one, or one on a disk of which less than `headroom` is free."""
-        for entry in self.disposable():
-            # Nobody else writes to a disk that is not granted.
-            if entry.record.expires <= self._now() or (not entry.record.inside and _is_short(entry.disk, headroom)):
-                return entry
-        abandoned = (entry for entry in self.entries(EntryState.RECEIVING) if entry.record.expires <= self._now())
-        return next(abandoned, None)
+    def overdue(self) -> Entry | None:
+        """Return the next entry that has expired."""
+        entries = self.disposable() + self.entries(EntryState.RECEIVING)
+        return next((entry for entry in entries if entry.record.expires <= self._now()), None)
 
     def _move_out(self, entry: Entry, volume: Path) -> None:
         log.info("Restoring the persistent volume %s from %s", volume, entry.path)
@@ -358,11 +355,3 @@ def _rename(source: Path, target: Path) -> None:
     source.rename(target)
     for folder in {target.parent, source.parent}:
         sync_folder(folder)
-
-
-def _is_short(disk: Path, headroom: float) -> bool:
-    try:
-        usage = os.statvfs(disk)
-    except FileNotFoundError:
-        return False
-    return usage.f_bavail < headroom * usage.f_blocks or usage.f_favail < headroom * usage.f_files

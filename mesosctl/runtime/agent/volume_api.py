@@ -29,7 +29,7 @@ from mesosctl.runtime.agent.disk_usage import used_bytes
 from mesosctl.runtime.agent.records import ExecutorState
 from mesosctl.runtime.agent.trash import Entry, EntryState, has_data
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
-from mesosctl.runtime.agent.volumes import disk_root, is_volume, persistence_id, role_of, volume_path
+from mesosctl.runtime.agent.volumes import disk_root, is_volume, is_whole_disk, persistence_id, role_of, volume_path
 from mesosctl.runtime.authorization import Permit
 from mesosctl.runtime.http.audit import describe
 from mesosctl.runtime.http.authentication import permit_of
@@ -37,6 +37,7 @@ from mesosctl.runtime.http.common_endpoints import view_route
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources import Resources
+from mesosctl.shared.disk_space import DiskSpace
 from mesosctl.shared.marathon_model.answers.set_aside import SetAside, SetAsideItems
 
 Json = dict[str, Any]
@@ -62,9 +63,10 @@ class Restore(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class VolumeApi:
-    def __init__(self, agent: Agent, keeper: VolumeKeeper) -> None:
+    def __init__(self, agent: Agent, keeper: VolumeKeeper, headroom: float) -> None:
         self._agent = agent
         self._keeper = keeper
+        self._headroom = headroom
 
     def routes(self) -> list[web.RouteDef]:
         return [
@@ -84,7 +86,7 @@ class VolumeApi:
 
         def measure() -> None:
             for entry in entries:
-                sizes[str(entry.path)] = entry.used_bytes()
+                sizes[str(entry.path)] = entry.used().bytes
             for view in live:
                 with suppress(OSError):
                     sizes[view["path"]] = used_bytes(view["path"])
@@ -209,6 +211,7 @@ class VolumeApi:
             "created": self._keeper.created.get(str(path)),
             "empty": not has_data(path),
             "used_by": self._users(volume),
+            "trash_room": None if is_whole_disk(volume) else self._trash_room(path),
         }
 
     def _entry_view(self, entry: Entry) -> Json:
@@ -218,7 +221,15 @@ class VolumeApi:
             "trashed": record.trashed,
             "expires": record.expires,
             "claim": record.claim,
+            "trash_room": None if record.inside else self._trash_room(entry.path),
         }
+
+    def _trash_room(self, path: Path) -> int | None:
+        """Return how many more bytes a disk takes before the collector may empty its trash. None if it never will."""
+        try:
+            return DiskSpace.of(path).room(self._headroom) if self._headroom and not path.is_mount() else None
+        except OSError:
+            return None
 
 
 def _view(volume: Resource, path: Path, disk: Path) -> Json:

@@ -5,16 +5,16 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
-import shutil
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 import msgspec
 
 from mesosctl.runtime.agent.checkpoint import META, NAME_BYTES, is_file_name
+from mesosctl.runtime.agent.garbage import Garbage, Kind
 from mesosctl.runtime.agent.records import UnusableVolume
-from mesosctl.runtime.agent.reserve import ENOUGH
 from mesosctl.runtime.agent.trash import Entry, EntryState, Trash
 from mesosctl.runtime.agent.volumes import is_volume, is_whole_disk, persistence_id, volume_path
 from mesosctl.runtime.atomic_files import write_durably
@@ -30,13 +30,12 @@ _SWEEP_SECONDS = 5.0
 class VolumeKeeper:
     """Methods raise OSError. Resources other than persistent volumes are ignored."""
 
-    def __init__(self, work_dir: str, retention: float, headroom: float, now: Callable[[], float]) -> None:
-        """`retention` is in seconds. `headroom` is the part of each disk that the trash leaves free."""
+    def __init__(self, work_dir: str, retention: float, now: Callable[[], float]) -> None:
+        """`retention` is in seconds."""
         self.work_dir = work_dir
         self.retention = retention
         self.trash = Trash(work_dir, now)
         self.created: dict[str, float] = {}
-        self._headroom = headroom
         self._now = now
         with suppress(OSError, msgspec.MsgspecError):
             self.created = msgspec.json.decode(Path(work_dir, CREATED).read_bytes(), type=dict[str, float])
@@ -108,12 +107,6 @@ class VolumeKeeper:
             self.trash.settle((volume,))
             volume_path(self.work_dir, volume).mkdir(parents=True, exist_ok=True)
 
-    def free_full_disk(self) -> None:
-        """Purge the oldest entries in the work directory until an agent has room to start."""
-        for entry in self.trash.entries(EntryState.PURGING) + self.trash.entries(EntryState.KEPT):
-            if entry.disk == Path(self.work_dir) and shutil.disk_usage(self.work_dir).free < ENOUGH:
-                self.trash.purge(entry)
-
     async def run(self) -> None:
         """Sweep the trash regularly. Never returns."""
         while True:
@@ -124,13 +117,33 @@ class VolumeKeeper:
             await asyncio.sleep(_SWEEP_SECONDS)
 
     async def sweep(self) -> None:
-        """Delete the entries that have expired, and the oldest ones of disks that are running short."""
+        """Delete the entries that have expired."""
         for condemned in self.trash.entries(EntryState.PURGING):
             try:
                 await asyncio.to_thread(self.trash.erase, condemned)
             except OSError as error:
                 log.warning("Cannot delete %s: %s", condemned.path, error)
-        while entry := self.trash.overdue(self._headroom):
+        while entry := self.trash.overdue():
+            self.trash.condemn(entry)
+            await asyncio.to_thread(self.trash.erase, entry)
+
+    async def places(self) -> set[Path]:
+        return {_place(entry) for entry in self._on_shared_disks()}
+
+    async def garbage(self, kind: Kind) -> list[Garbage]:
+        return [
+            Garbage(kind, entry.id, (_place(entry),), partial(self._give_up, entry, kind), entry.used)
+            for entry in self._on_shared_disks()
+            if _kind(entry) is kind
+        ]
+
+    def _on_shared_disks(self) -> list[Entry]:
+        """Nobody else writes to a MOUNT disk, so its trash is in nobody's way."""
+        entries = self.trash.entries(EntryState.PURGING) + self.trash.disposable()
+        return [entry for entry in entries if not entry.record.inside]
+
+    async def _give_up(self, entry: Entry, kind: Kind) -> None:
+        if entry in self._on_shared_disks() and _kind(entry) is kind:  # otherwise it was restored meanwhile
             self.trash.condemn(entry)
             await asyncio.to_thread(self.trash.erase, entry)
 
@@ -147,3 +160,14 @@ class VolumeKeeper:
         self.created = {str(path): times[str(path)] for path, _ in live if str(path) in times}
         with suppress(OSError):
             write_durably(Path(self.work_dir, CREATED), msgspec.json.encode(self.created))
+
+
+def _kind(entry: Entry) -> Kind:
+    if entry.state is EntryState.PURGING:  # it is given up already, so nothing is cheaper to lose
+        return Kind.CACHED_FILE
+    return Kind.WAITING_DATA if entry.record.claim else Kind.TRASH
+
+
+def _place(entry: Entry) -> Path:
+    """The folder `volumes` may have a file system of its own."""
+    return (entry.origin if entry.is_stuck else entry.path).parent

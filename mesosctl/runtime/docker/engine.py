@@ -38,6 +38,11 @@ class EngineError(Exception):
         super().__init__(message)
         self.status = status
 
+    @property
+    def is_lack_of_space(self) -> bool:
+        """The engine has no code for that. It passes on the text of ENOSPC."""
+        return "no space left on device" in str(self).lower()
+
 
 class Engine:
     def __init__(self, socket: str) -> None:

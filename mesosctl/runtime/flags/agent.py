@@ -70,7 +70,7 @@ class AgentFlags(MesosFlags):
         PATH, "File with the credential that this agent presents to masters: JSON, or a line 'principal secret'."
     )
     disk_watch_interval: float = flag(
-        DURATION, "1mins", "Interval between checks of free space on the sandboxes' disk."
+        DURATION, "1mins", "Interval between searches for expired sandboxes, and for garbage on a disk that stays full."
     )
     docker_config: str | None = optional(
         SECRET_TEXT, "Docker's configuration file, with the logins of registries, as JSON."
@@ -106,7 +106,7 @@ class AgentFlags(MesosFlags):
     frameworks_home: str = flag(TEXT, "", "Directory for URIs that are relative paths.")
     gc_delay: float = flag(DURATION, "1weeks", "Maximum time that the sandboxes of ended containers are kept.")
     gc_disk_headroom: float = flag(
-        NUMBER, "0.1", "Fraction of the disk to keep free. The fuller the disk, the sooner sandboxes are removed."
+        NUMBER, "0.1", "Fraction of each disk's blocks and inodes to keep free, by removing garbage before it expires."
     )
     hostname: str | None = optional(TEXT, "Name of this agent. Default: the reverse lookup of its address.")
     hostname_lookup: bool = flag(

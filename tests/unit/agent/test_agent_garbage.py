@@ -4,33 +4,26 @@ from __future__ import annotations
 
 import asyncio
 import os
-import shutil
-from collections import deque, namedtuple
+from collections import deque
 from pathlib import Path
 
 import pytest
 
 from mesosctl.runtime.agent.checkpoint import META
+from mesosctl.runtime.agent.garbage import Kind
 from mesosctl.runtime.agent.sandbox import create_sandbox
-from mesosctl.runtime.agent.sandbox_gc import SandboxGc, allowed_age, mark_ended
+from mesosctl.runtime.agent.sandbox_gc import SandboxGc, mark_ended
 from mesosctl.runtime.protocol.tasks import TaskState
 from tests.unit.agent.restarts import Disk, first_agent, next_agent
 from tests.unit.agent_bench import AGENT_ID, CUSTOM, FRAMEWORK_ID, task
 
 WEEK = 7 * 24 * 3600.0
-Usage = namedtuple("Usage", "total used free")
 
 
-@pytest.mark.parametrize(("used", "days"), [(0.0, 6.3), (0.4, 3.5), (0.9, 0.0), (0.95, 0.0)])
-def test_the_fuller_the_disk_the_shorter(used: float, days: float) -> None:
-    assert allowed_age(WEEK, 0.1, used) == pytest.approx(days * 24 * 3600)
-
-
-def test_old_sandboxes_are_removed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(shutil, "disk_usage", lambda _: Usage(100, 40, 60))
+def test_old_sandboxes_are_removed(tmp_path: Path) -> None:
     bench = first_agent(tmp_path)
     clock = bench.clock
-    collector = SandboxGc(str(tmp_path), WEEK, 0.1, clock, bench.agent.registry, Disk(tmp_path))
+    collector = SandboxGc(str(tmp_path), WEEK, clock, bench.agent.registry, Disk(tmp_path))
     executors = tmp_path / "slaves" / AGENT_ID.value / "frameworks" / FRAMEWORK_ID.value / "executors"
     checkpoints = tmp_path / META / "slaves" / AGENT_ID.value / "frameworks" / FRAMEWORK_ID.value / "executors"
 
@@ -58,12 +51,12 @@ def test_old_sandboxes_are_removed(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     bench.acknowledge_all()
     bench.exit(0)
 
-    clock.advance(WEEK / 2 - 60)
-    asyncio.run(collector.collect())
+    clock.advance(WEEK - 60)
+    asyncio.run(collector.expire())
     assert ended.exists()
     assert checkpoints.joinpath("a").exists()
     clock.advance(120)
-    asyncio.run(collector.collect())
+    asyncio.run(collector.expire())
     assert not executors.joinpath("a").exists()
     assert not checkpoints.joinpath("a").exists()
     assert volume.joinpath("kept").exists()
@@ -73,8 +66,7 @@ def test_old_sandboxes_are_removed(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     assert not tmp_path.joinpath(META, "slaves", "old").exists()
 
 
-def test_the_sandboxes_of_the_agent_before_go_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(shutil, "disk_usage", lambda _: Usage(100, 0, 100))
+def test_the_sandboxes_of_the_agent_before_go_too(tmp_path: Path) -> None:
     first = first_agent(tmp_path)
     for name in ("ended", "lives"):
         first.run(task(name))
@@ -88,19 +80,46 @@ def test_the_sandboxes_of_the_agent_before_go_too(tmp_path: Path, monkeypatch: p
         create_sandbox(str(path), None)
         os.utime(path, (first.clock.now(), first.clock.now()))
     second = next_agent(tmp_path)
-    collector = SandboxGc(str(tmp_path), WEEK, 0.1, second.clock, second.agent.registry, Disk(tmp_path))
+    collector = SandboxGc(str(tmp_path), WEEK, second.clock, second.agent.registry, Disk(tmp_path))
     second.clock.advance(WEEK)
-    asyncio.run(collector.collect())
+    asyncio.run(collector.expire())
     assert [path.name for path in executors.iterdir()] == ["lives"]
     assert collector.metrics() == {
         "gc/path_removals_succeeded": 1,
         "gc/path_removals_failed": 0,
         "gc/path_removals_pending": 0,
-        "slave/executor_directory_max_allowed_age_secs": WEEK * 0.9,
+        "slave/executor_directory_max_allowed_age_secs": WEEK,
     }
     third = next_agent(tmp_path)
     assert [each.id for each in third.adopted] == ["lives"]
     assert third.agent.registry.frameworks[FRAMEWORK_ID.value].completed == deque()
+
+
+def test_a_starting_agent_empties_only_sandboxes_in_which_nothing_runs(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    bench = first_agent(tmp_path)
+    runs = tmp_path / "slaves" / "s" / "frameworks" / "f" / "executors" / "e" / "runs"
+    outside = tmp_path / "outside"
+    outside.mkdir()
+    outside.joinpath("kept").touch()
+    for name, age in {"recent": 60, "live": 3600, "old": 3600, "oldest": 7200}.items():
+        run = runs / name
+        run.joinpath("folder").mkdir(parents=True)
+        run.joinpath("folder", "file").touch()
+        run.joinpath("link").symlink_to(outside)
+        os.utime(run, (bench.clock.now() - age,) * 2)
+    monkeypatch.setattr("mesosctl.runtime.agent.sandbox_gc.sandboxed", lambda: [(None, str(runs / "live"))])
+    sandboxes = SandboxGc(str(tmp_path), WEEK, bench.clock, bench.agent.registry, Disk(tmp_path))
+
+    old, recent = (asyncio.run(sandboxes.garbage(kind)) for kind in (Kind.OLD_SANDBOX, Kind.RECENT_SANDBOX))
+    assert [Path(garbage.name).name for garbage in (*old, *recent)] == ["oldest", "old", "recent"]
+    assert len(recent) == 1
+
+    for garbage in old:
+        asyncio.run(garbage.remove())
+    assert {run.name for run in runs.iterdir() if not any(run.iterdir())} == {"old", "oldest"}
+    assert outside.joinpath("kept").exists()
 
 
 def test_the_end_of_a_container_is_marked(tmp_path: Path) -> None:

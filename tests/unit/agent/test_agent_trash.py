@@ -16,12 +16,15 @@ import msgspec
 import pytest
 
 from mesosctl.runtime import agent_protocol
+from mesosctl.runtime.agent.collector import Collector
+from mesosctl.runtime.agent.garbage import Kind
 from mesosctl.runtime.agent.trash import Entry, EntryState
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.agent.volumes import volume_path
 from mesosctl.runtime.authorization import Acls, parse_acls
 from mesosctl.runtime.protocol.resources import Resource, Value, Volume
 from mesosctl.runtime.protocol.tasks import TaskState
+from mesosctl.shared.disk_space import DiskSpace
 from tests.unit.agent.logins import GUEST, OPS, TOKENS, asked
 from tests.unit.agent.web import Web, running
 from tests.unit.agent_bench import task
@@ -39,9 +42,9 @@ class Crash(BaseException):
 class Host:
     """An agent's volumes on one disk, changed in the order of `Agent.from_master`."""
 
-    def __init__(self, folder: Path, kind: str = "root", retention: float = WEEK, headroom: float = 0.0) -> None:
+    def __init__(self, folder: Path, kind: str = "root", retention: float = WEEK) -> None:
         self.folder, self.work_dir = folder, str(folder / "work")
-        self.retention, self.headroom = retention, headroom
+        self.retention = retention
         self.source = {
             "root": None,
             "path": Source(Source.Type.PATH, path=Source.Path(str(folder / "disk"))),
@@ -54,7 +57,7 @@ class Host:
         self.restart()
 
     def restart(self) -> None:
-        self.keeper = VolumeKeeper(self.work_dir, self.retention, self.headroom, lambda: self.now)
+        self.keeper = VolumeKeeper(self.work_dir, self.retention, lambda: self.now)
         self.keeper.recover(self.checkpointed)
 
     def disk(self, megabytes: float) -> Resource:
@@ -317,19 +320,40 @@ def test_a_lost_checkpoint_or_an_unreadable_record_deletes_nothing(tmp_path: Pat
 
 
 def test_the_oldest_entries_go_until_the_disk_has_room(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    host = Host(tmp_path, headroom=0.1)
+    host = Host(tmp_path)
     claimed = host.destroyed("a", {"a": ""})
     for name in "bcd":
         host.destroyed(name, {name: ""})
     host.keeper.trash.claim(claimed, "a")
 
-    def statvfs(_: object) -> os.statvfs_result:
-        free = 20 - 4 * len(host.trash())
-        return os.statvfs_result((1, 1, 100, free, free, 0, 0, 0, 0, 255))
-
-    monkeypatch.setattr(os, "statvfs", statvfs)
-    host.sweep()
+    # Each entry takes one inode.
+    monkeypatch.setattr(DiskSpace, "of", lambda _: DiskSpace(2**40, 2**40, 1002 - len(host.trash()), 10000))
+    collector = Collector(0.1, lambda: 0.0)
+    collector.watch(host.keeper)
+    asyncio.run(collector.collect())
     assert host.trash() == [{"d": ""}, {"a": ""}]
+
+
+def test_an_entry_that_is_claimed_or_restored_meanwhile_is_not_collected(tmp_path: Path) -> None:
+    host = Host(tmp_path)
+    waiting, restored = host.destroyed("a"), host.destroyed("b")
+    listed = asyncio.run(host.keeper.garbage(Kind.TRASH))
+    assert len(listed) == 2
+
+    host.keeper.trash.claim(waiting, "a")
+    host.keeper.trash.claim(restored, "b")
+    host.checkpoint("b")
+    for garbage in listed:
+        asyncio.run(garbage.remove())
+
+    assert host.trash() == [DATA]
+    assert files_in(host.path("b")) == DATA
+
+
+def test_the_trash_of_a_mount_disk_is_not_collected(tmp_path: Path) -> None:
+    host = Host(tmp_path, "mount")
+    host.destroyed()
+    assert asyncio.run(host.keeper.garbage(Kind.TRASH)) == []
 
 
 class Routes:

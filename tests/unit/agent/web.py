@@ -39,7 +39,7 @@ class Web(Bench):
         given = ["--master=127.0.0.1:5050", "--work_dir=/w", "--ip=127.0.0.1", "--log_dir=/l", "--attributes=rack:r1"]
         self.flags, _ = load(AgentFlags, given, {})
         self.nested = NestedContainers(lambda _: None, AsyncMock(), "/w", "127.0.0.1", switch_user=False)
-        self.volumes = VolumeKeeper("/w", 0.0, 0.1, self.clock.now)
+        self.volumes = VolumeKeeper("/w", 0.0, self.clock.now)
         self.url = ""
         self.asked: Authentication | None = None
 

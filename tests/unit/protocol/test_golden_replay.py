@@ -219,7 +219,7 @@ def play_agent(asked: list[Recorded], directory: Path, *, ended: bool = False) -
     replaced = {CONTAINER: executor.container_id, WORK_DIR: str(bench.work_dir), "/var/log/mesos": str(log_dir)}
 
     async def run() -> dict[str, Answer]:
-        volumes = VolumeKeeper("/w", 0.0, 0.1, bench.clock.now)
+        volumes = VolumeKeeper("/w", 0.0, bench.clock.now)
         routes = agent_endpoints.routes(bench.agent, api, nested, volumes, flags, address, bench.clock, usage)
         return await ask(routes, PREFIX, asked, replaced)
 

@@ -11,8 +11,9 @@ import asyncio
 import logging
 import math
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -22,6 +23,7 @@ from mesosctl.runtime.agent.containerizer.base import MB, Holding, Json, holding
 from mesosctl.runtime.agent.containerizer.docker_user import unprivileged_user
 from mesosctl.runtime.agent.containerizer.login import find_login, login_of_task
 from mesosctl.runtime.agent.containerizer.task_slice import declare_slice, slice_name
+from mesosctl.runtime.agent.docker_garbage import DockerGarbage
 from mesosctl.runtime.agent.environment import configured_variables
 from mesosctl.runtime.agent.fork_server_client import ForkServer
 from mesosctl.runtime.agent.host import offered_memory
@@ -65,6 +67,8 @@ log = logging.getLogger(__name__)
 
 _CLEAN_UP_TRIES = 10
 _CLEAN_UP_SECONDS = 0.5
+_PULL_TRIES = 3
+"""If the disk has no room for an image. More is freed before each."""
 _CLOSE_SECONDS = 5.0
 _INFO_SECONDS = 60.0
 """How long the engine's drivers are remembered: it runs several programs to answer."""
@@ -75,7 +79,16 @@ _USAGE_SECONDS = 10.0
 class DockerContainerizer:
     """Must be created in a running event loop."""
 
-    def __init__(self, flags: AgentFlags, fork_server: ForkServer, clock: Clock) -> None:
+    def __init__(
+        self,
+        flags: AgentFlags,
+        fork_server: ForkServer,
+        clock: Clock,
+        executors: Callable[[], Iterable[ExecutorRecord]],
+        make_room: Callable[[Path], Awaitable[bool]],
+    ) -> None:
+        """`executors` returns those that are not completed. `make_room` frees some of a disk, if it can."""
+        self._make_room = make_room
         self._flags = flags
         self._fork_server = fork_server
         self._clock = clock
@@ -86,6 +99,9 @@ class DockerContainerizer:
         self._slice = slice_name(flags.cgroups_root)
         if flags.enforce_container_cpus:
             declare_slice(self._slice, offered_memory(flags.resources))
+        self.garbage = DockerGarbage(
+            self.engine, self.images, flags.work_dir, partial(_images_of, executors), clock.monotonic
+        )
         self._secrets = SecretFiles(flags.work_dir, flags.runtime_dir)
         self._variables = configured_variables(flags.executor_environment_variables)
         self._updating = asyncio.Lock()
@@ -238,7 +254,7 @@ class DockerContainerizer:
         began = self._clock.monotonic()
         try:
             async with self.images.pulling(docker.image):
-                await self.engine.pull(docker.image, login)
+                await self._download(docker.image, login)
         except EngineError as error:
             raise LaunchError(f"Failed to pull image '{docker.image}': {error}") from None
         self._pulls.add(self._clock.monotonic() - began)
@@ -247,6 +263,16 @@ class DockerContainerizer:
                 self._private.admit(image["Id"], owner_of(executor), was_cached=image["Id"] in cached)
             else:
                 self._private.publish(image["Id"])
+
+    async def _download(self, image: str, login: Mapping[str, str] | None) -> None:
+        """An image can be larger than the space that the collector keeps free. Raises EngineError."""
+        for tries_left in reversed(range(_PULL_TRIES)):
+            try:
+                await self.engine.pull(image, login)
+                return
+            except EngineError as error:
+                if not (error.is_lack_of_space and tries_left and await self._make_room(self.garbage.image_store)):
+                    raise
 
     def update(self, executor: ExecutorRecord) -> None:
         if not executor.is_command:  # the container of a task never changes
@@ -373,6 +399,16 @@ def _memory_details(inspection: Json | None, reported: Json) -> Json:
         "mem_rss_bytes": reported.get("rss", reported.get("anon")),
         "mem_cache_bytes": reported.get("cache", reported.get("file")),
     }
+
+
+def _images_of(executors: Callable[[], Iterable[ExecutorRecord]]) -> dict[str, str]:
+    """Return the names of the executors' images, by container id."""
+    images = {}
+    for executor in executors():
+        if executor.info.container and in_docker(executor.info.container):
+            with suppress(ValueError):  # it names none, so its launch fails
+                images[executor.container_id] = docker_info(executor.info.container).image
+    return images
 
 
 def _admit_image_accounts(image: ImageAccounts, volumes: Sequence[Path]) -> None:
