@@ -11,7 +11,7 @@ from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.placement import is_crowded_out
 from mesosctl.engine.run import Run
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection import client_ways, control_machine, work_causes
+from mesosctl.inspection import client_ways, control_machine, disks, work_causes
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_agents
 from mesosctl.inspection.check import proxy
 from mesosctl.inspection.check.all_checks import faults
@@ -36,6 +36,8 @@ class Examination:
     ways: ClientWays = field(default_factory=ClientWays)
     old_proxy_tasks: Sequence[OutdatedTask] = ()
     """They are no fault of the cluster, and may not use the proxy at all."""
+    warnings: Sequence[Problem] = ()
+    """What will become a cause if nothing is done. The cluster is still healthy."""
 
     @property
     def healthy(self) -> bool:
@@ -75,7 +77,12 @@ def examine(run: Run, *, probe: bool) -> Examination:
         causes += work_causes.of_stuck_apps(cluster, status, _crowded_out(cluster, status))
     causes += state_folder.twins(cluster)
     return Examination(
-        status, tuple(causes), tuple(probes), ways, proxy_processes.tasks_with_old_proxy(cluster, agents)
+        status,
+        tuple(causes),
+        tuple(probes),
+        ways,
+        proxy_processes.tasks_with_old_proxy(cluster, agents),
+        disks.warnings(cluster, status.hosts),
     )
 
 

@@ -10,13 +10,12 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
-from mesosctl.engine.deep_facts import data_folders
 from mesosctl.engine.failure_causes import NO_SPACE, why_exiting
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.engine.scripts import script
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection import control_machine, disasters, unlisted
+from mesosctl.inspection import control_machine, disasters, disks, unlisted
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.problems.documents import as_cause, as_failure
@@ -35,10 +34,7 @@ from mesosctl.tasks.mesos.releases import FORMER_LINK
 from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.status import Health, HostStatus, ServiceState
 
-FULL_KIB = 16 * 1024
-"""A disk with less free space counts as full: logs and snapshots no longer fit."""
 UNKNOWN_VERSION = "unknown version"
-MAKE_ROOM = "free some space there; services that exited because of it restart automatically"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,11 +53,12 @@ class ClusterStatus:
 
     @property
     def green(self) -> bool:
-        """Whether every service runs, is enabled, is in its quorum, is registered, and could start again. The state
-        of apps does not count."""
+        """Whether every service runs, is enabled, is in its quorum, is registered, and could start again, and no
+        disk is full. The state of apps does not count."""
         return (
             not self.disasters
             and all(works(host) and not _cannot_run_some_apps(host) for host in self.hosts)
+            and not any(space.is_full for host in self.hosts for space in host.disks.values())
             and all(health is None or health.healthy for health in self.healths.values())
         )
 
@@ -138,14 +135,13 @@ def gather(run: Run) -> ClusterStatus:
         present = components.of(host)
         variables = {
             "services": " ".join(f"{component.service} {component.log(cluster)}" for component in present),
-            "data_folders": "\n".join(data_folders(cluster, host)),
             "release": CURRENT,
             "former_release": FORMER_LINK,
             "prefix": cluster.mesos.prefix,
         }
         questions = [component.probe.ask(cluster, host) for component in present]
         questions += [interpreter.question(), certificate_expiry.question(cluster), control_machine.question(cluster)]
-        of_services = script("engine/free_space.sh", {}) + script("inspection/status.sh", variables)
+        of_services = disks.question(cluster, host) + script("inspection/status.sh", variables)
         return unindented(without_comments("".join((of_services, *questions))))
 
     answers = ask(run, "status", body)
@@ -198,6 +194,7 @@ def read(answer: PrintedValues, host: Host, mask: Callable[[str], str] = str) ->
         former_version=(answer.first("former") or UNKNOWN_VERSION) if answer.all("former") else "",
         upgrading=bool(answer.first("upgrading")),
         awaiting_restart=tuple(answer.all("awaiting_restart")),
+        disks=disks.read(answer),
         certificates=certificate_expiry.read(answer.all("certificates")),
     )
     problems = (replace(problem, hosts=(host.name,)) for problem in _problems(answer, host_status, mask))
@@ -205,9 +202,7 @@ def read(answer: PrintedValues, host: Host, mask: Callable[[str], str] = str) ->
 
 
 def _problems(answer: PrintedValues, host_status: HostStatus, mask: Callable[[str], str]) -> Iterator[Problem]:
-    for free, path in answer.pairs("disk"):
-        if int(free) < FULL_KIB:
-            yield Problem(NO_SPACE, (), f"{int(free) // 1024} MB free in {path}", MAKE_ROOM, title="full disk")
+    yield from disks.full(host_status.disks)
     if python := answer.first("python_replaced"):
         yield interpreter.failure(python)
         return  # the reason why services exit
@@ -232,7 +227,7 @@ def _exiting(host: str, service: str, log: Sequence[str]) -> Problem:
     error = why_exiting(host, service, log)
     problem = Problem(error.cause, (), error.what, error.fix or "", title="service keeps exiting")
     if error.cause == NO_SPACE:
-        return replace(problem, title="full disk", fix=MAKE_ROOM)
+        return replace(problem, title="full disk", fix=disks.MAKE_ROOM)
     if any("Incompatible agent info" in line for line in log):
         fix = "`mesosctl bootstrap`, with the attributes, resources and port that it had before in the inventory"
         return replace(problem, title="agent refuses its configuration", fix=fix)

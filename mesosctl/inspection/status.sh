@@ -1,11 +1,9 @@
 # shellcheck shell=sh disable=SC2154
-# The state of the cluster's services on a host, and what keeps them from their work. It follows free_space.sh. The head sets
-# services (the name of each unit or script, and its log file), data_folders (a line each), release (the link to the
-# release of Mesos in use), former_release (the one from before an upgrade that can be rolled back) and prefix (where other
-# programs of Mesos are).
+# The state of the cluster's services on a host, and what keeps them from their work. The head sets services (the name of
+# each unit or script, and its log file), release (the link to the release of Mesos in use), former_release (the one from
+# before an upgrade that can be rolled back) and prefix (where other programs of Mesos are).
 read -r _up _ </proc/uptime
 tell uptime "$_up"
-printf '%s\n' "$data_folders" | room
 
 # says FOLDER: the version that Apache's program there tells.
 says() { timeout 5 "$1/sbin/mesos-master" --version 2>/dev/null | sed -n 's/^mesos //p'; }

@@ -12,6 +12,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.expiry import Expiry
 from mesosctl.model.report import HostFailure
 from mesosctl.problems import Problem
+from mesosctl.shared.disk_space import DiskSpace
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural
 
@@ -123,6 +124,8 @@ class HostStatus:
     """Problems that stop its services now or soon: full disks, stopped processes, and the reasons why services keep
     exiting."""
     certificates: tuple[Expiry, ...] = ()
+    disks: Mapping[str, DiskSpace] = field(default_factory=dict)
+    """The file systems that the cluster writes to, by their mount points."""
 
 
 @frozen(kw_only=True)

@@ -1,8 +1,8 @@
 """`mesosctl doctor`: why the cluster is not healthy.
 
 The JSON document: {"cluster": name, "healthy": bool, "causes": [cause], "effects": [text], "apps": [diagnosis],
-"probes": [AgentProbe], "clients": ClientWays, "old_proxy_tasks": [OutdatedTask]} with the fields of those classes, and
-of `as_cause`.
+"probes": [AgentProbe], "clients": ClientWays, "old_proxy_tasks": [OutdatedTask], "warnings": [cause]} with the fields
+of those classes, and of `as_cause`.
 """
 
 from __future__ import annotations
@@ -46,8 +46,8 @@ def doctor(inventory: Path, no_probe: bool, options: RunOptions) -> ExitCode:
     that are taken or blocked, expired certificates, services that keep exiting, a configuration that differs from the
     inventory, a lost quorum, a drained agent that apps wait for. Launches a short-lived task on each agent, reads its
     log and connects to its port; tries each URL on each ingress host, and a name and a VIP on each agent; changes
-    nothing else. Exits with 0 if there is nothing to fix, otherwise with 1. Apps that fail through their own fault, and
-    tasks that still have an old proxy, are listed, but do not affect the exit code.
+    nothing else. Exits with 0 if there is nothing to fix, otherwise with 1. Apps that fail through their own fault,
+    disks that are filling up, and tasks that still have an old proxy are listed, but do not affect the exit code.
     """
     session = Session(inventory, options)
     session.catch_up()
@@ -68,12 +68,15 @@ def _document(cluster: Cluster, result: Examination) -> Fields:
         "probes": [asdict(probe) for probe in result.probes],
         "clients": asdict(result.ways),
         "old_proxy_tasks": [asdict(task) for task in result.old_proxy_tasks],
+        "warnings": [as_cause(warning) for warning in result.warnings],
     }
 
 
 def _show_examination(cluster: Cluster, result: Examination) -> None:
     for number, cause in enumerate(result.causes, 1):
-        _show(number, cause)
+        _show(f"{number}.", cause, "red")
+    for warning in result.warnings:
+        _show("Warning:", warning, "yellow")
     for line in _summary(cluster, result):
         echo(wrapped(line))
 
@@ -105,7 +108,8 @@ def verdict(result: Examination) -> str:
     if apps := result.status.troubled:
         trouble = click.style(f"{plural(len(apps), 'app')} in trouble", fg="yellow", bold=True)
         return f"{trouble}, but no fault in the cluster; see mesosctl app show {apps[0].id}"
-    return click.style("healthy", fg="green", bold=True)
+    healthy = click.style("healthy", fg="green", bold=True)
+    return f"{healthy}, with {plural(len(result.warnings), 'warning')}" if result.warnings else healthy
 
 
 def _old_proxy_lines(tasks: Sequence[OutdatedTask]) -> Iterator[str]:
@@ -127,9 +131,9 @@ def _client_lines(ways: ClientWays) -> Iterator[str]:
         yield f"Names: {what} worked for command tasks on {plural(commands, 'agent')}, for containers on {containers}"
 
 
-def _show(number: int, cause: Problem) -> None:
+def _show(label: str, cause: Problem, colour: str) -> None:
     where = host_list(filter(None, cause.hosts), 60)
-    echo(f"{number}. {click.style(cause.title, fg='red', bold=True)}{f' on {where}' if where else ''}")
+    echo(f"{label} {click.style(cause.title, fg=colour, bold=True)}{f' on {where}' if where else ''}")
     for line in cause.text.splitlines():
         echo(wrapped(f"   {line}", 3))
     if cause.fix:

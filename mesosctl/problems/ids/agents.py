@@ -107,6 +107,12 @@ IDS = (
     declare(IdKind.CAUSE, "unregistered", meaning="An agent is running, but the leading master does not list it."),
     declare(
         IdKind.CAUSE,
+        "disk-filling",
+        meaning="A warning, which does not change the exit code: [a disk](disks.md) is more than 80 % full, in blocks "
+        "or in inodes.",
+    ),
+    declare(
+        IdKind.CAUSE,
         "disk-not-mounted",
         meaning="No file system is mounted at an agent's disk of the type `mount`. The agent does not start without "
         "it.",

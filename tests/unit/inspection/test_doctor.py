@@ -4,6 +4,7 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
+import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ed25519
@@ -13,6 +14,7 @@ from mesosctl.facts import assumed
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
+from mesosctl.inspection import disks
 from mesosctl.inspection.doctor import diagnose, effects
 from mesosctl.inspection.status import ClusterStatus, read
 from mesosctl.model import Cluster, Host, Mesos, Role, Tls
@@ -45,6 +47,26 @@ def causes(*hosts, cluster=CLUSTER, facts=None, findings=()):
 
 def test_nothing_is_wrong():
     assert not causes(host("z1", "leader"), host("z2", "follower"), host("z3", "follower"))
+
+
+@pytest.mark.parametrize(
+    ("figures", "warning", "is_green"),
+    [
+        ("2100000 7900000 900 1000", "", True),
+        ("1900000 8100000 - -", "/srv/my data: 81% used, 1855 MB free", True),
+        ("9000000 1000000 3000 20000", "/srv/my data: 85% of the inodes used, 3000 free", True),
+        ("0 10000000 900 1000", "", False),
+        ("9000000 1000000 0 20000", "", False),
+    ],
+)
+def test_a_disk_is_a_warning_long_before_it_is_full(figures, warning, is_green):
+    answer = PrintedValues("N")
+    answer.line(f"N space {figures} /srv/my data")
+    z1 = replace(host("z1", "leader"), disks=disks.read(answer))
+
+    assert "".join(problem.text for problem in disks.warnings(CLUSTER, [z1])) == warning
+    assert ClusterStatus(hosts=(z1,)).green is is_green
+    assert [problem.id for problem in disks.full(z1.disks)] == ([] if is_green else ["no-space"])
 
 
 def test_a_full_disk_explains_the_service_and_the_quorum():

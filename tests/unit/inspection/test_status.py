@@ -135,8 +135,8 @@ class TestRead:
     def test_full_disks_and_why_services_keep_exiting(self) -> None:
         lines = (
             "uptime 5",
-            "disk 16000 /var/lib/zookeeper",
-            "disk 16000000 /",
+            "space 16000 9000000 500000 600000 /var/lib/zookeeper",
+            "space 16000000 9000000 - - /",
             "exits zookeeper",
             "complaint zookeeper \tSuppressed: java.io.IOException: No space left on device",
             "complaint zookeeper 2026-12-21 07:14:54,472 ERROR Exiting JVM with code 10",

@@ -1,0 +1,80 @@
+"""How full the file systems are that the cluster writes to, for `status` and `doctor`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+
+from mesosctl.engine.deep_facts import data_folders
+from mesosctl.engine.failure_causes import NO_SPACE
+from mesosctl.engine.scripts import script
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.model import Cluster, DiskType, Host, Role
+from mesosctl.problems import Problem, Severity, merged
+from mesosctl.shared.disk_space import DEFAULT_HEADROOM, DiskSpace, Pressure
+from mesosctl.tasks.status import HostStatus
+
+FILLING = "disk-filling"
+MAKE_ROOM = "free some space there; services that exited because of it restart automatically"
+
+
+def question(cluster: Cluster, host: Host) -> str:
+    """A MOUNT disk is left out: it belongs to one app, which may fill it on purpose."""
+    folders, has_docker = data_folders(cluster, host), False
+    if host.has(Role.AGENT):
+        agent = cluster.agent(host)
+        folders += [disk.path for disk in agent.disks if disk.type is DiskType.PATH]
+        has_docker = "docker" in agent.containerizers
+
+    variables = {"data_folders": "\n".join(folders), "has_docker": "1" if has_docker else ""}
+    return script("engine/free_space.sh", {}) + script("inspection/disks.sh", variables)
+
+
+def read(answer: PrintedValues) -> dict[str, DiskSpace]:
+    """The file systems, by their mount points."""
+    disks = {}
+    for line in answer.all("space"):
+        *figures, mount_point = line.split(maxsplit=4)
+        # df prints a dash for the inodes of a file system that does not count them.
+        free_kib, used_kib, free_inodes, inodes = (int(figure) if figure.isdigit() else 0 for figure in figures)
+        disks[mount_point] = DiskSpace(free_kib * 1024, (free_kib + used_kib) * 1024, free_inodes, inodes)
+    return disks
+
+
+def full(disks: Mapping[str, DiskSpace]) -> Iterator[Problem]:
+    for mount_point, space in disks.items():
+        if space.is_full:
+            free = f"{space.free_inodes} inodes" if space.is_fuller_in_inodes else f"{space.free_bytes // 2**20} MB"
+            yield Problem(NO_SPACE, (), f"{free} free in {mount_point}", MAKE_ROOM, title="full disk")
+
+
+def warnings(cluster: Cluster, hosts: Iterable[HostStatus]) -> list[Problem]:
+    """The disks that are not full yet. An agent removes cheap things at this point, so those were not enough."""
+    problems = []
+    for status in hosts:
+        host = cluster.host(status.host)
+        headroom = max(_headroom(cluster, host), DEFAULT_HEADROOM)
+        for mount_point, space in status.disks.items():
+            if space.pressure(headroom) in (Pressure.FILLING, Pressure.SHORT):
+                problems.append(_filling(host, mount_point, space, _headroom(cluster, host)))
+    return merged(problems)
+
+
+def _filling(host: Host, mount_point: str, space: DiskSpace, headroom: float) -> Problem:
+    text = f"{mount_point}: {space}"
+    if headroom:
+        text += f"; above {1 - headroom:.0%}, the agent deletes old sandboxes there, and then any trash"
+
+    unit = "--inodes" if space.is_fuller_in_inodes else "-h"
+    largest = f"du -x {unit} -d 4 {mount_point} | sort -h | tail"
+    fix = f"free some space, or enlarge the disk; `mesosctl exec --limit {host.name} '{largest}'` shows what fills it"
+    return Problem(FILLING, (host.name,), text, fix, title="a disk is filling up", severity=Severity.WARNING)
+
+
+def _headroom(cluster: Cluster, host: Host) -> float:
+    """The part of its disks that the host's agent keeps free; 0 if it has no agent."""
+    if not host.has(Role.AGENT):
+        return 0.0
+    with suppress(KeyError, ValueError):
+        return float(cluster.agent(host).flags["gc_disk_headroom"])
+    return DEFAULT_HEADROOM
