@@ -25,6 +25,9 @@ from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 
+TOO_FULL = "may be deleted at once: the disk is too full to keep a trash"
+"""What every plan says instead of promising the trash. Cheaper things go first, but may not be enough."""
+
 
 def id_prefix(app: str) -> str:
     """How the persistence ids of an app or a pod begin. Marathon's are `APP#NAME#UUID`."""
@@ -48,6 +51,12 @@ class StoredVolume(Volume):
     empty: bool = False
     used_by: tuple[str, ...] = ()
     """The executors that hold it."""
+    trash_room: int | None = None
+    """How many more bytes its disk takes before the agent may empty the trash there. None if it has no such limit."""
+
+    def trash_keeps(self, incoming_bytes: int | None = 0) -> bool:
+        """Whether its disk has room for a trash, once so many bytes are added to it. None: an unknown number."""
+        return self.trash_room is None or (incoming_bytes is not None and incoming_bytes < self.trash_room)
 
     @property
     def is_over_size(self) -> bool:
@@ -211,4 +220,5 @@ def _stored(host: str, view: Json) -> StoredVolume:
         claim=view.get("claim", ""),
         empty=view.get("empty", False),
         used_by=tuple(view.get("used_by", ())),
+        trash_room=view.get("trash_room"),
     )

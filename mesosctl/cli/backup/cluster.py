@@ -28,6 +28,7 @@ from mesosctl.cli.output.transfer import meter
 from mesosctl.cli.present import perform_locally
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
+from mesosctl.clients.trash import TOO_FULL
 from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.operations.backup import control_machine, instances, saving, sealed, secret_keys, trees
 from mesosctl.operations.backup.contents import Contents, Data, SavedVolume
@@ -247,13 +248,20 @@ def _held(data: Data) -> Iterator[str]:
         yield f"not {some(data.foreign, 'in all')} in ZooKeeper, which belongs to another login"
 
 
+def _fate_of_replaced(volume: SavedVolume, plan: RestorePlan) -> str:
+    if not plan.has_trash:
+        return "will be set aside"
+    return "will go to the trash" if plan.trash_keeps_replaced(volume.app) else TOO_FULL
+
+
 def _volume_fates(volumes: Sequence[SavedVolume], plan: RestorePlan, replaced: Sequence[str]) -> Iterator[str]:
     for volume in volumes:
         if volume not in plan.filled:
             fate = f"will not be used, because the app still has one; to go back to it: --replace-volume {volume.app}"
         elif is_selected(volume.app, replaced):
-            kept = "go to the trash" if plan.has_trash else "be set aside"
-            fate = click.style(f"will replace the app's current data, which will {kept}", fg="red")
+            fate = click.style(
+                f"will replace the app's current data, which {_fate_of_replaced(volume, plan)}", fg="red"
+            )
         else:
             fate = "will be filled before the app starts"
         warning = ", which was read while its task ran," if volume.is_live else ""

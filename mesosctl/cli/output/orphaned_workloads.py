@@ -46,7 +46,7 @@ def losses_document(losses: Losses) -> Fields:
             "host": volume.host,
             "id": volume.id,
             "path": volume.path,
-            "trash": volume.host in losses.trash,
+            "trash": losses.goes_to_trash(volume),
         }
         for volume in losses.volumes
     ]

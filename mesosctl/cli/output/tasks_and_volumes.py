@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from mesosctl.clients.trash import TOO_FULL
 from mesosctl.support.text import duration, host_list, plural, printable
 
 if TYPE_CHECKING:
@@ -39,12 +40,28 @@ def deletion_lines(holdings: Sequence[Holdings]) -> Iterator[str]:
 def release_lines(holdings: Sequence[Holdings]) -> Iterator[str]:
     """What happens to the live volumes when their apps are destroyed."""
     for agent in holdings:
-        fate = f"will go to the trash for {duration(agent.retention)}" if agent.retention else deleted()
         for volume in agent.volumes:
-            is_whole_disk = agent.retention and volume.path == volume.disk
-            limit = ", or until its disk gets a new volume" if is_whole_disk else ""
-            yield volume_line(volume, "is empty, and will be deleted" if volume.empty else fate + limit)
+            yield volume_line(volume, _fate_of_released(volume, agent.retention))
     yield from silence_lines(holdings, "tasks and volumes there are not listed")
+
+
+def _fate_of_released(volume: StoredVolume, retention: float) -> str:
+    if volume.empty:
+        return "is empty, and will be deleted"
+    if not retention:
+        return deleted()
+    is_whole_disk = volume.path == volume.disk
+    limit = ", or until its disk gets a new volume" if is_whole_disk else ""
+    return to_trash(volume, f" for {duration(retention)}{limit}")
+
+
+def to_trash(volume: StoredVolume, how_long: str = "", *, incoming_bytes: int | None = 0) -> str:
+    """What will happen to the data of a volume. `incoming_bytes` replace them; None if their size is unknown."""
+    if volume.trash_keeps(incoming_bytes):
+        return f"will go to the trash{how_long}"
+    if incoming_bytes is None and volume.trash_room:
+        return f"will go to the trash, unless the new data take more than {byte_size(volume.trash_room)}"
+    return click.style(TOO_FULL, fg="red")
 
 
 def silence_lines(holdings: Sequence[Holdings], consequence: str) -> Iterator[str]:

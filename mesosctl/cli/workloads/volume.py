@@ -42,7 +42,7 @@ from mesosctl.operations.storage.volumes import (
     RestoreVolume,
     require_reports,
 )
-from mesosctl.support.text import duration
+from mesosctl.support.text import duration, host_list
 from mesosctl.transport import server_time
 
 if TYPE_CHECKING:
@@ -79,6 +79,9 @@ def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection
         echo("A move is not finished. If its `remove` or `replace` has ended, run that again", err=True)
     if any(volume.is_over_size for volume in volumes):
         echo("! larger than its size, which is not a limit: it uses disk that other apps may reserve", err=True)
+    if crowded := [volume.host for volume in volumes if volume.entry and not volume.trash_keeps()]:
+        hosts = host_list(list(dict.fromkeys(crowded)), 60)
+        echo(f"{hosts}: a disk is so full that its trash may be deleted at any time; see mesosctl doctor", err=True)
     with reporting_errors(lambda: fields):
         require_reports(holdings)
     if not volumes:

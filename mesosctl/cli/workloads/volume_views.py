@@ -9,11 +9,13 @@ from mesosctl.cli.output.tasks_and_volumes import (
     byte_size,
     deleted,
     described,
+    to_trash,
     used,
     volume_document,
     volume_line,
 )
 from mesosctl.cli.screen import Fields, echo
+from mesosctl.clients.trash import TOO_FULL
 from mesosctl.errors import ExitCode
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.runner import Performed
@@ -65,7 +67,7 @@ class VolumeImportView(ClusterView[ImportPlan, Transferred]):
         if plan.previous:
             echo(f"  its current contents will be set aside in\n    {printable(plan.previous)}")
         elif plan.volume and not plan.volume.empty:
-            echo("  its current contents will go to the trash")
+            echo(f"  its current contents {to_trash(plan.volume, incoming_bytes=plan.size)}")
         if plan.instance and not plan.instance.stopped:
             echo("  its instance will be stopped until that is done")
 
@@ -98,11 +100,14 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
         if plan.volume:
             echo(f"  {described(plan.entry)} will be moved to\n    {plan.volume.path}")
             if not plan.volume.empty:
-                echo(f"  the current contents of that volume ({used(plan.volume)}) will go to the trash")
+                echo(f"  the current contents of that volume ({used(plan.volume)}) {to_trash(plan.volume)}")
         elif plan.pending:
             echo(f"  {described(plan.entry)} will become the next volume of {owner} on that disk")
+            if not plan.entry.trash_keeps():
+                echo(f"  until then it {TOO_FULL}")
         for entry in plan.unclaimed:
-            echo(f"  {described(entry)} will no longer wait for it, and will stay in the trash")
+            fate = "will stay in the trash" if entry.trash_keeps() else TOO_FULL
+            echo(f"  {described(entry)} will no longer wait for it, and {fate}")
 
     def show_result(self, done: Performed[VolumeRestoration, Outcome]) -> None:
         if self.exit_code(done) is ExitCode.CHANGES_PENDING:

@@ -12,6 +12,7 @@ import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from mesosctl.clients.trash import TOO_FULL
 from mesosctl.clients.volumes import Task, Volume, report_from_disk
 from mesosctl.facts import Facts
 from mesosctl.model import Host, Role
@@ -46,6 +47,8 @@ class Workloads:
     unasked: tuple[str, ...] = ()
     """Hosts that may have more."""
     summary: trees.OnAgents = trees.NOT_ASKED
+    too_full: frozenset[str] = frozenset()
+    """The ids of the volumes whose disk has no room for a trash."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -56,6 +59,8 @@ class Losses:
     """They will be released."""
     trash: Mapping[str, str] = field(default_factory=dict)
     """How long a host keeps released volumes. One that is missing deletes them."""
+    too_full: Collection[str] = ()
+    """The ids of the volumes whose disk has no room for a trash."""
     ownerless: tuple[Volume, ...] = ()
     """Volumes of former Marathons. Nobody will use or release them."""
     former_marathons: tuple[str, ...] = ()
@@ -67,14 +72,20 @@ class Losses:
 
     def volume_lines(self) -> Iterator[str]:
         for volume in self.volumes:
-            kept = self.trash.get(volume.host)
-            fate = f"go to the trash, for {kept}" if kept else "be deleted: this agent has no trash"
-            yield f"the volume of {volume.app} on {volume.host} will {fate}\n    {volume.path}"
+            yield f"the volume of {volume.app} on {volume.host} {self._fate(volume)}\n    {volume.path}"
         if self.unasked and self.may_have_volumes:
             yield (
                 f"{host_list(self.unasked, 60)} is not responding: any newer volumes there will be released once the "
                 "agent is back"
             )
+
+    def goes_to_trash(self, volume: Volume) -> bool:
+        return volume.host in self.trash and volume.id not in self.too_full
+
+    def _fate(self, volume: Volume) -> str:
+        if self.goes_to_trash(volume):
+            return f"will go to the trash, for {self.trash[volume.host]}"
+        return TOO_FULL if volume.host in self.trash else "will be deleted: this agent has no trash"
 
     def refusals(self, reason: str) -> Iterator[Problem]:
         """The refusal to release volumes, if any is at stake. `reason` says why the state lacks them."""
@@ -91,6 +102,8 @@ def ask(context: Context) -> Workloads:
     agents = cluster.with_role(Role.AGENT)
     with context.apis() as apis:
         answers = apis.agent_reports([host for host in agents if host.name in facts])
+        holders = [cluster.host(agent.host) for agent in answers if agent.volumes and cluster.can(Capability.TRASH)]
+        holdings = apis.trash().holdings(holders) if holders else []
     reports = [report_from_disk(agent.host, facts[agent.host].mesos) if agent.error else agent for agent in answers]
     complete = {agent.host for agent in answers if not agent.error or _has_one_disk(facts[agent.host])}
     name = framework(cluster)
@@ -112,7 +125,11 @@ def ask(context: Context) -> Workloads:
         unasked=hostnames(unasked),
     )
     return Workloads(
-        tasks=tuple(tasks), volumes=tuple(volumes), unasked=tuple(host.name for host in unasked), summary=summary
+        tasks=tuple(tasks),
+        volumes=tuple(volumes),
+        unasked=tuple(host.name for host in unasked),
+        summary=summary,
+        too_full=frozenset(volume.id for agent in holdings for volume in agent.volumes if not volume.trash_keeps()),
     )
 
 
@@ -134,6 +151,7 @@ def of(context: Context, workloads: Workloads, state: Data, framework_id: str, *
         tasks=tuple(task for task in tasks if task.framework_id in predecessors or not instances.has_task(task.id)),
         volumes=tuple(volume for volume in volumes if is_own(volume.framework_id)),
         trash={name: kept for name, facts in context.facts.items() if (kept := _retention(facts))},
+        too_full=workloads.too_full,
         ownerless=tuple(
             volume
             for volume in volumes

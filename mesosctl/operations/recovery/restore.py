@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from mesosctl.clients.errors import Unavailable
 from mesosctl.clients.residents import Residents, ResidentsUnsupported
+from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts import Facts
 from mesosctl.inspection import disasters
@@ -74,10 +75,21 @@ class RestorePlan(Plan):
     places: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """By app, the hostname of each restored instance."""
     has_trash: bool = True
+    current: Sequence[StoredVolume] = ()
+    """The volumes on the agents, if the data of some will be moved to the trash."""
     previous: Sequence[tuple[str, str]] = ()
     """Without a trash: the host and the place where the contents of each replaced volume will be set aside."""
     arrival: outgrowing.Arrival | None = None
     """Set if the backup is from the bundled runtime, and the cluster has another."""
+
+    def trash_keeps_replaced(self, app: str) -> bool:
+        """Whether the disks of an app's volumes have room for their current data, next to all that is filled in."""
+        volumes = (volume for volume in self.current if volume.app == app)
+        return all(volume.trash_keeps(self._incoming_bytes(volume.host)) for volume in volumes)
+
+    def _incoming_bytes(self, host: str) -> int:
+        apps = {volume.app for volume in self.current if volume.host == host}
+        return sum(saved.used_bytes or 0 for saved in self.filled if saved.app in apps)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -119,7 +131,9 @@ class Restore(Operation[RestorePlan, Restored]):
 
     def plan(self, context: Context) -> RestorePlan:
         plan = self._plan(context, zookeeper_serves=bool(disasters.serving(context.cluster, context.facts)))
-        return replace(plan, changes=[recovery_steps.start(context)], has_trash=context.cluster.can(Capability.TRASH))
+        has_trash = context.cluster.can(Capability.TRASH)
+        current = _current_volumes(context) if has_trash and self.replaced else ()
+        return replace(plan, changes=[recovery_steps.start(context)], has_trash=has_trash, current=current)
 
     def check(self, plan: RestorePlan, context: Context) -> None:
         check_lost(plan, context.accepted, self.made)
@@ -331,3 +345,8 @@ def check_lost(plan: RestorePlan, accepted: Accepted, made: str, result: str = "
     losses += plan.losses.refusals(f"the backup of {made} does not know of newer volumes")
     if refused := [loss for loss in losses if not accepted.covers(loss)]:
         raise RestoreRefusal(plan, refused, result)
+
+
+def _current_volumes(context: Context) -> list[StoredVolume]:
+    with context.apis() as apis:
+        return [volume for agent in apis.trash().holdings() for volume in agent.volumes]

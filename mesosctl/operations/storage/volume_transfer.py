@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from mesosctl.clients.marathon import absolute
 from mesosctl.clients.residents import Residents
@@ -141,6 +141,8 @@ class ImportPlan(Plan):
     """It will be held stopped."""
     previous: str = ""
     """Where the volume's current contents will be set aside; "" for the trash."""
+    size: int | None = None
+    """Of the new data. That of a pipe is unknown."""
 
 
 @dataclass(kw_only=True)
@@ -168,7 +170,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
             question = f"Import into {volume.app or volume.id}?"
             plan = ImportPlan(question=question, app=volume.app, volume=volume, instance=instance, previous=previous)
         self.source.verify()
-        return plan
+        return replace(plan, size=self.source.summary.size if self.source.summary else None)
 
     def apply(self, plan: ImportPlan, context: Context) -> Transferred:
         if plan.volume is None:

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from mesosctl.clients.marathon import absolute
-from mesosctl.clients.trash import Holdings, StoredVolume, id_prefix
+from mesosctl.clients.trash import TOO_FULL, Holdings, StoredVolume, id_prefix
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
@@ -132,7 +132,8 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
     def _refuse_harm(self, entry: StoredVolume, volume: StoredVolume) -> None:
         owner = volume.app or volume.id
         lacks_consent = not volume.empty and not self.replace
-        consent = "add --replace; its current data will then go to the trash"
+        fate = "will then go to the trash" if volume.trash_keeps() else TOO_FULL
+        consent = f"add --replace; its current data {fate}"
         if volume.used_by:
             stop = f"mesosctl app scale {owner} 0" if volume.app else "kill it"
             also = f"\n  It is not empty, so also {consent}" if lacks_consent else ""

@@ -5,9 +5,14 @@ import json
 
 import pytest
 
+from mesosctl.cli.output.tasks_and_volumes import release_lines, to_trash
 from mesosctl.clients.trash import Trash
 from mesosctl.clients.volumes import Task
 from mesosctl.facts.mesos import MesosFacts
+from mesosctl.operations.backup.contents import SavedVolume
+from mesosctl.operations.backup.trees import Lost
+from mesosctl.operations.recovery.orphaned_workloads import Losses
+from mesosctl.operations.recovery.restore import RestorePlan
 from mesosctl.transport.http import HttpServer
 from tests.unit.app_server import serving
 from tests.unit.operations.every_operation import cluster, hosts, master, mesosctl
@@ -59,6 +64,38 @@ def test_a_restore_that_is_unsafe_or_ambiguous_is_refused(mesosctl, agents, word
     report(agents, trashed(), *volumes)
     assert advice in mesosctl(f"volume restore {words} -y", 4).err
     assert not changes(agents)
+
+
+@pytest.mark.parametrize(("room", "is_promised"), [(None, True), (2**20, True), (0, False)])
+def test_no_plan_promises_the_trash_of_a_disk_that_is_too_full(mesosctl, agents, room, is_promised):
+    volume = live(empty=False, trash_room=room)
+    report(agents, trashed(trash_room=room), volume)
+    losses = Losses(volumes=(volume,), trash={"a1": "7days"}, too_full=() if volume.trash_keeps() else (volume.id,))
+    plans = (
+        mesosctl("volume restore db --replace -n", 2).out,
+        mesosctl("volume restore db -y", 4).err,
+        *release_lines(agents.holdings.return_value),
+        *losses.volume_lines(),
+    )
+    assert ["go to the trash" in " ".join(plan.split()) for plan in plans] == [is_promised] * 4
+    assert ("may be deleted" in mesosctl("volume list").err) is not is_promised
+
+
+@pytest.mark.parametrize(
+    ("incoming", "fate"),
+    [(1000, "will go to the trash"), (2**21, "may be deleted at once"), (None, "take more than 1.0 MB")],
+)
+def test_imported_data_count_against_the_room_for_the_trash(incoming, fate):
+    assert fate in to_trash(live(trash_room=2**20), incoming_bytes=incoming)
+
+
+@pytest.mark.parametrize(("saved_bytes", "is_kept"), [(400, True), (600, False)])
+def test_all_volumes_that_a_restore_fills_count_against_the_room_for_the_trash(saved_bytes, is_kept):
+    apps = ("/db", "/other")
+    saved = [SavedVolume(app=app, instance="i", path="data", id="v", host="a1", used_bytes=saved_bytes) for app in apps]
+    current = [live(app, trash_room=1000) for app in apps]
+    plan = RestorePlan(resumed=False, others=[], lost=Lost((), ()), empty_volumes=[], filled=saved, current=current)
+    assert plan.trash_keeps_replaced("/db") is is_kept
 
 
 def test_a_purge_takes_only_what_it_names(mesosctl, agents):
