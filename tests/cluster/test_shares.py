@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
 
 import pytest
 
@@ -10,30 +11,43 @@ from mesosctl.lab import ImageKind
 from mesosctl.lab.load import NGINX, load
 from tests.cluster import shares
 from tests.cluster.conftest import Cluster
+from tests.cluster.shares import SharedHost
 from tests.conftest import temporary_lab
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow]
+SETTINGS = {
+    "tasks": {"enforce_mem": True, "enforce_cpus": True, "limit_swap": True},
+    "mesos": {"agent": {"resources": shares.RESOURCES}},
+}
 
 
 @pytest.fixture(scope="module")
-def host(state_home: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+def cluster(state_home: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     with temporary_lab("shares", 1, ImageKind.BAKED) as lab:
         cluster = Cluster(lab, tmp_path_factory.mktemp("shares") / "inventory.yaml")
         cluster.inventory.write_text(lab.inventory_text())
-        cluster.edit(lambda document: document.update(shares.SETTINGS))
+        cluster.edit(lambda document: document.update(SETTINGS))
         cluster.mesosctl("bootstrap", "--yes")
         cluster.mesosctl("start-cluster")
         load(lab, NGINX)
         yield cluster
 
 
-def test_a_busy_core_is_shared_in_proportion_to_cpus(host: Cluster) -> None:
+@pytest.fixture(scope="module")
+def host(cluster: Cluster) -> SharedHost:
+    address = cluster.lab.host("h1").address
+    host = SharedHost(f"http://{address}:8080", f"http://{address}:5051", partial(cluster.sh, "h1"))
+    host.run(*shares.COMPETING, *shares.LIMITED, shares.IDLE)
+    return host
+
+
+def test_tasks_shows_shared_memory(cluster: Cluster, host: SharedHost) -> None:
+    shares.check_shared_memory(lambda: {task["name"]: task["mem"]["used"] for task in cluster.report("tasks")["tasks"]})
+
+
+def test_a_busy_core_is_shared_in_proportion_to_cpus(host: SharedHost) -> None:
     shares.check_proportions(host)
 
 
-def test_cpu_limits_hold_for_commands_and_containers(host: Cluster) -> None:
+def test_cpu_limits_hold_for_commands_and_containers(host: SharedHost) -> None:
     shares.check_limits(host)
-
-
-def test_tasks_shows_shared_memory(host: Cluster) -> None:
-    shares.check_shared_memory(host)

@@ -1,95 +1,156 @@
 """Commands and containers get their share of a host with cgroup v2, swap, and Docker's systemd driver.
 
-The tests build on each other.
+Only the agent runs on the machine, from this checkout: a bootstrap would take most of the time. The master and Marathon
+run here. The tests build on each other.
 """
 
 from __future__ import annotations
 
 import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
 
 import pytest
 
+import mesosctl
 from mesosctl.lab.docker import engine
 from mesosctl.lab.image import ensure_nginx
 from mesosctl.lab.state import locked
 from tests.cluster import shares
-from tests.cluster.shares import HOST, PATIENCE
-from tests.machines.conftest import Site, SiteFactory
+from tests.cluster.shares import PATIENCE, SharedHost, call
+from tests.integration.marathon import alone
+from tests.integration.programs import Programs
+from tests.machines.image import image
+from tests.machines.machine import Machine, machines
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(3600)]
 SLICE = "/sys/fs/cgroup/mesos.slice"
+COMMANDS, CONTAINERS = f"{SLICE}/????????-*", f"{SLICE}/docker-*"
+CHECKOUT = Path(mesosctl.__file__).parents[1]
+UNIT = """\
+[Service]
+WorkingDirectory={checkout}
+Environment=PYTHONPATH={checkout} MESOS_enforce_container_cpus=true
+ExecStart={python} -m mesosctl.runtime.agent --ip={address} --no-hostname_lookup --master=127.0.0.1:{port} \
+--work_dir={work_dir} --resources={resources} --containerizers=docker,mesos --executor_reregistration_timeout=15secs \
+--enforce_container_mem --limit_container_swap
+KillMode=process
+Delegate=yes
+"""
+UNIT_FILE = "/run/systemd/system/mesos-agent.service"
 
 
 @pytest.fixture(scope="module")
-def site(make_site: SiteFactory) -> Site:
-    site = make_site({HOST: ["zookeeper", "master", "marathon", "agent"]}, **shares.SETTINGS)
-    site.mesosctl("bootstrap", "--yes")
-    site.mesosctl("start-cluster")
+def host(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SharedHost]:
+    folder = tmp_path_factory.mktemp("shares")
+    programs = Programs(folder)
+    with machines(["h1"], image(), folder) as (machine,):
+        try:
+            machine.start()
+            programs.start_master()
+            with tunnel(machine, programs.master_port):
+                start_agent(machine, programs.master_port)
+                with alone(folder, programs, "--disable_ha") as marathon:
+                    load_nginx(machine)
+                    host = SharedHost(f"http://127.0.0.1:{marathon.port}", f"http://{machine.address}:5051", machine.sh)
+                    host.run(*shares.COMPETING, *shares.LIMITED, shares.IDLE)
+                    yield host
+        finally:
+            programs.stop()
 
+
+@contextmanager
+def tunnel(machine: Machine, port: int) -> Iterator[None]:
+    """The machine reaches a port of this machine's loopback at its own."""
+    ssh, *arguments = machine.ssh_command()
+    with subprocess.Popen([ssh, "-N", "-R", f"{port}:127.0.0.1:{port}", *arguments]) as process:
+        try:
+            yield
+        finally:
+            process.terminate()
+
+
+def start_agent(machine: Machine, master_port: int) -> None:
+    unit = UNIT.format(
+        checkout=CHECKOUT,
+        python=sys.executable,
+        address=machine.address,
+        port=master_port,
+        work_dir=shares.WORK_DIR,
+        resources=";".join(f"{name}:{amount}" for name, amount in shares.RESOURCES.items()),
+    )
+    mounts = (f"mkdir -p {path}; mount -t hostfs -o ro,{path} none {path}" for path in (CHECKOUT, sys.prefix))
+    steps = ["set -e", *mounts, f"cat >{UNIT_FILE} <<EOF\n{unit}EOF", "systemctl start docker mesos-agent"]
+    machine.sh("\n".join(steps))
+
+
+def load_nginx(machine: Machine) -> None:
     with locked("labs", lambda: None):
         docker = engine(lambda text: None)
-        image = ensure_nginx(docker, lambda text: None)
-    load = [*site.lab.host(HOST).ssh_command(), f"docker load --quiet && docker tag {image} nginx"]
-    with subprocess.Popen(docker.command("save", image), stdout=subprocess.PIPE) as save:
+        name = ensure_nginx(docker, lambda text: None)
+    load = [*machine.ssh_command(), f"docker load --quiet && docker tag {name} nginx"]
+    with subprocess.Popen(docker.command("save", name), stdout=subprocess.PIPE) as save:
         subprocess.run(load, stdin=save.stdout, check=True)
-    return site
 
 
-def settings(site: Site, groups: str) -> list[str]:
-    names = "cpu.weight cpu.max memory.max memory.swap.max memory.low"
-    return site.sh(HOST, f"for group in {groups}; do for name in {names}; do grep -H . $group/$name; done; done").split(
-        "\n"
-    )
+def settings(host: SharedHost, *groups: str) -> list[str]:
+    names = ("cpu.weight", "cpu.max", "memory.max", "memory.swap.max", "memory.low")
+    return host.sh("grep -H . " + " ".join(f"{group}/{name}" for group in groups for name in names)).splitlines()
 
 
-def test_a_busy_core_is_shared_in_proportion_to_cpus(site: Site) -> None:
-    shares.check_proportions(site)
+def test_real_use_includes_shared_memory(host: SharedHost) -> None:
+    def megabytes() -> dict[str, float]:
+        containers = call(f"{host.agent}/monitor/usage?containers=true")["containers"]
+        return {used["executor_id"].partition(".")[0]: (used["mem_bytes"] or 0) / 2**20 for used in containers}
+
+    shares.check_shared_memory(megabytes)
 
 
-def test_cpu_limits_hold_for_commands_and_containers(site: Site) -> None:
-    shares.check_limits(site)
+def test_a_busy_core_is_shared_in_proportion_to_cpus(host: SharedHost) -> None:
+    shares.check_proportions(host)
 
 
-def test_tasks_shows_shared_memory(site: Site) -> None:
-    shares.check_shared_memory(site)
+def test_cpu_limits_hold_for_commands_and_containers(host: SharedHost) -> None:
+    shares.check_limits(host)
 
 
-def test_a_command_cannot_take_all_swap(site: Site) -> None:
-    site.sh(HOST, "fallocate -l 400M /swap && chmod 600 /swap && mkswap /swap && swapon /swap")
-    greedy = "python3 -c 'import time; x = b\"x\" * (200 << 20); time.sleep(1000)'"
-    shares.create(site, {"id": "greedy", "cmd": greedy, "cpus": 1, "mem": 32, "backoffSeconds": 3600})
-
-    failure = eventually(lambda: shares.get(site, 8080, "/v2/apps/greedy")["app"].get("lastTaskFailure"), PATIENCE)
-    assert failure["message"].startswith("Memory limit exceeded")
-
-
-def test_systemd_leaves_the_weights_and_limits_alone(site: Site) -> None:
-    commands = f"{SLICE} {SLICE}/????????-*"
-    before = settings(site, f"{commands} {SLICE}/docker-*")
+def test_systemd_leaves_the_weights_and_limits_alone(host: SharedHost) -> None:
+    before = settings(host, SLICE, COMMANDS, CONTAINERS)
     assert f"{SLICE}/memory.low:{768 << 20}" in before
-    assert site.sh(HOST, "systemctl show --value -p DefaultDependencies mesos.slice").strip() == "no"
 
-    site.sh(HOST, "systemctl daemon-reload")
-    assert settings(site, f"{commands} {SLICE}/docker-*") == before
+    shown = host.sh("systemctl daemon-reload && systemctl show -p DefaultDependencies mesos.slice")
+    assert shown.strip() == "DefaultDependencies=no"
+    assert settings(host, SLICE, COMMANDS, CONTAINERS) == before
 
     # Without containers, systemd has no use for the controllers in the slice.
-    for app in ("half", "tenth", "boxed", "cache"):
-        shares.destroy(site, app)
-    eventually(lambda: not site.sh(HOST, "docker ps --quiet"), PATIENCE)
-    site.sh(HOST, "systemctl daemon-reload")
-    assert settings(site, commands) == [line for line in before if "/docker-" not in line]
+    for name in ("half", "tenth", "boxed"):
+        host.destroy(name)
+    eventually(lambda: "docker-" not in host.sh(f"ls {SLICE}"), PATIENCE)
+    host.sh("systemctl daemon-reload")
+    assert settings(host, SLICE, COMMANDS) == [line for line in before if "/docker-" not in line]
 
 
-def test_an_agent_without_the_flags_keeps_its_tasks_and_removes_their_groups(site: Site) -> None:
-    tasks = shares.running(site)
-    site.sh(HOST, "sed -i '/enforce_container_cpus/Id' /usr/local/etc/mesos/mesos-agent-env.sh")
-    site.sh(HOST, "systemctl restart mesos-agent")
+def test_a_command_cannot_take_all_swap(host: SharedHost) -> None:
+    host.sh("fallocate -l 400M /swap && chmod 600 /swap && mkswap /swap && swapon /swap")
+    greedy = "python3 -c 'import time; x = b\"x\" * (200 << 20); time.sleep(1000)'"
+    host.create({"id": "greedy", "cmd": greedy, "cpus": 1, "mem": 32, "backoffSeconds": 3600})
 
-    shares.run(site, shares.command("later", 0.1))
+    failure = eventually(lambda: call(f"{host.marathon}/v2/apps/greedy")["app"].get("lastTaskFailure"), PATIENCE)
+    assert failure["message"].startswith("Memory limit exceeded")
+    host.destroy("greedy")
 
-    assert shares.running(site).items() > tasks.items()
-    assert len(site.sh(HOST, "ls -d /sys/fs/cgroup/mesos/*/*/").split()) == 1
-    for app in tasks:
-        shares.destroy(site, app)
-    eventually(lambda: not site.sh(HOST, f"find {SLICE} -maxdepth 1 -name '????????-*'"), PATIENCE)
+
+def test_an_agent_without_the_flag_keeps_its_tasks_and_removes_their_groups(host: SharedHost) -> None:
+    tasks = host.running()
+    host.sh(f"sed -i s/cpus=true/cpus=false/ {UNIT_FILE} && systemctl daemon-reload && systemctl restart mesos-agent")
+
+    host.run(shares.command("later", 0.1))
+
+    assert host.running().items() > tasks.items()
+    assert len(host.sh("ls -d /sys/fs/cgroup/mesos/*/*/").split()) == 1
+    for name in tasks:
+        host.destroy(name)
+    eventually(lambda: not host.sh(f"find {SLICE} -maxdepth 1 -path '{COMMANDS}'"), PATIENCE)
