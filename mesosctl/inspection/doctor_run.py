@@ -11,7 +11,7 @@ from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.placement import is_crowded_out
 from mesosctl.engine.run import Run
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection import client_ways, control_machine, disks, work_causes
+from mesosctl.inspection import client_ways, control_machine, disks, spread, work_causes
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_agents
 from mesosctl.inspection.check import proxy
 from mesosctl.inspection.check.all_checks import faults
@@ -76,13 +76,17 @@ def examine(run: Run, *, probe: bool) -> Examination:
     if not causes:  # otherwise these may be mere symptoms
         causes += work_causes.of_stuck_apps(cluster, status, _crowded_out(cluster, status))
     causes += state_folder.twins(cluster)
+
+    warnings = list(disks.warnings(cluster, status.hosts))
+    if status.green:  # otherwise a server may not answer, and agents may be missing
+        warnings += spread.warnings(cluster)
     return Examination(
         status,
         tuple(causes),
         tuple(probes),
         ways,
         proxy_processes.tasks_with_old_proxy(cluster, agents),
-        disks.warnings(cluster, status.hosts),
+        warnings,
     )
 
 

@@ -47,7 +47,8 @@ def doctor(inventory: Path, no_probe: bool, options: RunOptions) -> ExitCode:
     inventory, a lost quorum, a drained agent that apps wait for. Launches a short-lived task on each agent, reads its
     log and connects to its port; tries each URL on each ingress host, and a name and a VIP on each agent; changes
     nothing else. Exits with 0 if there is nothing to fix, otherwise with 1. Apps that fail through their own fault,
-    disks that are filling up, and tasks that still have an old proxy are listed, but do not affect the exit code.
+    apps whose instances share one host, disks that are filling up, and tasks that still have an old proxy are listed,
+    but do not affect the exit code.
     """
     session = Session(inventory, options)
     session.catch_up()

@@ -90,6 +90,12 @@ IDS = (
         "lost-volume",
         meaning="An app is waiting for a volume on a host that is not an agent of the inventory.",
     ),
+    declare(
+        IdKind.CAUSE,
+        "one-host",
+        meaning="A warning, which does not change the exit code: all instances of an app or a pod run on one host, "
+        "although another has room and meets its constraints.",
+    ),
     declare(IdKind.CAUSE, "missing-volume", meaning="An app is waiting for a volume that its agent does not offer."),
     declare(IdKind.CAUSE, "secrets-off", meaning="An app is waiting for a secret, and secrets are turned off."),
     declare(IdKind.CAUSE, "held", meaning="An instance is held stopped while a command reads or fills its volume."),

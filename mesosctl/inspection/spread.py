@@ -1,0 +1,84 @@
+"""Apps whose instances all run on one host, although another would suit them: that host takes the whole app down."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from contextlib import closing
+
+from mesosctl.clients import requirements, workloads
+from mesosctl.clients.apis import ClusterApis
+from mesosctl.clients.master import Agent
+from mesosctl.clients.placement import allowed_agents, lacking
+from mesosctl.clients.state import AppState
+from mesosctl.errors import MesosctlError
+from mesosctl.model import Cluster, Role
+from mesosctl.problems import Problem, Severity
+from mesosctl.support.text import SHOWN, host_list
+
+ONE_HOST = "one-host"
+_CONSTRAINT = '["hostname", "GROUP_BY"]'
+
+
+def warnings(cluster: Cluster) -> list[Problem]:
+    """Asks Marathon and the leading master."""
+    if len(cluster.with_role(Role.AGENT)) < 2 or not cluster.with_role(Role.MARATHON):
+        return []
+    try:
+        with closing(ClusterApis(cluster, via_ssh=True)) as apis:
+            apps, agents = workloads.read(apis.marathon), apis.master().agents()
+    except MesosctlError:
+        return []  # a server that does not answer is a cause of its own
+    return on_one_host(apps.values(), agents)
+
+
+def on_one_host(apps: Iterable[AppState], agents: Sequence[Agent]) -> list[Problem]:
+    """One warning for all such apps, or none."""
+    found = [(app, others) for app in apps if (others := _other_suitable_hosts(app, agents))]
+    if not found:
+        return []
+
+    evidence = [
+        f"{app.id} has all {len(app.active)} instances on {app.active[0].host}; {host_list(others, 40)} would suit it"
+        for app, others in found[:SHOWN]
+    ]
+    if len(found) > SHOWN:
+        evidence.append(f"and {len(found) - SHOWN} more")
+    warning = Problem(
+        ONE_HOST,
+        tuple(sorted({app.active[0].host for app, _ in found})),
+        "\n".join(evidence),
+        "; ".join(dict.fromkeys(_fix(app) for app, _ in found[:SHOWN])),
+        title="apps that depend on a single host",
+        apps=tuple(app.id for app, _ in found),
+        severity=Severity.WARNING,
+    )
+    return [warning]
+
+
+def _other_suitable_hosts(app: AppState, agents: Sequence[Agent]) -> list[str]:
+    """Where one of the instances could run instead, if they all share a host. A deployment is still placing them."""
+    if len(app.active) < 2 or app.deployments or len({instance.host for instance in app.active}) > 1:
+        return []
+    home = next((agent for agent in agents if app.active[0].is_on(agent)), None)
+    if home is None:
+        return []
+
+    may_leave_region = any(rule.fieldName == "@region" for rule in requirements.constraints(app.spec))
+    needs = requirements.reservation(app)
+    with_room = [
+        agent
+        for agent in agents
+        if agent.hostname != home.hostname and agent.connected and not agent.deactivated
+        if may_leave_region or agent.value_of("@region") == home.value_of("@region")
+        if not lacking(needs, agent.free)
+    ]
+    allowed, _ = allowed_agents(app, with_room, [home] * (len(app.active) - 1))
+    return [agent.hostname for agent in allowed]
+
+
+def _fix(app: AppState) -> str:
+    if app.is_resident:
+        return f"instances stay with their volumes: the constraint {_CONSTRAINT} spreads only new ones"
+    if any(rule.operator == "GROUP_BY" for rule in requirements.constraints(app.spec)):
+        return f"mesosctl app restart {app.id}"
+    return f"give the app the constraint {_CONSTRAINT}, and apply it again"
