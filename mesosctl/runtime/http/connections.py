@@ -97,7 +97,10 @@ class Connections:
         async def follow(request: web.Request, handler: Handler) -> web.StreamResponse:
             if connection := self._anonymous.get(_descriptor(request.transport)):
                 connection.request = request
-                request[_TRUST] = lambda: self.trust(request.transport)
+                # Not a closure over the request: that cycle would keep the 256 kB buffer of a closed TLS connection
+                # until the next garbage collection, which is rare on a master.
+                transport = request.transport
+                request[_TRUST] = lambda: self.trust(transport)
             return await handler(request)
 
         async def answered(request: web.Request, response: web.StreamResponse) -> None:

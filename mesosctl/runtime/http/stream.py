@@ -96,6 +96,7 @@ class RecordStream:
                 await response.write_eof()
         finally:
             self._closed = True
+            self._transport = None  # a pending heartbeat would keep its buffers
             if self._last_moment:
                 self._last_moment.cancel()
         return response
