@@ -171,6 +171,28 @@ def test_a_deployment_finds_its_trees() -> None:
     assert kept.again().snapshot().deployments == ()
 
 
+@pytest.mark.parametrize("max_versions", [1, 3])
+def test_stuck_deployments_keep_no_versions_of_other_apps(max_versions: int) -> None:
+    kept = Kept(max_versions)
+    stuck, sizes = [], []
+    for number in range(120):
+        version, original = f"v{number:03}", kept.root
+        if number in (5, 30):
+            kept.change(put(original, app(f"/stuck-{number}", version)), version)
+            stuck.append(Deployment(f"d{number}", version, original, kept.root, (), {}))
+            kept.record(DeploymentAdded(stuck[-1]))
+        elif number % 4 == 3:
+            kept.change(remove(original, f"/brief/app-{number - 1}"), version)
+        else:
+            kept.change(put(original, app(f"/brief/app-{number}" if number % 4 == 2 else "/busy", version)), version)
+
+        assert kept.again().snapshot().deployments == tuple(stuck)
+        assert kept.again().snapshot().root == kept.root
+        sizes.append(len(kept.values))
+
+    assert sizes[119] == sizes[59]
+
+
 def test_the_framework_is_remembered() -> None:
     archive = Archive({}, 50)
     assert archive.subscribed("f-1") == {"framework": write("f-1")}

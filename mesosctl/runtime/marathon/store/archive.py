@@ -10,6 +10,7 @@ import logging
 import zlib
 from collections import Counter
 from collections.abc import Iterable, Sequence
+from itertools import pairwise
 from typing import Any, TypeVar
 
 import msgspec
@@ -40,7 +41,7 @@ from mesosctl.runtime.marathon.core.structs import (
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.jobs import JobArchive
 from mesosctl.runtime.marathon.store.records import GroupNode, StoredDeployment, StoredInstance, TreeChange, read, write
-from mesosctl.runtime.marathon.store.trees import Tables, assemble, difference
+from mesosctl.runtime.marathon.store.trees import Tables, assemble, combined, difference
 from mesosctl.shared.marathon_model import App, Group, ModelError, Pod, RunSpec
 from mesosctl.shared.marathon_model.group import find_group
 
@@ -56,6 +57,8 @@ _DISPENSABLE = (
     records.SUBSCRIBERS,
 )
 """Records without which Marathon can lead."""
+_MERGED_BYTES = 64 * 1024
+"""Far below the size of a znode. The next change begins another merged one."""
 Item = TypeVar("Item", App, Pod)
 Values = dict[str, bytes | None]
 Failure = dict[str, Any]
@@ -284,18 +287,39 @@ class Archive:
         self._forget_definitions([*_keys(change)], values)
 
     def _forget_changes(self, values: Values) -> None:
-        """Remove changes that are too old, unless a deployment may return to a version before them."""
+        """Remove changes that are too old. Only the trees that a deployment began and ends with must stay readable."""
         needed = {
             version for deployment in self._deployments.values() for version in (deployment.original, deployment.target)
         }
-        while len(self._changes) > self._max_versions:
-            version, change = next(iter(self._changes.items()))
-            if version in needed or change.previous in needed:
-                return
-            del self._changes[version]
-            values[f"{records.CHANGE}{version}"] = None
-            self._uses.subtract(_mentioned(change))
-            self._forget_definitions(_keys(change), values)
+        versions = list(self._changes)
+        for version, following in pairwise(versions[: max(0, len(versions) - self._max_versions) + 1]):
+            if version in needed:
+                continue
+            is_oldest = version == next(iter(self._changes))
+            if is_oldest and self._changes[version].previous not in needed:
+                self._forget_change(version, values)
+            elif following != versions[-1]:  # a deployment that begins with the newest change is recorded after it
+                self._merge_changes(version, following, values)
+
+    def _merge_changes(self, version: str, following: str, values: Values) -> None:
+        """Let the following change undo both, so that a stuck deployment keeps no definitions of other apps alive."""
+        later = self._changes[following]
+        both = combined(self._changes[version], later)
+        value = write(both)
+        if len(value) > _MERGED_BYTES:
+            return
+
+        self._changes[following] = both
+        values[f"{records.CHANGE}{following}"] = value
+        self._uses.update(_mentioned(both))
+        self._uses.subtract(_mentioned(later))
+        self._forget_change(version, values)
+
+    def _forget_change(self, version: str, values: Values) -> None:
+        change = self._changes.pop(version)
+        values[f"{records.CHANGE}{version}"] = None
+        self._uses.subtract(_mentioned(change))
+        self._forget_definitions(_keys(change), values)
 
     def _forget_definitions(self, items: Iterable[str], values: Values) -> None:
         """Remove old versions of these apps and pods that nothing refers to."""

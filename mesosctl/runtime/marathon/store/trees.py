@@ -56,6 +56,22 @@ def difference(old: Group, new: Group) -> tuple[TreeChange, list[App | Pod]]:
     return change, added
 
 
+def combined(first: TreeChange, second: TreeChange) -> TreeChange:
+    """One change that does what two consecutive ones did."""
+    return TreeChange(
+        previous=first.previous,
+        apps=_combined(first.apps, second.apps),
+        pods=_combined(first.pods, second.pods),
+        groups=_combined(first.groups, second.groups),
+    )
+
+
+def _combined(first: Mapping[str, tuple[T, T]], second: Mapping[str, tuple[T, T]]) -> dict[str, tuple[T, T]]:
+    olds = {id: old for id, (old, _) in {**second, **first}.items()}
+    news = {id: new for id, (_, new) in {**first, **second}.items()}
+    return {id: (old, news[id]) for id, old in olds.items() if old != news[id]}
+
+
 def assemble(groups: Mapping[str, GroupNode], apps: Mapping[str, App], pods: Mapping[str, Pod]) -> Group:
     """The root group of a tree with these parts."""
     apps_of: dict[str, dict[str, App]] = {}
