@@ -7,6 +7,7 @@ import asyncio
 from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
+from mesosctl.runtime.http.audit import describe
 from mesosctl.runtime.http.routing import route_path
 from mesosctl.runtime.protocol.errors import Refusal
 
@@ -37,6 +38,8 @@ class RecoveryGate:
                 await self._opened.wait()
             if self._opened.is_set() or path.startswith(_ALWAYS):
                 return await handler(request)
+            # Executors knock until the gate opens. Nobody has been asked for a login, and nothing was attempted.
+            describe(request, changes=False)
             raise Refusal(503, "Agent has not finished recovery")
 
         return gate
