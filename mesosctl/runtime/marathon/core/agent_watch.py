@@ -33,6 +33,8 @@ class AgentWatch:
         self._unanswered: dict[str, str | None] = {}
         """The tasks of which this master has said nothing yet, with their agents' ids."""
         self._rounds = 0
+        self._informed_at: float | None = None
+        """When this master last told of a task for the first time. None without a master."""
         self._timer: Timer | None = None
         self._described: dict[str, AgentInfo] = {}
         self._succeeded: set[str] = set()
@@ -42,15 +44,25 @@ class AgentWatch:
         """Marathon has subscribed, and asks about all its tasks."""
         self.disconnected()
         self._unanswered, self._rounds = dict(self._instances.tasks()), 0
+        self._informed_at = self._clock.monotonic()
         if self._unanswered:
             self._timer = self._clock.after(ASK_SECONDS, self._ask_again)
 
     def disconnected(self) -> None:
+        self._informed_at = None
         if self._timer:
             self._timer.cancel()
 
     def heard_of(self, task_id: str) -> None:
-        self._unanswered.pop(task_id, None)
+        if task_id in self._unanswered:
+            del self._unanswered[task_id]
+            self._informed_at = self._clock.monotonic()
+
+    def seconds_in_sight(self, instance: Instance) -> float:
+        """For how long, at least, news of the instance's tasks could have reached this Marathon."""
+        if self._informed_at is None or any(task.id in self._unanswered for task in instance.tasks):
+            return 0.0
+        return self._clock.monotonic() - self._informed_at
 
     def is_absent(self, instance: Instance) -> bool:
         """Whether the instance's agent has not registered with the present master."""

@@ -26,7 +26,7 @@ Invariants:
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 import msgspec
 
@@ -157,8 +157,6 @@ class InstanceLifecycle:
             # this, the result of an agent's check would stay unknown.
             if instance.task and instance.task.status:
                 self._health.status(instance, instance.task.status)
-        elif instance.condition in _UNREACHABLE:
-            self._unreachable.lost(instance)
 
     def status(self, status: TaskStatus) -> None:
         """Apply a status update. It is acknowledged once its consequences are stored."""
@@ -222,9 +220,15 @@ class InstanceLifecycle:
         else:
             self.kills.kill(instance)
 
-    def resend_kills(self) -> None:
-        """Repeat the kills in progress: the master may have missed them."""
+    def connected(self) -> None:
+        """Repeat the kills in progress, which the master may have missed, and time the unreachable instances."""
         self.kills.resend()
+        self._unreachable.connected(
+            instance for instance in self._instances.all() if instance.condition in _UNREACHABLE
+        )
+
+    def disconnected(self) -> None:
+        self._unreachable.disconnected()
 
     def stop(self, instance: Instance) -> None:
         """Kill the instance's task and remove the instance."""
@@ -264,12 +268,13 @@ class InstanceLifecycle:
             self._crashes.note(instance, CrashKind.UNHEALTHY, reason)
             self.kill(instance)
 
-    def check_overdue(self) -> None:
+    def check_overdue(self, seconds_in_sight: Callable[[Instance], float]) -> None:
         """Give up launches that the master never confirmed, and kill tasks that take too long to start."""
         for instance in self._instances.all():
             if instance.task is None:
                 continue
-            waited = self._instances.age(instance.task)
+            # A task that was starting when a server went away may have run, and filled its volume, ever since.
+            waited = min(self._instances.age(instance.task), seconds_in_sight(instance))
             if instance.condition is Condition.PROVISIONED and waited > self._options.confirm_timeout:
                 # The accept may have been lost. If the task starts after all, it is unknown by then, and is killed.
                 self._ended(instance, Condition.DROPPED, lambda: None)
@@ -565,10 +570,16 @@ def _grace_seconds(policy: KillPolicy | None) -> float:
     return policy.grace_period.nanoseconds / 1e9 if policy and policy.grace_period else _EXECUTORS_GRACE_SECONDS
 
 
+RETURN_SECONDS = 90.0
+"""How long an agent may need to find a master again: it waits up to a minute between two attempts."""
+
+
 class UnreachableTimers:
     """An app's `unreachableStrategy`: when an unreachable instance is replaced, and when it is removed.
 
     `deactivate` and `expunge` get the instance's id at these times. After a timer, `reconcile_soon` follows.
+
+    No timer runs without a master: no replacement could start, and the agent's return would go unnoticed.
     """
 
     def __init__(
@@ -583,24 +594,40 @@ class UnreachableTimers:
         self._expunge = expunge
         self._reconcile_soon = reconcile_soon
         self._timers: dict[str, tuple[Timer, Timer]] = {}
+        self._connected_at: float | None = None
+
+    def connected(self, unreachable: Iterable[Instance]) -> None:
+        self.disconnected()
+        self._connected_at = self._clock.monotonic()
+        for instance in list(unreachable):
+            self.lost(instance)
+        self._reconcile_soon()
+
+    def disconnected(self) -> None:
+        self._connected_at = None
+        for instance_id in list(self._timers):
+            self.found(instance_id)
 
     def lost(self, instance: Instance) -> None:
         """The instance is unreachable. Times that have passed take effect at once."""
         strategy = instance.app.unreachableStrategy
-        if strategy == "disabled" or instance.id in self._timers:
+        if strategy == "disabled" or instance.id in self._timers or self._connected_at is None:
             return
+
         # The times count from the loss of the agent, so a change of leader does not start them again.
         gone = self._seconds_gone(instance)
-        for seconds, act in (
-            (strategy.inactiveAfterSeconds, self._deactivate),
-            (strategy.expungeAfterSeconds, self._expunge),
-        ):
-            if gone >= seconds:
-                act(instance.id)
-        if gone < strategy.expungeAfterSeconds:
+        connected = self._clock.monotonic() - self._connected_at
+        until_inactive = _time_left(strategy.inactiveAfterSeconds, gone, connected)
+        until_expunged = max(until_inactive, _time_left(strategy.expungeAfterSeconds, gone, connected))
+
+        if until_inactive <= 0:
+            self._deactivate(instance.id)
+        if until_expunged <= 0:
+            self._expunge(instance.id)
+        else:
             self._timers[instance.id] = (
-                self._later(strategy.inactiveAfterSeconds - gone, self._deactivate, instance.id),
-                self._later(strategy.expungeAfterSeconds - gone, self._expunge, instance.id),
+                self._later(until_inactive, self._deactivate, instance.id),
+                self._later(until_expunged, self._expunge, instance.id),
             )
 
     def found(self, instance_id: str) -> None:
@@ -619,6 +646,16 @@ class UnreachableTimers:
         status = instance.task.status if instance.task else None
         at = status.unreachable_time.nanoseconds / 1e9 if status and status.unreachable_time else instance.since
         return max(0.0, self._clock.now() - at)
+
+
+def _time_left(allowed: float, gone: float, connected: float) -> float:
+    """Of the seconds that are `allowed` to an agent. It has been `gone`, and Marathon `connected`, for so many."""
+    unnoticed = gone - connected
+    if unnoticed <= allowed:
+        return allowed - gone
+    # The time ran out before Marathon connected, so the master may have been cut off from both. The agent then returns
+    # within the pause between its attempts, which has grown with its absence.
+    return min(unnoticed, RETURN_SECONDS) - connected
 
 
 # Task statuses.

@@ -75,6 +75,8 @@ class _RunWatch:
     contacted: float
     """When the master was last asked to launch, report or kill its task."""
     awaits_exit_code: bool = False
+    in_sight_since: float | None = None
+    """Since when news of its task can arrive. None until the present master has told of it."""
 
 
 @dataclass
@@ -242,6 +244,8 @@ class JobRunner:
 
     def connected(self) -> None:
         self._connected = True
+        for entry, run in self._active():
+            entry.watches[run.id].in_sight_since = None
         self.reconcile(0.0)
         if self._waiting:
             self._want_offers()
@@ -312,6 +316,8 @@ class JobRunner:
             self._effects.persist((), acknowledge)  # it may repeat an update that is still being stored
             return True
         watch = entry.watches[run.id]
+        if watch.in_sight_since is None:
+            watch.in_sight_since = self._clock.monotonic()
         if status.state is TaskState.TASK_FAILED and status.uuid is None and not watch.awaits_exit_code:
             # The answer to a reconciliation lacks the exit code, which the agent is about to send again.
             watch.awaits_exit_code, watch.contacted = True, self._clock.monotonic()
@@ -395,7 +401,7 @@ class JobRunner:
         variables = {"METRONOME_JOB_ID": entry.job.id, "METRONOME_JOB_RUN_ID": run.id}
         info = task_info(replace(entry.app, env=variables | entry.app.env), task.id, match, self._options, secrets)
         watch, now = entry.watches[run.id], self._clock.monotonic()
-        entry.watches[run.id], entry.declined = _RunWatch(watch.created, now, now), {}
+        entry.watches[run.id], entry.declined = _RunWatch(watch.created, now, now, in_sight_since=now), {}
         self._save_run(entry, replace(run, attempts=run.attempts + 1, tasks=(*run.tasks, task)[-job_runs.KEPT_TASKS :]))
         return replace(info, name=f"{run.id}.{info.name}", discovery=None)  # not to be found under an app's name
 
@@ -414,11 +420,11 @@ class JobRunner:
             if now - watch.contacted >= _ASK_SECONDS:
                 watch.contacted = now
                 self._effects.reconcile([(task.id, task.agent_id)])
-        elif (
-            not (task.started_at or job_runs.is_unreachable(task))
-            and now - watch.launched > self._options.launch_timeout
-        ):
-            self.stop(entry.job.id, run, f"not running after {self._options.launch_timeout:g} s")
+        elif not (task.started_at or job_runs.is_unreachable(task)):
+            # A task that was starting when a server went away may have run ever since.
+            waited = 0.0 if watch.in_sight_since is None else now - watch.in_sight_since
+            if waited > self._options.launch_timeout:
+                self.stop(entry.job.id, run, f"not running after {self._options.launch_timeout:g} s")
 
     def _enqueue_if_ready(self, entry: _JobEntry, run: Run) -> None:
         key = _run_key(entry, run)

@@ -201,7 +201,7 @@ class Marathon:
             self._deployments.begin(deployment.id)
         self._queue_all()
         self._every(self._options.scale_first, self._options.scale_interval, self._queue_all)
-        self._every(_OVERDUE_SECONDS, _OVERDUE_SECONDS, self._lifecycle.check_overdue)
+        self._every(_OVERDUE_SECONDS, _OVERDUE_SECONDS, self._check_overdue)
         self._every(self._options.reconcile_first, self._options.reconcile_interval, self._reconcile_old_tasks)
         self._queue.run()
 
@@ -393,13 +393,14 @@ class Marathon:
         `region` is the master's; apps run there unless they ask for another one.
         """
         self._connected, self._connected_at = True, self._clock.monotonic()
-        self._lifecycle.resend_kills()
+        self._lifecycle.connected()
         self.agents.connected()
         self._reconcile_tasks()
         self._launcher.connected(framework_id, region)
 
     def disconnected(self) -> None:
         self._connected = False
+        self._lifecycle.disconnected()
         self._launcher.disconnected()
         self.agents.disconnected()
 
@@ -657,6 +658,9 @@ class Marathon:
         self._lifecycle.unhealthy(instance, reason)
 
     # Regular work.
+
+    def _check_overdue(self) -> None:
+        self._lifecycle.check_overdue(self.agents.seconds_in_sight)
 
     def _reconcile_tasks(self, least_age: float = 0.0) -> None:
         """Ask the master for the status of all tasks."""
