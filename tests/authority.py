@@ -11,25 +11,28 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
+DAYS = 365.0
+"""Long enough for no command to warn."""
+
 
 class Authority:
     """Certificates of an authority of the test's own, as PEM files in a folder."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, days: float = DAYS) -> None:
         self._folder = folder
         self._key = ec.generate_private_key(ec.SECP256R1())
         self._name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "test authority")])
         self.file = folder / "ca.pem"
         self._write(
-            self.file, self._certificate(self._name, self._key, x509.BasicConstraints(ca=True, path_length=None))
+            self.file, self._certificate(self._name, self._key, x509.BasicConstraints(ca=True, path_length=None), days)
         )
 
-    def certificate(self, name: str, *addresses: str) -> tuple[Path, Path]:
-        """The files of a certificate for these names and addresses, and of its key."""
+    def certificate(self, name: str, *addresses: str, days: float = DAYS) -> tuple[Path, Path]:
+        """The files of a certificate for these names and addresses, and of its key. It has that many days left."""
         key = ec.generate_private_key(ec.SECP256R1())
         subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
         names = [x509.DNSName(name), *(x509.IPAddress(ipaddress.ip_address(each)) for each in addresses)]
-        made = self._certificate(subject, key, x509.SubjectAlternativeName(names))
+        made = self._certificate(subject, key, x509.SubjectAlternativeName(names), days)
         files = self._folder / f"{name}.pem", self._folder / f"{name}.key"
         self._write(files[0], made)
         files[1].write_bytes(
@@ -40,7 +43,7 @@ class Authority:
         return files
 
     def _certificate(
-        self, subject: x509.Name, key: ec.EllipticCurvePrivateKey, extension: x509.ExtensionType
+        self, subject: x509.Name, key: ec.EllipticCurvePrivateKey, extension: x509.ExtensionType, days: float
     ) -> x509.Certificate:
         now = datetime.datetime.now(datetime.UTC)
         return (
@@ -50,7 +53,7 @@ class Authority:
             .public_key(key.public_key())
             .serial_number(x509.random_serial_number())
             .not_valid_before(now - datetime.timedelta(hours=1))
-            .not_valid_after(now + datetime.timedelta(days=1))
+            .not_valid_after(now + datetime.timedelta(days=days))
             .add_extension(extension, critical=False)
             .sign(self._key, hashes.SHA256())
         )
@@ -58,9 +61,9 @@ class Authority:
     def _write(self, path: Path, certificate: x509.Certificate) -> None:
         path.write_bytes(certificate.public_bytes(serialization.Encoding.PEM))
 
-    def variables(self, name: str = "localhost", *addresses: str) -> dict[str, str]:
+    def variables(self, name: str = "localhost", *addresses: str, days: float = DAYS) -> dict[str, str]:
         """The environment of a server with a certificate, which verifies others'."""
-        cert, key = self.certificate(name, *addresses or ("127.0.0.1",))
+        cert, key = self.certificate(name, *addresses or ("127.0.0.1",), days=days)
         return {
             "LIBPROCESS_SSL_ENABLED": "true",
             "LIBPROCESS_SSL_CERT_FILE": str(cert),

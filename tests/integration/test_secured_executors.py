@@ -1,11 +1,13 @@
-"""Executors that were started before their agent asked for tokens and TLS: their tasks go on."""
+"""Executors that were started before their agent asked for tokens and TLS, or that no longer trust it: tasks go on."""
 
 from __future__ import annotations
 
 import http.client
 import json
+import signal
 import ssl
 import sys
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -15,12 +17,14 @@ import pytest
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.protocol.basics import ExecutorID, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo
-from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo
+from mesosctl.runtime.protocol.tasks import ExecutorInfo, HealthCheck, TaskInfo
 from tests.authority import Authority
 from tests.integration.fake_master import AGENT_ID, FRAMEWORK_ID, FakeMaster
 from tests.integration.restarting_agent import CHECKPOINTED, SLEEP, Site
+from tests.processes import processes_of
 from tests.waiting import eventually
 
+CHECK_SECONDS = 2.0
 ASK = """
 import os, time, urllib.error, urllib.request
 while not os.path.exists("go"):
@@ -97,3 +101,76 @@ def test_tasks_go_on_when_tokens_and_tls_are_turned_on(site: Site, monkeypatch: 
     site.kill()
     register = site.start()
     assert {running.task.task_id.value for running in register.tasks} == {"a", "b"}
+
+
+def run_checked_pod(site: Site, name: str) -> Path:
+    """Two failed checks in a row would kill it. Returns a file that gains a line with each check."""
+    checks = site.folder / "checks"
+    checks.touch()
+    check = HealthCheck(
+        type=HealthCheck.Type.COMMAND,
+        command=CommandInfo(value=f"echo >>{checks}"),
+        delay_seconds=0,
+        interval_seconds=0.1,
+        timeout_seconds=CHECK_SECONDS,
+        consecutive_failures=2,
+    )
+    executor = ExecutorInfo(executor_id=ExecutorID("pod"), framework_id=FRAMEWORK_ID, type=ExecutorInfo.Type.DEFAULT)
+    command = CommandInfo(value=f"exec {SLEEP}72")
+    task = TaskInfo(name=name, task_id=TaskID(name), agent_id=AGENT_ID, command=command, health_check=check)
+    site.master.send(agent_protocol.RunTasks(CHECKPOINTED, (task,), executor, group=True))
+    site.master.statuses_until(lambda status: status.healthy is True)
+    return checks
+
+
+def assert_still_checked(checks: Path) -> None:
+    """A task that is being killed is no longer checked."""
+    before = checks.stat().st_size
+    eventually(lambda: checks.stat().st_size >= before + 3)
+    assert processes_of(f"{SLEEP}72")
+
+
+@pytest.mark.slow
+def test_a_frozen_agent_fails_no_check_of_a_pod(site: Site) -> None:
+    site.start()
+    checks = run_checked_pod(site, "b")
+
+    site.agent.process.send_signal(signal.SIGSTOP)
+    time.sleep(4 * CHECK_SECONDS)
+    site.agent.process.send_signal(signal.SIGCONT)
+
+    assert_still_checked(checks)
+
+
+@pytest.mark.slow
+def test_tasks_outlast_the_certificate_of_their_agent(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Also a restart of the agent, to which executors refuse to subscribe until its certificate is renewed."""
+    authority = Authority(site.folder)
+    variables = {**authority.variables(days=20 / 86400), "LIBPROCESS_SSL_SUPPORT_DOWNGRADE": "true"}  # for the master
+    for name, value in variables.items():
+        monkeypatch.setenv(name, value)
+    site.start()
+    site.running("a", f"exec {SLEEP}73")
+    checks = run_checked_pod(site, "b")
+
+    complaints = site.agent.sandbox("pod") / "stderr"
+    eventually(lambda: "certificate has expired" in complaints.read_text())
+    site.kill()
+    patient, site.flags[0] = site.flags[0], "--executor_reregistration_timeout=1secs"
+    register = site.start()
+    assert {(task.task.task_id.value, task.status.state) for task in register.tasks} == {
+        ("a", "TASK_RUNNING"),
+        ("b", "TASK_RUNNING"),
+    }
+    assert site.agent.get("/metrics/snapshot")["slave/executors_running"] == 0, "nobody has accepted the certificate"
+
+    site.kill()
+    authority.variables()  # writes a new certificate
+    site.flags[0] = patient
+    site.start()
+    assert site.agent.get("/metrics/snapshot")["slave/executors_running"] == 2
+    assert processes_of(f"{SLEEP}73")
+    assert_still_checked(checks)
+    lines = complaints.read_text().splitlines()
+    assert len(lines) == len(set(lines)), "an absence of months must not fill the disk"
+    assert '"result": "failed"' not in site.agent.log.read_text()

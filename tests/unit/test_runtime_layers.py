@@ -39,7 +39,7 @@ LAYERS = (
         "secret_values",
         "tls",
     },
-    {"balancing", "flags", "libprocess", "process", "resources", "task_fields", "tls_choice"},
+    {"balancing", "flags", "libprocess", "process", "resources", "task_fields", "tls_choice", "tls_validity"},
     {"daemon", "fetcher", "http", "ingress", "names", "views"},
     {"coordination", "docker", "launch", "precompile"},
     {"executor"},

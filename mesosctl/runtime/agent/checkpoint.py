@@ -59,6 +59,8 @@ class RunInfo(msgspec.Struct, frozen=True, omit_defaults=True):
     user: str | None = field(name="user")
     is_command: bool = field(name="is_command")
     launched_at: float = field(name="launched_at")
+    recovery_timeout: float | None = field(name="recovery_timeout", default=None)
+    """For `stop-cluster`, which names the deadline. Releases before 0.6 did not write it."""
 
 
 class Forked(msgspec.Struct, frozen=True):
@@ -171,7 +173,9 @@ class CheckpointWriter:
         if framework.info.checkpoint:
             folder = executor_folder(framework.id, executor.id)
             self._store.put(f"{folder}/{EXECUTOR_INFO}", self._encode(executor.info))
-            run = RunInfo(executor.directory, executor.user, executor.is_command, executor.launched_at)
+            run = RunInfo(
+                executor.directory, executor.user, executor.is_command, executor.launched_at, executor.recovery_timeout
+            )
             self._store.put(f"{self._run(framework, executor)}/{RUN_INFO}", self._encode(run))
 
     def forked(self, framework: FrameworkRecord, executor: ExecutorRecord, pid: int) -> None:

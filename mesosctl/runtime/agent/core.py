@@ -50,6 +50,8 @@ from mesosctl.runtime.version import VERSION
 log = logging.getLogger(__name__)
 
 Reason = TaskStatus.Reason
+_CERTIFICATE_SECONDS = 600.0
+"""Between two looks at a certificate that is out of date."""
 _Capability = AgentInfo.Capability
 CAPABILITIES = (
     _Capability(_Capability.Type.MULTI_ROLE),
@@ -71,6 +73,10 @@ class Settings(msgspec.Struct, frozen=True):
     registration_timeout: float = 60.0
     reregistration_timeout: float = 2.0
     """How long recovered executors may take to subscribe again."""
+    is_certificate_out_of_date: Callable[[], bool] = lambda: False
+    """Whether executors refuse this agent's certificate, so that they cannot subscribe."""
+    recovery_timeout: float | None = None
+    """How long new executors are told to wait for an agent that is away."""
     shutdown_grace_period: float = 5.0
     max_completed_executors: int = 150
     switch_user: bool = True
@@ -288,6 +294,7 @@ class Agent:
             user=user if self._settings.switch_user else None,
             is_command=is_command,
             launched_at=self._clock.now(),
+            recovery_timeout=self._settings.recovery_timeout,
         )
 
     def _launch(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
@@ -428,8 +435,7 @@ class Agent:
         log.info("Recovering as agent %s, with %d executors", found.info.id.value, len(executors))
         for framework, executor in executors:
             self.missing.add(executor.container_id)
-            seconds = self._settings.reregistration_timeout
-            executor.timer = self._clock.after(seconds, partial(self._reregistration_timed_out, executor))
+            self._await_subscription(executor)
             if found.rebooted:
                 for task in list(executor.tasks()):
                     self.registry.end_task(framework, executor, task, framework.gone_state, _REBOOTED)
@@ -479,8 +485,30 @@ class Agent:
         self._destroy(executor, Ending(Reason.REASON_EXECUTOR_REGISTRATION_TIMEOUT, text))
 
     def _reregistration_timed_out(self, executor: ExecutorRecord) -> None:
+        if self._settings.is_certificate_out_of_date():
+            self._wait_for_certificate(executor)
+            return
+
         text = f"Executor did not reregister within {format_duration(self._settings.reregistration_timeout)}"
         self._destroy(executor, Ending(Reason.REASON_EXECUTOR_REREGISTRATION_TIMEOUT, text))
+
+    def _wait_for_certificate(self, executor: ExecutorRecord) -> None:
+        """Keep an executor that is right not to trust this agent. It returns to an agent with a valid certificate."""
+        if executor.container_id in self.missing:
+            log.warning("Executor %s keeps running without this agent, whose certificate is out of date", executor.id)
+            self.missing.remove(executor.container_id)  # or the master would take its tasks for unreachable
+        executor.timer = self._clock.after(_CERTIFICATE_SECONDS, partial(self._look_at_certificate, executor))
+
+    def _look_at_certificate(self, executor: ExecutorRecord) -> None:
+        """A corrected clock can make the certificate valid. The executor then has its full time to subscribe."""
+        if self._settings.is_certificate_out_of_date():
+            self._wait_for_certificate(executor)
+        else:
+            self._await_subscription(executor)
+
+    def _await_subscription(self, executor: ExecutorRecord) -> None:
+        seconds = self._settings.reregistration_timeout
+        executor.timer = self._clock.after(seconds, partial(self._reregistration_timed_out, executor))
 
     def _destroy(self, executor: ExecutorRecord, ending: Ending) -> None:
         executor.ending = ending

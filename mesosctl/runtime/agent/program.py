@@ -53,8 +53,10 @@ from mesosctl.runtime.http.connections import ConnectionLimits, Connections
 from mesosctl.runtime.http.server import application, serve, without_jsonp
 from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.resources import ResourcesError
+from mesosctl.runtime.server_address import ServerAddress
 from mesosctl.runtime.stored_data import UNKNOWN_FORMAT_STATUS, UnknownFormatError
-from mesosctl.runtime.tls import tls
+from mesosctl.runtime.tls import Tls, tls
+from mesosctl.runtime.tls_validity import is_out_of_date
 
 PROGRAM = "mesos-agent"
 PREFIX = "/slave(1)"
@@ -89,6 +91,8 @@ async def run(flags: AgentFlags) -> None:
         ip=address.ip,
         registration_timeout=flags.executor_registration_timeout,
         reregistration_timeout=flags.executor_reregistration_timeout,
+        is_certificate_out_of_date=partial(_is_certificate_out_of_date, secure, address),
+        recovery_timeout=flags.recovery_timeout,
         shutdown_grace_period=flags.executor_shutdown_grace_period,
         max_completed_executors=flags.max_completed_executors_per_framework,
         switch_user=flags.switch_user,
@@ -187,6 +191,10 @@ async def run(flags: AgentFlags) -> None:
         await runner.cleanup()
         await containers.close()
         journal.close()
+
+
+def _is_certificate_out_of_date(secure: Tls | None, address: ServerAddress) -> bool:
+    return secure is not None and is_out_of_date(secure, secure.client.name(address.hostname) or address.ip)
 
 
 async def _take_over(flags: AgentFlags, info: AgentInfo, reserve: Reserve, collector: Collector) -> RecoveredState:

@@ -107,6 +107,8 @@ class ExecutorRecord:
     is_command: bool
     """Whether it is the command executor, made for one task. Clients see no `executor_id` of such a task."""
     launched_at: float
+    recovery_timeout: float | None = None
+    """How many seconds it waits for an agent that is away. Set only if this agent launched it."""
     state: ExecutorState = ExecutorState.REGISTERING
     pid: int | None = None
     started: int | None = None

@@ -65,12 +65,19 @@ class AgentLink:
         self._calls: asyncio.Queue[Call] = asyncio.Queue()
         self._done = asyncio.Event()
         self._running: set[asyncio.Task[None]] = set()
+        self._complaints: set[str] = set()
 
     def send(self, call: Call) -> None:
         self._calls.put_nowait(call)
 
     def stop(self) -> None:
         self._done.set()
+
+    def complain(self, text: str) -> None:
+        """Log a failure once for each absence of the agent, which may last for months and rotates no log meanwhile."""
+        if text not in self._complaints:
+            self._complaints.add(text)
+            log(text)
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         """Run `work` in the background. Its exception goes to the loop's exception handler, like a callback's."""
@@ -126,13 +133,15 @@ class AgentLink:
             was_subscribed = False
             try:
                 async for record in self._connection.subscribe(encode(executor.subscription())):
+                    if not was_subscribed:
+                        self._complaints.clear()
                     was_subscribed = True
                     executor.event(decode(Event, record))
             except CallRefusedError as error:
                 log(f"The agent rejected this executor: {error}")
                 break
             except (OSError, EOFError, RecordError, ValueError) as error:
-                log(f"Lost the agent: {error}")
+                self.complain(f"Lost the agent: {error}")
             executor.disconnected()
             if was_subscribed:
                 deadline = loop.time() + self._recovery_seconds
@@ -263,6 +272,14 @@ class AgentEndpoint(msgspec.Struct, frozen=True):
 
     async def open(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         """Open a new connection. Raises OSError."""
+        try:
+            return await self._open()
+        except OSError as error:
+            # asyncio's frames refer to the error. That cycle would keep 256 kB for each refused handshake until a
+            # garbage collection, and executors count against their task's memory limit.
+            raise error.with_traceback(None) from None
+
+    async def _open(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         tls = await self.tls.settings(self.host, self.port)
         if tls is None:
             return await asyncio.open_connection(self.host, self.port)

@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 import os
 import uuid
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import aclosing, asynccontextmanager, suppress
+from functools import partial
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -14,6 +15,7 @@ from msgspec.structs import replace
 from mesosctl.runtime.clock import LoopClock
 from mesosctl.runtime.executor.agent_link import AgentEndpoint, AgentLink, chunks, log, read_head
 from mesosctl.runtime.executor.checks.probes import LoopProber
+from mesosctl.runtime.executor.checks.targets import CommandTarget, GiveUp, NotTried, ResultHandler, Target
 from mesosctl.runtime.executor.default_core import DefaultExecutor
 from mesosctl.runtime.process.task_process import role_environment
 from mesosctl.runtime.protocol.agent import Call, Response
@@ -41,13 +43,17 @@ class AgentApi:
             body = await reader.readexactly(int(headers.get("content-length", "0")))
             return decode(Response, body) if body else None
 
-    async def session(self, call: Call) -> None:
-        """Read the streamed answer of a call to its end. Closing it early ends the session in the container. Raises
-        as `call`."""
+    async def session(self, call: Call, running: asyncio.Event) -> None:
+        """Read the streamed answer of a call to its end. Closing it early ends the session in the container.
+
+        `running` is set from the start of the command to its end. Raises as `call`.
+        """
         accept = "Accept: application/recordio\r\nMessage-Accept: application/json\r\n"
         async with self._asked(call, accept) as (reader, _), aclosing(chunks(reader)) as records:
+            running.set()
             async for _ in records:
                 pass
+        running.clear()
 
     @asynccontextmanager
     async def _asked(self, call: Call, accept: str) -> AsyncIterator[tuple[asyncio.StreamReader, dict[str, str]]]:
@@ -64,6 +70,28 @@ class AgentApi:
             yield reader, headers
         finally:
             writer.close()
+
+
+class ProberThroughAgent:
+    """Checks a container whose commands the agent starts. The time that it takes for that is not the task's fault."""
+
+    def __init__(self, run: Callable[[CommandInfo, asyncio.Event], Awaitable[int | NotTried]]) -> None:
+        """`run` gets a command, and an event that it sets while the command is running."""
+        self._run = run
+
+    def probe(self, target: Target, done: ResultHandler) -> GiveUp:
+        running = asyncio.Event()
+        prober = LoopProber(
+            lambda command: self._run(command, running), lambda problem: log(f"A check had no result: {problem}")
+        )
+        cancel = prober.probe(target, done)
+
+        def give_up() -> NotTried | None:
+            cancel()
+            awaits_agent = isinstance(target, CommandTarget) and not running.is_set()
+            return NotTried.NO_AGENT if awaits_agent else None
+
+        return give_up
 
 
 CONTAINERS = "containers"
@@ -91,11 +119,8 @@ class DefaultProgram(AgentLink):
     def signal(self, container_id: ContainerID, number: int) -> None:
         self.spawn(self._signal(container_id, number))
 
-    def prober(self, container_id: ContainerID) -> LoopProber:
-        async def run(command: CommandInfo) -> int:
-            return await self._run_within(container_id, command)
-
-        return LoopProber(run, lambda problem: log(f"A check had no result: {problem}"))
+    def prober(self, container_id: ContainerID) -> ProberThroughAgent:
+        return ProberThroughAgent(partial(self._run_within, container_id))
 
     async def run(self) -> None:
         await self.serve_or_fail(self._executor, self._executor.crashed)
@@ -134,16 +159,19 @@ class DefaultProgram(AgentLink):
             ended = answer.wait_nested_container if answer else None
             return (ended or Response.WaitNestedContainer()).exit_status
 
-    async def _run_within(self, parent: ContainerID, command: CommandInfo) -> int:
-        """Run a command in a container, and return its exit code. Raises OSError, EOFError and ValueError."""
+    async def _run_within(self, parent: ContainerID, command: CommandInfo, running: asyncio.Event) -> int | NotTried:
+        """Run a command in a container, and return its exit code. Raises ValueError."""
         container_id = ContainerID(str(uuid.uuid4()), parent)
         launch = Call.LaunchNestedContainerSession(container_id, command)
         remove = Call.RemoveNestedContainer(container_id)
         try:
             await self._api.session(
-                Call(type=Call.Type.LAUNCH_NESTED_CONTAINER_SESSION, launch_nested_container_session=launch)
+                Call(type=Call.Type.LAUNCH_NESTED_CONTAINER_SESSION, launch_nested_container_session=launch), running
             )
             status = await self._end_of(container_id)
+        except (OSError, EOFError) as error:
+            self.complain(f"Cannot run a check without the agent: {error}")
+            return NotTried.NO_AGENT
         except AgentCallError as error:
             raise ValueError(str(error)) from None
         await self._try(Call(type=Call.Type.REMOVE_NESTED_CONTAINER, remove_nested_container=remove))
@@ -164,7 +192,7 @@ class DefaultProgram(AgentLink):
         try:
             await self._api.call(call)
         except (OSError, EOFError) as error:
-            log(f"{call.type} failed: {error}")
+            self.complain(f"{call.type} failed: {error}")
             return False
         except (ValueError, AgentCallError) as error:
             log(f"{call.type} failed: {error}")

@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 import asyncio
+import gc
+import ssl
+from asyncio.sslproto import SSLProtocol
 from pathlib import Path
 
 import pytest
 
 from mesosctl.runtime.agent.environment import AgentAddress, executor_environment, share_authorities, write_tls
 from mesosctl.runtime.agent.records import ExecutorRecord
-from mesosctl.runtime.executor.agent_link import TLS_NOW, agent_endpoint
+from mesosctl.runtime.executor.agent_link import TLS_NOW, AgentEndpoint, agent_endpoint
 from mesosctl.runtime.protocol.basics import ExecutorID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.containers import ContainerInfo
 from mesosctl.runtime.protocol.tasks import ExecutorInfo
-from mesosctl.runtime.tls import CA_FILE, PREFIX
+from mesosctl.runtime.tls import CA_FILE, PREFIX, tls
+from mesosctl.runtime.tls_choice import TlsChoice
 from tests.authority import Authority
 
 DOCKER = ContainerInfo(type=ContainerInfo.Type.DOCKER)
@@ -80,3 +84,30 @@ def test_an_executor_follows_its_agent(tmp_path: Path, is_off: bool) -> None:
             assert await connects_by(port) == ("http" if is_off else "2")
 
     asyncio.run(scenario())
+
+
+def test_refusing_an_expired_agent_again_and_again_takes_no_memory(tmp_path: Path) -> None:
+    """Executors collect garbage rarely, and count against their task's memory limit."""
+    secure = tls(Authority(tmp_path).variables(days=-0.01))
+
+    def clients() -> int:
+        return sum(isinstance(item, SSLProtocol) and not item._server_side for item in gc.get_objects())
+
+    async def knock() -> int:
+        async with await asyncio.start_server(lambda *_: None, "127.0.0.1", 0, ssl=secure.server) as server:
+            agent = AgentEndpoint("127.0.0.1", server.sockets[0].getsockname()[1], TlsChoice(secure.client))
+            before = clients()
+            for _ in range(10):
+                try:
+                    await agent.open()
+                except ssl.SSLCertVerificationError:
+                    continue
+                pytest.fail("an expired certificate was accepted")
+            await asyncio.sleep(0)
+            return clients() - before
+
+    gc.disable()
+    try:
+        assert asyncio.run(knock()) <= 1
+    finally:
+        gc.enable()

@@ -3,7 +3,7 @@ clock.
 
 As in Apache Mesos (src/checks/), the next attempt begins an interval after the end of the last one. A check reports
 every change of its result. A health check reports the first success, every failure and every recovery. Failures before
-the first success do not count during the grace period.
+the first success do not count during the grace period. An attempt that never reached the task does not count at all.
 """
 
 from __future__ import annotations
@@ -14,6 +14,8 @@ from typing import Protocol
 
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.executor.checks.targets import (
+    GiveUp,
+    NotTried,
     Result,
     ResultHandler,
     Target,
@@ -28,7 +30,7 @@ from mesosctl.runtime.task_labels import CHECK_HOST, CHECK_REPORTS_EARLY, label_
 
 
 class CheckProber(Protocol):
-    def probe(self, target: Target, done: ResultHandler) -> Callable[[], None]:
+    def probe(self, target: Target, done: ResultHandler) -> GiveUp:
         """Try a target. `done` is called once, later. Returns a function that cancels the attempt; `done` is not
         called then."""
 
@@ -143,13 +145,15 @@ def _pace(check: CheckInfo | HealthCheck) -> _Pace:
 class _Rhythm:
     """Tries a target repeatedly, one attempt at a time."""
 
-    def __init__(self, pace: _Pace, clock: Clock, prober: CheckProber, target: Target, heard: ResultHandler) -> None:
+    def __init__(
+        self, pace: _Pace, clock: Clock, prober: CheckProber, target: Target, heard: Callable[[Result, str], None]
+    ) -> None:
         self._pace = pace
         self._clock = clock
         self._prober = prober
         self._target = target
         self._heard = heard
-        self._give_up: Callable[[], None] | None = None
+        self._give_up: GiveUp | None = None
         self._paused = False
         self._timer: Timer = clock.after(pace.delay, self._try)
         """For the next attempt, or for the timeout of this one."""
@@ -170,16 +174,15 @@ class _Rhythm:
         self._give_up = self._prober.probe(self._target, self._done)
 
     def _too_late(self) -> None:
-        self._stop_trying()
-        self._done(None, f"No answer within {self._pace.timeout:g} s")
+        self._done(self._stop_trying(), f"No answer within {self._pace.timeout:g} s")
 
-    def _done(self, result: Result, problem: str = "") -> None:
+    def _done(self, result: Result | NotTried, problem: str = "") -> None:
         self._give_up = None
         self._timer.cancel()
         self._timer = self._clock.after(self._pace.interval, self._try)
-        self._heard(result, problem)
+        if not isinstance(result, NotTried):
+            self._heard(result, problem)
 
-    def _stop_trying(self) -> None:
-        if self._give_up:
-            give_up, self._give_up = self._give_up, None
-            give_up()
+    def _stop_trying(self) -> NotTried | None:
+        give_up, self._give_up = self._give_up, None
+        return give_up() if give_up else None

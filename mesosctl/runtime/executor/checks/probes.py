@@ -8,14 +8,23 @@ from collections.abc import Awaitable, Callable
 from urllib.parse import urljoin, urlsplit
 
 from mesosctl.runtime.addresses import address_text
-from mesosctl.runtime.executor.checks.targets import CommandTarget, HttpTarget, Result, ResultHandler, Target, TcpTarget
+from mesosctl.runtime.executor.checks.targets import (
+    CommandTarget,
+    GiveUp,
+    HttpTarget,
+    NotTried,
+    Result,
+    ResultHandler,
+    Target,
+    TcpTarget,
+)
 from mesosctl.runtime.protocol.containers import CommandInfo
 
 MAX_REDIRECTIONS = 50
 _REDIRECTS = (301, 302, 303, 307, 308)
 _MAX_HEAD_BYTES = 64 * 1024
 
-RunCommand = Callable[[CommandInfo], Awaitable[int]]
+RunCommand = Callable[[CommandInfo], Awaitable[int | NotTried]]
 """Runs a command inside the task and returns its exit code. Kills it when cancelled. Raises OSError, ValueError or
 LookupError if the command cannot run."""
 
@@ -30,7 +39,7 @@ class LoopProber:
         self._host = host
         self._tries: set[asyncio.Task[None]] = set()
 
-    def probe(self, target: Target, done: ResultHandler) -> Callable[[], None]:
+    def probe(self, target: Target, done: ResultHandler) -> GiveUp:
         task = asyncio.get_running_loop().create_task(self._probe(target, done))
         self._tries.add(task)
         task.add_done_callback(self._tries.discard)
@@ -49,7 +58,7 @@ class LoopProber:
         else:
             done(result)
 
-    async def _result(self, target: Target) -> Result:
+    async def _result(self, target: Target) -> Result | NotTried:
         match target:
             case CommandTarget():
                 return await self._run_command(target.command)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from enum import Enum, auto
 from http import HTTPStatus
 from typing import Protocol
 
@@ -40,9 +42,20 @@ Result = int | bool | None
 """None: no result, because it took too long or could not be tried."""
 
 
+class NotTried(Enum):
+    """An attempt that says nothing about the task."""
+
+    NO_AGENT = auto()
+    """The agent runs the commands of a pod's checks. It was away or frozen, or its certificate had expired."""
+
+
 class ResultHandler(Protocol):
-    def __call__(self, result: Result, problem: str = "", /) -> None:
+    def __call__(self, result: Result | NotTried, problem: str = "", /) -> None:
         """`problem` says why there was no answer."""
+
+
+GiveUp = Callable[[], NotTried | None]
+"""Cancels an attempt, and says whether it had yet to reach the task."""
 
 
 def check_target(check: CheckInfo) -> Target:

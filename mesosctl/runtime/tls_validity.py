@@ -1,0 +1,29 @@
+"""Tells a server whether its clients refuse it because of the date, by making their handshake in memory."""
+
+from __future__ import annotations
+
+import ssl
+from contextlib import suppress
+
+from mesosctl.runtime.tls import Tls
+
+_OUT_OF_DATE = (9, 10)
+"""OpenSSL's X509_V_ERR_CERT_NOT_YET_VALID and X509_V_ERR_CERT_HAS_EXPIRED."""
+
+
+def is_out_of_date(tls: Tls, name: str) -> bool:
+    """Whether the server's certificate or its authority has expired, or is not valid yet.
+
+    `name` is the one that clients expect in the certificate. Clients that verify nothing refuse nothing.
+    """
+    to_server, to_client = ssl.MemoryBIO(), ssl.MemoryBIO()
+    client = tls.client.context.wrap_bio(to_client, to_server, server_hostname=name)
+    server = tls.server.wrap_bio(to_server, to_client, server_side=True)
+    try:
+        # The certificate is in the server's first answer, or in its second if it asks for another key exchange.
+        for side in (client, server, client, server, client):
+            with suppress(ssl.SSLWantReadError):
+                side.do_handshake()
+    except ssl.SSLError as error:
+        return getattr(error, "verify_code", None) in _OUT_OF_DATE
+    return False
