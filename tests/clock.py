@@ -36,11 +36,16 @@ class SimulatedClock:
     def next_turn(self, callback: Callable[[], None]) -> None:
         self.after(0, callback)
 
+    def leap(self, seconds: float) -> None:
+        """Let a long time pass at once. What has fallen due runs with the next `advance`, late and only once."""
+        self._now += seconds
+
     def advance(self, seconds: float) -> None:
         """Let time pass; timers that fall due on the way run at their own time, those they set included."""
         end = self._now + seconds
         while self._timers and self._timers[0][0] <= end:
-            self._now, _, timer = heapq.heappop(self._timers)
+            due, _, timer = heapq.heappop(self._timers)
+            self._now = max(self._now, due)
             if timer.callback:
                 timer.callback()
         self._now = end

@@ -174,6 +174,8 @@ class Capability(Enum):
     """An agent keeps its id through any change of its resources and attributes."""
     DOMAINS_OF_AGENTS_ALONE = auto()
     """Masters without a fault domain accept agents that have one."""
+    ENDLESS_ABSENCE = auto()
+    """Tasks outlast any absence of their agent's process."""
     SET_ASIDE = auto()
     """Masters and agents list the records that they cannot read."""
     TLS_WITHOUT_SETUP = auto()

@@ -14,19 +14,24 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 import msgspec
 import pytest
 
+from mesosctl.facts import assumed
+from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent.log_rotation import LOGGER
+from mesosctl.runtime.agent.recovery import sandboxed
 from mesosctl.runtime.process.processes import kill_all
 from mesosctl.runtime.protocol.basics import ExecutorID, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.resources import Resource, Volume
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskStatus
 from mesosctl.runtime.resources import Resources
+from mesosctl.tasks.mesos.service import task_functions
 from tests import processes
 from tests.integration.agent import TERMINAL
 from tests.integration.fake_master import AGENT_ID, FRAMEWORK, FRAMEWORK_ID, FakeMaster
@@ -177,6 +182,27 @@ def test_executors_end_by_themselves(site: Site) -> None:
     site.start()
     (status,) = site.master.statuses_until(lambda status: status.state in TERMINAL)
     assert (status.state, status.reason) == ("TASK_FAILED", Reason.REASON_EXECUTOR_TERMINATED)
+
+
+def test_reset_ends_executors_that_wait_for_a_stopped_agent(site: Site) -> None:
+    """And a task without an environment, which only its executor knows, and the container of a pod."""
+    site.start("--recovery_timeout=5200weeks")
+    site.running("a", f"exec env -i {SLEEP}91")
+    pod = ExecutorInfo(executor_id=ExecutorID("pod"), framework_id=FRAMEWORK_ID, type=ExecutorInfo.Type.DEFAULT)
+    task = TaskInfo(name="b", task_id=TaskID("b"), agent_id=AGENT_ID, command=CommandInfo(value=f"exec {SLEEP}91"))
+    site.master.send(agent_protocol.RunTasks(CHECKPOINTED, (task,), pod, group=True))
+    site.master.states_until("RUNNING", "b")
+    site.kill()
+    work_dir = str(site.folder / "work")
+    assert '"recovery_timeout":3144960000.0' in next(site.meta.rglob("run.info")).read_text()
+
+    stopped = Configured(flags={"work_dir": work_dir})
+    functions = task_functions(replace(assumed("debian"), init="script", mesos=MesosFacts(agent=stopped)))
+    without_services = "unit() { :; }; task_containers() { :; }"
+    subprocess.run(["sh", "-c", f"{functions}\n{without_services}\nend_agent"], check=True)
+
+    assert processes_of(f"{SLEEP}91") == []
+    assert [process for process, folder in sandboxed() if folder.startswith(work_dir) and not process.is_zombie] == []
 
 
 def test_changed_flags(site: Site) -> None:

@@ -120,7 +120,7 @@ class Overview:
                 disk=_node_resource(agent, "disk", usage.get(id)),
             )
             for id, (agent, state) in self._agents.items()
-            # The master remembers the earlier ids of a host for weeks.
+            # The master remembers the earlier ids of a host.
             if state != "unreachable" or counts[id] or self._host(id) not in registered
         ]
         known = set(self._names.values())

@@ -7,7 +7,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import MesosKind
 from mesosctl.tasks.common import configuration_directory, zookeeper_url
 from mesosctl.tasks.marathon import secret_keys
-from mesosctl.tasks.mesos import logins, task_user
+from mesosctl.tasks.mesos import logins, patience, task_user
 from mesosctl.tasks.mesos.configuration import marathon_logins
 from mesosctl.tasks.mesos.flags import browser_flags, first_master, limit_flags, login_flags
 from mesosctl.tasks.mesos.python import has_own_marathon, runs_bundled
@@ -17,6 +17,7 @@ def start_flags(cluster: Cluster, host: Host, facts: Facts) -> dict[str, str]:
     """All flags, for the kind of Marathon that the host runs."""
     is_bundled = runs_bundled(cluster, host, facts)
     flags = task_user.marathon_flags(cluster, bundled=is_bundled)
+    flags |= patience.marathon_flags(bundled=is_bundled)
     flags |= limit_flags(cluster.marathon.limits)
     flags |= marathon_flags(cluster, host)
 

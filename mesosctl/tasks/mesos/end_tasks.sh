@@ -5,9 +5,23 @@
 # task_processes: the processes in the agent's sandboxes. An agent in a container may have the same paths.
 task_processes() {
 	[ -n "$work_dir" ] || return 0
-	for _pid in $(grep -lszF -e "MESOS_DIRECTORY=$work_dir/slaves/" /proc/[0-9]*/environ | tr -dc '0-9\n'); do
+	# The containers of a pod have only the second variable.
+	for _pid in $(grep -lszF -e "MESOS_DIRECTORY=$work_dir/slaves/" -e "MESOS_SANDBOX=$work_dir/slaves/" /proc/[0-9]*/environ | tr -dc '0-9\n'); do
 		[ ! "/proc/$_pid/root" -ef / ] || echo "$_pid"
 	done
+	# The bundled executors show the environment of the server that forked them. They would wait for an agent for ever.
+	for _pid in $(grep -lszx -E 'mesosctl[.]runtime[.]executor[.](fork_server|nursery)' /proc/[0-9]*/cmdline | tr -dc '0-9\n'); do
+		case $(readlink "/proc/$_pid/cwd") in
+		"$(readlink -f "$work_dir")"/slaves/*) [ ! "/proc/$_pid/root" -ef / ] || with_descendants "$_pid" ;;
+		esac
+	done
+}
+
+# with_descendants PID: a task may have cleared its environment.
+with_descendants() {
+	echo "$1"
+	# shellcheck disable=SC2013 # the file has words
+	for _child in $(cat /proc/"$1"/task/*/children 2>/dev/null); do with_descendants "$_child"; done
 }
 
 # task_containers: the running Docker containers of the bundled agent.

@@ -23,6 +23,7 @@ from mesosctl.tasks.mesos import (
     executor_tls,
     fault_domain,
     offered,
+    patience,
     registry_logins,
     security,
     task_user,
@@ -39,6 +40,7 @@ def master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
         "port": str(mesos.master.port),
         "hostname": host.address,
         **fault_domain.master_flags(cluster, host),
+        **patience.master_flags(cluster),
         **limit_flags(mesos.master.limits),
         **browser_flags(cluster),
     }
@@ -77,6 +79,7 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
         # The longest time allowed. On a busy host executors need more than the 2 seconds of the default, and the agent
         # would end their tasks.
         "executor_reregistration_timeout": "15secs",
+        **patience.agent_flags(cluster),
         "hostname": agent_hostname(cluster, host),
         "attributes": _pairs(agent.attributes),
         "resources": offered.flag(agent, facts),

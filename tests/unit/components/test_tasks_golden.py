@@ -197,6 +197,8 @@ def test_marathon_gets_its_flags_and_shows_no_password(tmp_path: Path) -> None:
         "/opt/mesos/lib/libmesos.so",
         "unset",
         *[
+            "--failover_timeout",
+            "3144960000",
             "--hostname",
             "10.1.0.2",
             "--http_port",

@@ -58,6 +58,11 @@ class MarathonProcess(Scheduler):
         self.core = Marathon(framework.options, self, _Effects(self, framework.store), Random(name))
         self.core.start(self.archive.snapshot())
 
+    def disconnect(self) -> None:
+        if self.subscribed:
+            self.core.disconnected()
+        super().disconnect()
+
     def event(self, event: Event) -> None:
         self._heard = self.now()
         match event.type:

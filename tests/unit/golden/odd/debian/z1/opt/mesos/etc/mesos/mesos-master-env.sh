@@ -5,6 +5,7 @@ export MESOS_work_dir=/var/lib/mesos
 export MESOS_cluster='an odd '"'"'name'"'"''
 export MESOS_port=5050
 export MESOS_hostname=mesos.example
+export MESOS_registry_max_agent_age=5200weeks
 export MESOS_browser_hosts=/opt/mesos/etc/mesos/browser-hosts
 export MESOS_ip=10.1.0.1
 export MESOS_zk=file:///opt/mesos/etc/mesos/zk

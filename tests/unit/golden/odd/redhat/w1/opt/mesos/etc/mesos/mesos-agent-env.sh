@@ -6,6 +6,7 @@ export MESOS_work_dir=/var/lib/mesos/agent
 export MESOS_containerizers=mesos
 export MESOS_port=5051
 export MESOS_executor_reregistration_timeout=15secs
+export MESOS_recovery_timeout=5200weeks
 export MESOS_hostname=w1
 export MESOS_attributes='rack:r1;zone:a'
 export MESOS_resources='cpus:4;ports:[31000-32000]'

@@ -5,5 +5,6 @@ export MESOS_work_dir=/var/lib/mesos
 export MESOS_cluster=single
 export MESOS_port=5050
 export MESOS_hostname=192.0.2.7
+export MESOS_registry_max_agent_age=5200weeks
 export MESOS_browser_hosts=/usr/local/etc/mesos/browser-hosts
 export MESOS_ip=192.0.2.7
