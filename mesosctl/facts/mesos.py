@@ -23,11 +23,12 @@ MESOS_FLAGS = (
     *("containerizers", "launcher", "runtime_dir", "cgroups_root", "cgroups_hierarchy", "recover"),
     *("authenticate_frameworks", "authenticate_http_frameworks", "authenticate_agents"),
     *("authenticate_http_executors", "authenticate_http_readwrite", "jwt_secret_key", "volume_retention"),
-    "logins",
+    *("logins", "recovery_timeout"),
 )
 """The flags of masters and agents that the safety checks compare. None holds a secret."""
 MARATHON_FLAGS = (
     "mesos_authentication_principal",
+    "failover_timeout",
     "internal_store_backend",
     "mesos_role",
     "logins",
@@ -99,6 +100,8 @@ class MesosFacts:
     """Those of them that share an executor: tasks of pods, and of frameworks with their own executors."""
     owners: Mapping[str, str] = field(default_factory=dict)
     """The id of each task's framework."""
+    recovery_timeouts: Mapping[str, float] = field(default_factory=dict)
+    """How many seconds each task outlasts its agent. Apache Mesos and releases before 0.6 do not record that."""
     frameworks: Mapping[str, str] = field(default_factory=dict)
     """The names of the bundled agent's frameworks, by id."""
     volume_paths: tuple[str, ...] = ()
@@ -167,6 +170,7 @@ def read(answer: PrintedValues) -> MesosFacts:
         tasks=tuple(answer.all("mesos_task")),
         grouped=tuple(answer.all("mesos_grouped")),
         owners={task: framework for framework, task in answer.pairs("mesos_owner")},
+        recovery_timeouts={task: float(seconds) for seconds, task in answer.pairs("mesos_waits")},
         frameworks=dict(answer.pairs("mesos_framework")),
         volume_paths=tuple(answer.all("mesos_volume")),
         volume_roles=frozenset(path.split("/")[-2].replace(" ", "/") for path in answer.all("mesos_volume")),

@@ -178,10 +178,14 @@ for _program in mesos-master mesos-agent; do
 		for _run in "$_dir"/meta/slaves/latest/frameworks/*/executors/*/runs/*; do
 			if [ -L "$_run" ] || [ -e "$_run/executor.sentinel" ]; then continue; fi
 			_name=${_run%/runs/*} _framework=${_run%/executors/*}
+			_info='' _waits=''
+			[ ! -r "$_run/run.info" ] || read -r _info <"$_run/run.info" || :
+			case $_info in *'"recovery_timeout":'*) _info=${_info#*'"recovery_timeout":'} && _waits=${_info%%[!0-9.e]*} ;; esac
 			for _task in "$_run"/tasks/*; do
 				[ -d "$_task" ] || continue
 				note mesos_task "${_task##*/}"
 				note mesos_owner "${_framework##*/} ${_task##*/}"
+				[ -z "$_waits" ] || note mesos_waits "$_waits ${_task##*/}"
 				# the executor of a single task has its name
 				[ "${_task##*/}" = "${_name##*/}" ] || note mesos_grouped "${_task##*/}"
 			done

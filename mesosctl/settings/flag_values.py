@@ -22,6 +22,13 @@ from mesosctl.settings.reader import INVALID, KeyPath, SettingsReader
 UNITS = ("ns", "us", "ms", "secs", "mins", "hrs", "days", "weeks")
 _SHORT = {"s": "secs", "sec": "secs", "m": "mins", "min": "mins", "h": "hrs", "hr": "hrs", "d": "days", "": "secs"}
 _DURATION = rf"[0-9]*\.?[0-9]+({'|'.join(UNITS)})"
+_SECONDS = dict(zip(UNITS, (1e-9, 1e-6, 1e-3, 1, 60, 3600, 86400, 604800), strict=True))
+
+
+def seconds_of(text: str) -> float | None:
+    """The seconds of a duration such as `15mins`; None for any other text."""
+    match = re.fullmatch(_DURATION, text)
+    return float(text.removesuffix(match[1])) * _SECONDS[match[1]] if match else None
 
 
 class _Duration(Text):

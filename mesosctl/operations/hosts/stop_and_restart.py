@@ -4,20 +4,42 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from mesosctl.errors import UsageError
-from mesosctl.model import Cluster, Host
-from mesosctl.operations.base import Impact, StepsOperation
+from mesosctl.model import Host
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, StepsOperation, planned
+from mesosctl.operations.context import Context
+from mesosctl.operations.hosts import while_stopped
 from mesosctl.operations.parts import services
+from mesosctl.resources.program import Mode
 from mesosctl.support.text import host_list
 from mesosctl.tasks.component import Component
 
 
-def stopping(cluster: Cluster) -> StepsOperation:
-    question = f"Stop these services of {cluster.name}? Tasks will keep running."
-    return StepsOperation(
-        action="stop-cluster", steps=services.stop_steps(), question=question, known_impact=Impact(is_watched=False)
-    )
+@dataclass(frozen=True, slots=True, kw_only=True)
+class StopPlan(Plan):
+    outages: Sequence[str]
+    """What stops serving, a sentence each."""
+    deadlines: Sequence[str]
+    """After what time tasks end, likewise."""
+
+
+class StopCluster(Operation[StopPlan, Outcome]):
+    action = "stop-cluster"
+
+    def plan(self, context: Context) -> StopPlan:
+        cluster, hosts = context.cluster, context.limit.hosts
+        deadlines = while_stopped.deadlines(cluster, hosts, context.facts)
+        tasks = "Tasks will end unless they are back in time." if deadlines else "Tasks will keep running."
+        plan = planned(context, services.stop_steps(), f"Stop these services of {cluster.name}? {tasks}")
+        return StopPlan(**plan.fields(), outages=list(while_stopped.outages(cluster, hosts)), deadlines=deadlines)
+
+    def impact(self, plan: StopPlan, context: Context) -> Impact:
+        return Impact(is_watched=False)
+
+    def apply(self, plan: StopPlan, context: Context) -> Outcome:
+        return Outcome(report=context.execute(plan.steps, Mode(write=True, diff=context.diff), final=True))
 
 
 def restarting(component: Component, selected: Sequence[Host]) -> StepsOperation:

@@ -1,0 +1,110 @@
+"""What `stop-cluster` tells before it asks: what stops serving, and by when the services must be back."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.settings.flag_values import seconds_of
+from mesosctl.support.text import duration, host_list, plural
+from mesosctl.tasks.mesos.patience import FOREVER_SECONDS
+from mesosctl.tasks.status import majority
+
+USUAL_RECOVERY_SECONDS = 15 * 60.0
+"""How long the executors of Apache Mesos and of releases before 0.6 wait for their agent."""
+USUAL_FAILOVER_SECONDS = 7 * 24 * 3600.0
+
+
+def outages(cluster: Cluster, stopping: Sequence[Host]) -> Iterator[str]:
+    """What clients and apps lose at once."""
+    if ingress := _names(stopping, Role.INGRESS):
+        yield f"The ingress on {host_list(ingress, 60)} will stop serving the URLs and service ports of apps."
+    if names := _names(stopping, Role.NAMES):
+        yield (
+            f"App names and VIPs will stop working on {host_list(names, 60)}. "
+            "Tasks there will lose the databases and other apps that they reach that way."
+        )
+
+    if not _can_schedule(cluster, stopping):
+        yield "Marathon will start no task or job, and replace none that ends."
+    elif agents := _names(stopping, Role.AGENT):
+        yield (
+            f"The agents on {host_list(agents, 60)} will become unreachable. "
+            "Marathon will then replace their instances without volumes, and kill the originals when they return."
+        )
+    if _names(stopping, Role.AGENT):
+        yield "Stopped agents will not check the health of their tasks, nor rotate their logs."
+    if _names(stopping, Role.MONITORING):
+        yield "Monitoring will stop recording metrics and sending alerts."
+
+
+def deadlines(cluster: Cluster, stopping: Sequence[Host], facts: Mapping[str, Facts]) -> list[str]:
+    """After what time tasks end. Empty if they keep running however long the stop lasts."""
+    return [*_without_agents(cluster, stopping, facts), *_without_marathon(cluster, stopping, facts)]
+
+
+def _without_agents(cluster: Cluster, stopping: Sequence[Host], facts: Mapping[str, Facts]) -> Iterator[str]:
+    agents = [name for name in _names(stopping, Role.AGENT) if name in facts]
+    if agents and "disable_checkpoint" in cluster.marathon.flags:
+        yield "Marathon's tasks will end with their agents, because marathon.flags has disable_checkpoint."
+
+    hosts_of_tasks: dict[float, list[str]] = defaultdict(list)
+    for name in agents:
+        mesos = facts[name].mesos
+        for task in mesos.tasks:
+            hosts_of_tasks[mesos.recovery_timeouts.get(task, _unrecorded_timeout(facts[name]))].append(name)
+
+    for seconds, hosts in sorted(hosts_of_tasks.items()):
+        if seconds < FOREVER_SECONDS:
+            tasks = f"{plural(len(hosts), 'task')} on {host_list(list(dict.fromkeys(hosts)), 60)}"
+            yield f"{tasks} will end after {duration(seconds)} without an agent (recovery_timeout at their start)."
+
+
+def _unrecorded_timeout(facts: Facts) -> float:
+    """Of a task that Apache Mesos or an earlier release has started. An endless timeout came after that."""
+    flag = facts.mesos.agent.flags.get("recovery_timeout", "") if facts.mesos.agent else ""
+    seconds = seconds_of(flag)
+    return USUAL_RECOVERY_SECONDS if seconds is None or seconds >= FOREVER_SECONDS else seconds
+
+
+def _without_marathon(cluster: Cluster, stopping: Sequence[Host], facts: Mapping[str, Facts]) -> Iterator[str]:
+    """Only a master that leads can give up on Marathon."""
+    marathons = [facts[name].mesos.marathon for name in _names(stopping, Role.MARATHON) if name in facts]
+    if not marathons or _left(cluster, stopping, Role.MARATHON) or not _has_master(cluster, stopping):
+        return
+
+    flags = (marathon.flags.get("failover_timeout", "") for marathon in marathons if marathon)
+    seconds = min(map(_failover_seconds, flags), default=FOREVER_SECONDS)
+    if seconds < FOREVER_SECONDS:
+        yield (
+            f"After {duration(seconds)} without Marathon (failover_timeout), "
+            "the master will end all its tasks, and its volumes will be orphaned."
+        )
+
+
+def _failover_seconds(flag: str) -> float:
+    try:
+        return float(flag)
+    except ValueError:
+        return USUAL_FAILOVER_SECONDS
+
+
+def _can_schedule(cluster: Cluster, stopping: Sequence[Host]) -> bool:
+    has_marathon = _left(cluster, stopping, Role.MARATHON) or not cluster.with_role(Role.MARATHON)
+    return bool(has_marathon) and _has_master(cluster, stopping)
+
+
+def _has_master(cluster: Cluster, stopping: Sequence[Host]) -> bool:
+    servers = len(cluster.with_role(Role.ZOOKEEPER))
+    has_quorum = not servers or _left(cluster, stopping, Role.ZOOKEEPER) >= majority(servers)
+    return has_quorum and _left(cluster, stopping, Role.MASTER) > 0
+
+
+def _left(cluster: Cluster, stopping: Sequence[Host], role: Role) -> int:
+    return len(cluster.with_role(role)) - len(_names(stopping, role))
+
+
+def _names(hosts: Sequence[Host], role: Role) -> list[str]:
+    return [host.name for host in hosts if host.has(role)]
