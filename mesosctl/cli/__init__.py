@@ -204,8 +204,12 @@ def root() -> None:
     if context.invoked_subcommand == "validate":  # editors run it on every save, so it imports as little as it can
         return
     from mesosctl.cli import keyboard
+    from mesosctl.cli.expiry_warning import warn_of_expiry
+    from mesosctl.transport import certificate_ends
     from mesosctl.transport.prompts import asking_at
 
+    certificate_ends.forget()
+    context.call_on_close(warn_of_expiry)
     context.with_resource(asking_at(keyboard.read_secret if keyboard.is_attended() else None))
 
 

@@ -18,6 +18,7 @@ from mesosctl.cli.screen import Fields, echo, name_cluster
 from mesosctl.engine.limit import Limit, parse
 from mesosctl.engine.run import Options, Run
 from mesosctl.errors import ExitCode
+from mesosctl.inspection.seen_certificates import look_at_certificates
 from mesosctl.inventory.load import load_inventory, read
 from mesosctl.model import Cluster, Host
 from mesosctl.model.record import Record
@@ -171,8 +172,14 @@ class Session(Events):
         with replace(self.context, action=action).run() as run:
             try:
                 yield run
+                look_at_certificates(run)
             except KeyboardInterrupt:
                 run.report.interrupted = True
+
+    def look_at_certificates(self) -> None:
+        """For the warning of their expiry, in a command that has no `run` of its own."""
+        with replace(self.context, action="look at").run() as run:
+            look_at_certificates(run)
 
     def status(self) -> ClusterStatus:
         """Ask the hosts what runs on them."""
@@ -190,7 +197,7 @@ class Session(Events):
         """A colleague may have rotated the secrets, or followed a host to a new address."""
         if status.out_of_date:
             return self.catch_up() is not None
-        if status.green or not any(host.place for host in self.cluster.hosts):
+        if status.is_working or not any(host.place for host in self.cluster.hosts):
             return False
 
         asked_at = [host.address for host in self.cluster.hosts]

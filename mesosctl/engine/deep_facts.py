@@ -9,7 +9,6 @@ from mesosctl.support.addresses import is_address
 from mesosctl.tasks import components, ports
 from mesosctl.tasks.common import is_named_after_foreign_address, proxy_url
 from mesosctl.tasks.mesos import interpreter
-from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.packages.balancers import acme_packages
 from mesosctl.tasks.proxy import package_managers
 from mesosctl.templates.filters import sh
@@ -52,8 +51,7 @@ def _prerequisites(cluster: Cluster, host: Host) -> str:
         "data_folders": "\n".join(data_folders(cluster, host)),
         "docker": "1" if host.has(Role.AGENT) else "",
     }
-    installed = interpreter.question() + certificate_expiry.question(cluster)
-    return installed + script("engine/free_space.sh", {}) + script("engine/prerequisites.sh", variables)
+    return interpreter.question() + script("engine/free_space.sh", {}) + script("engine/prerequisites.sh", variables)
 
 
 def data_folders(cluster: Cluster, host: Host) -> list[str]:

@@ -49,6 +49,7 @@ from mesosctl.tasks.mesos.python import runs_mesos
 from mesosctl.tasks.mesos.service import LAUNCHER
 from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.packages.tools import PROGRAMS
+from mesosctl.transport import certificate_ends
 
 TOPICS = {
     "docker": docker,
@@ -87,10 +88,13 @@ def gather(
         raise why_not_locked(host.name, reader.locked, reader.first("cause"), reader.first("held_by"))
     if not reader.complete:
         raise lost(host.name)
+
+    gathered = reader.facts()
+    certificate_ends.note(host.name, gathered.certificates)
     if deep:
         omitted = (Extra.PACKAGES,) if prerequisites else (Extra.PACKAGES, Extra.PREREQUISITES)
-        return with_occupants(cluster, host, without(reader.facts(), *omitted), execute)
-    return without(reader.facts(), *Extra)
+        return with_occupants(cluster, host, without(gathered, *omitted), execute)
+    return without(gathered, *Extra)
 
 
 def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, deep: bool, prerequisites: bool) -> str:
@@ -110,7 +114,7 @@ def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, dee
     for topic in TOPICS.values():
         head |= topic.variables(cluster, host)
     variables = " ".join(f"{name}={shlex.quote(value)}" for name, value in head.items())
-    body = [f"{variables}\n", _script()]
+    body = [f"{variables}\n", _script(), certificate_expiry.question(cluster)]
     if deep:
         body.append(deep_facts.program(cluster, host, prerequisites=prerequisites))
     return assemble(body, nonce=nonce, write=lock is not None, lock=lock)

@@ -60,6 +60,9 @@ COMMANDS = {
 """Commands that help with causes whose fix is the operator's decision."""
 
 
+ENDS_SOON = "certificate expires soon"
+
+
 def diagnose(
     cluster: Cluster,
     facts: Mapping[str, Facts],
@@ -82,12 +85,17 @@ def diagnose(
         *_paths(cluster, facts),
     ]
     if not status.disasters:  # the rest would be their symptoms
-        causes += _services(status, _hosts(causes))
-        causes += _agents(status, _hosts(causes))
-        causes += _health(cluster, status, _hosts(causes))
+        causes += _services(status, faulty_hosts(causes))
+        causes += _agents(status, faulty_hosts(causes))
+        causes += _health(cluster, status, faulty_hosts(causes))
         causes += _orphans(status)
         causes += unfinished_upgrade.problems(status.hosts)
     return [_with_command(_in_inventory_order(cluster, cause)) for cause in merged(causes)]
+
+
+def faulty_hosts(causes: Iterable[Problem]) -> set[str]:
+    """The hosts on which something is broken already. A certificate that has yet to expire breaks nothing."""
+    return _hosts(cause for cause in causes if cause.title != ENDS_SOON)
 
 
 def effects(status: ClusterStatus) -> list[str]:
@@ -196,7 +204,7 @@ def _certificate(pem: str, host: str, fix: str, now: datetime) -> Iterator[Probl
 def _ending(end: datetime, host: str, fix: str, now: datetime) -> Problem | None:
     if end - now > EXPIRES_SOON:
         return None
-    what = "expired certificate" if end <= now else "certificate expires soon"
+    what = "expired certificate" if end <= now else ENDS_SOON
     return Problem("certificate", (host,), f"valid until {end:%Y-%m-%d}", fix, title=what)
 
 

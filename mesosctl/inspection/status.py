@@ -17,6 +17,7 @@ from mesosctl.engine.scripts import script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import control_machine, disasters, disks, unlisted
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.expiry import LAST_DAYS
 from mesosctl.problems import Problem
 from mesosctl.problems.documents import as_cause, as_failure
 from mesosctl.resources.program import unindented, without_comments
@@ -33,6 +34,7 @@ from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.mesos.releases import FORMER_LINK
 from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.status import Health, HostStatus, ServiceState
+from mesosctl.transport import certificate_ends
 
 UNKNOWN_VERSION = "unknown version"
 
@@ -53,6 +55,17 @@ class ClusterStatus:
 
     @property
     def green(self) -> bool:
+        """Whether the cluster works, and no certificate is in its last days."""
+        return self.is_working and not self.in_last_days
+
+    @property
+    def in_last_days(self) -> set[str]:
+        """The kinds of certificates that have expired, or are about to."""
+        limit = time.time() + LAST_DAYS.total_seconds()
+        return {expiry.kind for host in self.hosts for expiry in host.certificates if expiry.until <= limit}
+
+    @property
+    def is_working(self) -> bool:
         """Whether every service runs, is enabled, is in its quorum, is registered, and could start again, and no
         disk is full. The state of apps does not count."""
         return (
@@ -151,6 +164,9 @@ def gather(run: Run) -> ClusterStatus:
         else HostStatus(host=host.name, failure=run.report.hosts[host.name].failure)
         for host in run.hosts
     )
+    for host in hosts:
+        certificate_ends.note(host.host, host.certificates)
+
     probes = [component.probe for component in COMPONENTS if component.probe.summary_key]
     healths = {probe.summary_key: probe.judge(cluster, hosts) for probe in probes}
     return ClusterStatus(
@@ -165,7 +181,7 @@ def with_disasters(run: Run, status: ClusterStatus) -> ClusterStatus:
     """Look for lost data and a lost quorum. That takes the hosts' facts, which a cluster without symptoms is spared."""
     standings = (standing for host in status.hosts for standing in host.standings.values())
     has_orphans = any(isinstance(standing, MasterState) and standing.disconnected for standing in standings)
-    if not status.healths.get("ensemble") or (status.green and not has_orphans):
+    if not status.healths.get("ensemble") or (status.is_working and not has_orphans):
         return status
     if not run.facts:
         run.gather()

@@ -10,8 +10,10 @@ from dataclasses import replace
 
 from mesosctl.facts import Facts
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict
+from mesosctl.inspection.doctor import ENDS_SOON
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster, Role
+from mesosctl.model.expiry import AUTHORITY
 from mesosctl.problems import Problem, Severity
 from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus, Diagnosis
 from mesosctl.shared.marathon_model.answers.serving import UrlReason
@@ -179,6 +181,8 @@ def of_authority(cluster: Cluster, status: ClusterStatus) -> Iterator[Problem]:
     for notice in status.expiry_notices(cluster):
         if notice.id == "authority" and notice.severity is Severity.ERROR:
             yield replace(notice, title="expired certificate authority")
+        elif notice.id == "authority" and AUTHORITY in status.in_last_days:
+            yield replace(notice, title=ENDS_SOON)
 
 
 def of_acme(status: ClusterStatus) -> Iterator[Problem]:

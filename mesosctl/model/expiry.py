@@ -1,10 +1,21 @@
-"""The end of a certificate that a host has installed."""
+"""The ends of the certificates that hosts have installed, and from when on they matter."""
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator, Mapping
+from datetime import UTC, datetime, timedelta
+
 from mesosctl.support.frozen import frozen
+from mesosctl.support.text import plural
 
 HOST, AUTHORITY, INGRESS = "host", "authority", "ingress"
+
+NOTICE = timedelta(days=90)
+"""How long before its end a certificate is reported."""
+INGRESS_NOTICE = timedelta(days=21)
+"""Certificates for the public are often valid for only 90 days."""
+LAST_DAYS = timedelta(days=14)
+"""How long before the end of a certificate its cluster stops being green."""
 
 
 @frozen()
@@ -13,3 +24,40 @@ class Expiry:
     """`host`, `authority` or `ingress`."""
     until: int
     """In seconds since the epoch."""
+
+
+@frozen()
+class Ending:
+    """The certificates of one kind that end soon. If some have expired, only those."""
+
+    kind: str
+    hosts: tuple[str, ...]
+    left: timedelta
+    """Until the first one ends."""
+    message: str
+
+    @property
+    def has_expired(self) -> bool:
+        return self.left <= timedelta(0)
+
+
+def ending_soon(of_host: Mapping[str, Iterable[Expiry]], now: datetime) -> Iterator[Ending]:
+    """One for each kind of certificate that ends within its notice on any host; the authority comes first."""
+    for kind, subject, notice in (
+        (AUTHORITY, "the certificate authority", NOTICE),
+        (HOST, "the certificate", NOTICE),
+        (INGRESS, "a certificate of the ingress", INGRESS_NOTICE),
+    ):
+        ends = {
+            host: end
+            for host, known in of_host.items()
+            for expiry in known
+            if expiry.kind == kind and (end := datetime.fromtimestamp(expiry.until, UTC)) - now <= notice
+        }
+        if not ends:
+            continue
+
+        first = min(ends.values())
+        expired = tuple(host for host, end in ends.items() if end <= now)
+        when = "expired" if expired else f"expires in {plural((first - now).days, 'day')},"
+        yield Ending(kind, expired or tuple(ends), first - now, f"{subject} {when} on {first:%Y-%m-%d}")

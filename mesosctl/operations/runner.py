@@ -23,8 +23,10 @@ from mesosctl.operations.dependents.rule import Dependents
 from mesosctl.operations.refusals import SafetyRefusal, refuse
 from mesosctl.problems.accepted import Accepted
 from mesosctl.settings.mask import Mask
+from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.record import cache
 from mesosctl.tasks.safety_checks import authority
+from mesosctl.transport import certificate_ends
 
 CONTINUE = "Completed steps stay in place. Run the command again to continue."
 
@@ -68,6 +70,7 @@ def perform(
             return _leave_unchanged(plan, context, dry_run=dry_run)
         _ask(plan, context, dependents, yes=yes)
         outcome = _apply(operation, plan, context)
+        _note_certificates(plan, outcome)
         _confirm(outcome, context, dependents)
         return Performed(plan, outcome)
 
@@ -179,6 +182,16 @@ def _apply(operation: Operation[P, R], plan: P, context: Context) -> R:
     finally:
         if context.ledger.has_changed:
             _remember(context)
+
+
+def _note_certificates(plan: Plan, outcome: Outcome) -> None:
+    """Hosts that have been configured have the declared certificates now. Those of the survey are no longer news."""
+    if outcome.report and (outcome.report.failed or outcome.report.interrupted):
+        return
+    for change in filter(_configures, plan.changes):
+        for host in change.context.limit.hosts:
+            certificate_ends.note(host.address, ())
+            certificate_ends.note(host.name, certificate_expiry.declared(change.context.cluster, host))
 
 
 def _confirm(outcome: Outcome, context: Context, dependents: Dependents) -> None:

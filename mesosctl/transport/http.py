@@ -14,18 +14,22 @@ import http.client
 import json
 import socket
 import ssl
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode, urlsplit
 
 from mesosctl.errors import MesosctlError, UsageError
+from mesosctl.model.expiry import AUTHORITY, HOST, INGRESS, NOTICE, Expiry
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import bracketed
-from mesosctl.transport import TransportError, server_time
+from mesosctl.transport import TransportError, certificate_ends, server_time
 
 _FIREWALL = "is a firewall in between? Hosts of the inventory can be reached over SSH: --via-ssh"
+
+_EXPIRED = 10
+"""OpenSSL's X509_V_ERR_CERT_HAS_EXPIRED."""
 
 CONNECT_SECONDS = 5.0
 ANSWER_SECONDS = 60.0
@@ -100,6 +104,7 @@ class HttpServer:
         self.has_login = login is not None
         self._authorization = {"Authorization": login.header} if login else {}
         self._tls = _context(ca_file, authorities) if parts.scheme == "https" else None
+        self._has_own_authorities = bool(ca_file or authorities)
         self._dial = dial or dial_directly
         self._advice = advice or {}
         self._renew = renew
@@ -224,19 +229,25 @@ class HttpServer:
         if self._tls is None:
             return connection
         try:
-            return self._tls.wrap_socket(connection, server_hostname=self._host)
+            secured = self._tls.wrap_socket(connection, server_hostname=self._host)
         except BaseException:
             with suppress(OSError):
                 connection.close()
             raise
+        certificate_ends.note(self._host, _expiries(secured, has_own_authorities=self._has_own_authorities))
+        return secured
 
     def _failure(self, error: Exception) -> TransportError:
         failure = self._explained(error)
-        fix = self._advice.get(failure.cause, failure.fix)
+        fix = failure.fix if _has_expired(error) else self._advice.get(failure.cause, failure.fix)
         return TransportError(failure.cause, failure.what, host=self.name, fix=fix)
 
     def _explained(self, error: Exception) -> TransportError:
         """Turn an error of sockets, TLS or HTTP into one that users understand."""
+        if _has_expired(error):
+            fix = "`mesosctl status`, on a machine with the cluster's inventory, says how to renew it"
+            what = "its certificate is not trusted: certificate has expired"
+            return TransportError("certificate", what, host=self.name, fix=fix)
         if isinstance(error, ssl.SSLCertVerificationError):
             return TransportError(
                 "certificate",
@@ -283,6 +294,27 @@ def _context(ca_file: Path | None, authorities: str) -> ssl.SSLContext:
         raise MesosctlError(
             f"cannot be read as certificates in PEM: {reason}", where=str(ca_file), fix="correct --ca-file"
         ) from None
+
+
+def _expiries(connection: ssl.SSLSocket, *, has_own_authorities: bool) -> Iterator[Expiry]:
+    """When the verified certificate of a server ends, and the authority of ours that has signed it."""
+    certificate: dict[str, Any] = connection.getpeercert() or {}
+    since, until = (int(ssl.cert_time_to_seconds(certificate[key])) for key in ("notBefore", "notAfter"))
+    if not has_own_authorities:
+        # A proxy with a certificate from an ACME service would otherwise be reported from its first day.
+        is_short_lived = until - since <= NOTICE.total_seconds()
+        yield Expiry(INGRESS if is_short_lived else HOST, until)
+        return
+
+    yield Expiry(HOST, until)
+    trusted: list[dict[str, Any]] = connection.context.get_ca_certs()
+    signers = (authority for authority in trusted if authority["subject"] == certificate["issuer"])
+    if ends := [int(ssl.cert_time_to_seconds(signer["notAfter"])) for signer in signers]:
+        yield Expiry(AUTHORITY, max(ends))
+
+
+def _has_expired(error: Exception) -> bool:
+    return isinstance(error, ssl.SSLCertVerificationError) and getattr(error, "verify_code", None) == _EXPIRED
 
 
 def _text(error: Exception) -> str:

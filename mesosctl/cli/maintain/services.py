@@ -25,7 +25,7 @@ from mesosctl.errors import ExitCode
 from mesosctl.inspection.logs import service_named
 from mesosctl.inspection.status import once_settled
 from mesosctl.operations.base import Outcome, Plan
-from mesosctl.operations.hosts.stop_and_restart import restarting, stopping
+from mesosctl.operations.hosts.stop_and_restart import StopCluster, StopPlan, restarting
 from mesosctl.operations.runner import Performed
 from mesosctl.operations.setup.start_cluster import StartCluster
 
@@ -49,7 +49,7 @@ def start_cluster(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCo
         return code
     status = once_settled(session.status)
     status_table.show(session.cluster, status)
-    return ExitCode.OK if status.green else ExitCode.FAILED
+    return ExitCode.OK if status.is_working else ExitCode.FAILED
 
 
 @click.command(short_help="Stop the services of the cluster.")
@@ -61,10 +61,24 @@ def stop_cluster(inventory: Path, dry_run: bool, yes: bool, options: RunOptions)
     """Stop the services of the cluster, on all hosts or those given by --limit.
 
     Asks first. Stops Marathon first, then the agents, the masters and ZooKeeper. The services stay enabled and start
-    again after a reboot. Tasks keep running for a while without their agent, as after a failure.
+    again after a reboot. URLs, app names and VIPs stop working, and nothing is started or replaced.
+
+    Tasks keep running however long that lasts. Where they would end after some time, as on Apache Mesos or if an
+    earlier release has started them, the command names the deadline.
     """
     session = Session(inventory, options, uses_proxy=False)
-    return session.perform(stopping(session.cluster), ReportView(session), yes=yes, dry_run=dry_run)
+    return session.perform(StopCluster(), StopView(session), yes=yes, dry_run=dry_run)
+
+
+class StopView(ReportView[StopPlan, Outcome]):
+    def show_plan(self, plan: StopPlan, *, dry_run: bool) -> None:
+        super().show_plan(plan, dry_run=dry_run)
+        if not plan.pending:
+            return
+        for outage in plan.outages:
+            tell(outage)
+        for deadline in plan.deadlines:
+            tell(f"warning: {deadline}", err=True)
 
 
 @click.command(short_help="Restart a service on all its hosts, without an outage.")

@@ -117,6 +117,8 @@ def _look(session: Session, role: Role | None, words: str, folders: tuple[Path, 
         hidden=not lively(sys.stderr),
     ) as progress:
         run(session.cluster, Selection(hosts, role, words, folders), parallel=session.options.parallel, tell=tell)
+    if session.cluster.mesos.tls:
+        session.look_at_certificates()  # the checks have run in other processes
     return sorted(findings, key=lambda finding: order.get(finding.host, len(order)))
 
 

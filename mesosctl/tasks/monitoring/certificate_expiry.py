@@ -6,20 +6,15 @@ import base64
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 
-from mesosctl.model import Cluster, Role
-from mesosctl.model.expiry import AUTHORITY, HOST, INGRESS, Expiry
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.expiry import AUTHORITY, HOST, INGRESS, Expiry, ending_soon
 from mesosctl.problems import Problem, Severity
-from mesosctl.support.text import plural
 from mesosctl.tasks.common import configuration_directory
 from mesosctl.tasks.zookeeper import tls as zookeeper_tls
 from mesosctl.templates.filters import sh
 
-NOTICE = timedelta(days=90)
-"""How long before its end a certificate is reported."""
-INGRESS_NOTICE = timedelta(days=21)
-"""Certificates for the public are often valid for only 90 days."""
 _OF_INGRESS = f"""\
 for _file in /etc/mesos-ingress/*.pem; do
 	[ ! -f "$_file" ] || tell certificates "$({{ echo {INGRESS}
@@ -49,6 +44,12 @@ def question(cluster: Cluster) -> str:
 def read(answers: Iterable[str]) -> tuple[Expiry, ...]:
     """The earliest expiry of each kind in the answers to `question`."""
     return expiries(base64.b64decode(answer).decode(errors="replace") for answer in answers)
+
+
+def declared(cluster: Cluster, host: Host) -> tuple[Expiry, ...]:
+    """When the certificate ends that `bootstrap` gives a host, and its authority."""
+    authorities = (cluster.mesos.tls and cluster.mesos.tls.ca) or ""
+    return expiries([host.certificate + authorities] if host.certificate else [])
 
 
 def expiries(chains: Iterable[str]) -> tuple[Expiry, ...]:
@@ -81,28 +82,16 @@ def _of_chain(chain: str) -> Iterator[Expiry]:
 
 def notices(cluster: Cluster, of_host: Mapping[str, Iterable[Expiry]], now: datetime | None = None) -> list[Problem]:
     """One for each kind of certificate that ends within `NOTICE` on any host; the authority comes first."""
-    now, result = now or datetime.now(UTC), []
-    for kind, subject, notice in (
-        (AUTHORITY, "the certificate authority", NOTICE),
-        (HOST, "the certificate", NOTICE),
-        (INGRESS, "a certificate of the ingress", INGRESS_NOTICE),
-    ):
-        ends = {
-            host: end
-            for host, known in of_host.items()
-            for expiry in known
-            if expiry.kind == kind and (end := datetime.fromtimestamp(expiry.until, UTC)) - now <= notice
-        }
-        if not ends:
-            continue
-        first, expired = min(ends.values()), {host for host, end in ends.items() if end <= now}
-        when = "expired" if expired else f"expires in {plural((first - now).days, 'day')},"
-        hosts = tuple(host for host in ends if host in expired or not expired)
-        message = f"{subject} {when} on {first:%Y-%m-%d}"
-        id = "authority" if kind == AUTHORITY else "certificate"
-        severity = Severity.ERROR if expired else Severity.WARNING
-        result.append(Problem(id, hosts, message, _fix(cluster, kind, expired), severity=severity))
-    return result
+    return [
+        Problem(
+            "authority" if ending.kind == AUTHORITY else "certificate",
+            ending.hosts,
+            ending.message,
+            _fix(cluster, ending.kind, set(ending.hosts) if ending.has_expired else set()),
+            severity=Severity.ERROR if ending.has_expired else Severity.WARNING,
+        )
+        for ending in ending_soon(of_host, now or datetime.now(UTC))
+    ]
 
 
 def renewal(cluster: Cluster, expired: set[str]) -> str:

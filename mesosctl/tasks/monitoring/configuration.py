@@ -11,6 +11,7 @@ from typing import NamedTuple
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Capability
+from mesosctl.model.expiry import NOTICE
 from mesosctl.model.vault import METRICS
 from mesosctl.resources.types import File, FileReverted, Resource
 from mesosctl.tasks.common import endpoint
@@ -22,7 +23,6 @@ from mesosctl.tasks.mesos import service as mesos
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from mesosctl.tasks.monitoring import access
 from mesosctl.tasks.monitoring.access import USER
-from mesosctl.tasks.monitoring.certificate_expiry import NOTICE
 from mesosctl.tasks.monitoring.workload_alerts import WORKLOAD_ALERTS, WorkloadAlert
 from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.tasks.status import majority

@@ -130,8 +130,7 @@ def _web_flag(tarball: Tarball | None, facts: Facts) -> str:
 
 def _certificate_metrics(cluster: Cluster, host: Host) -> Resource:
     """When the certificates end that the same run installs. A host that misses a renewal keeps the old dates."""
-    authorities = (cluster.mesos.tls and cluster.mesos.tls.ca) or ""
-    expiries = certificate_expiry.expiries([host.certificate + authorities] if host.certificate else [])
+    expiries = certificate_expiry.declared(cluster, host)
     if not expiries:
         return FileReverted(path=CERTIFICATES)
     name = "mesosctl_certificate_expiry_timestamp_seconds"

@@ -21,7 +21,7 @@ from mesosctl.facts import assumed
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import work_causes
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict
-from mesosctl.inspection.doctor import diagnose
+from mesosctl.inspection.doctor import diagnose, faulty_hosts
 from mesosctl.inspection.doctor_run import Examination
 from mesosctl.inspection.status import ClusterStatus, read
 from mesosctl.model import Cluster, Host, Mesos, Role, Tls
@@ -258,6 +258,9 @@ def test_only_the_authority_that_signed_counts_and_no_key_is_sent(tmp_path):
         ("host", 91, True, []),
         ("host", 89.5, True, ["Certificates on a1: the certificate expires in 89 days, on", "→ mesosctl bootstrap"]),
         ("authority", 30.5, True, ["the certificate authority expires in 30 days", "→ mesosctl secure --rotate"]),
+        ("host", 14.5, True, ["the certificate expires in 14 days", "→ mesosctl bootstrap"]),
+        ("host", 13.5, False, ["the certificate expires in 13 days", "→ mesosctl bootstrap"]),
+        ("authority", 13.5, False, ["the certificate authority expires in 13 days", "→ mesosctl secure --rotate"]),
         ("host", -1, False, ["the certificate expired on", "→ mesosctl bootstrap"]),
     ],
 )
@@ -267,6 +270,15 @@ def test_certificates_are_reported_90_days_ahead(kind, days, green, words):
     lines = map(click.unstyle, certificate_lines(replace(CLUSTER, secure=True), status))
     assert all(word in line for word, line in zip(words, lines, strict=True))
     assert status.green is green
+
+
+@pytest.mark.parametrize(("days", "faulty"), [(3, set()), (-1, {"a1"})])
+def test_only_an_expired_certificate_keeps_doctor_from_probing(days, faulty):
+    made = NOW + timedelta(days=days) - certificates.VALID
+    own = certificates.certified(certificates.authority("c", made), ("a1",), made)
+    causes = diagnose(CLUSTER, {}, [], ClusterStatus(hosts=()), certificates={"a1": own.identity.certificate})
+    assert [cause.id for cause in causes] == ["certificate"]
+    assert faulty_hosts(causes) == faulty
 
 
 def test_the_node_exporter_has_the_certificates_and_all_disks():

@@ -1,0 +1,22 @@
+"""The warning with which every command ends if a certificate that it has seen expires soon."""
+
+from __future__ import annotations
+
+from mesosctl.transport import certificate_ends
+
+FIX = "`mesosctl status`, on a machine with the cluster's inventory, says how to renew it"
+
+
+def warn_of_expiry() -> None:
+    if not (seen := certificate_ends.seen()):
+        return
+    # Most clusters' commands never get here, and start faster without these.
+    from datetime import UTC, datetime
+
+    from mesosctl.cli.layout import tell
+    from mesosctl.model.expiry import ending_soon
+    from mesosctl.support.text import host_list
+    from mesosctl.transport import server_time
+
+    for ending in ending_soon(dict(sorted(seen.items())), datetime.fromtimestamp(server_time.now(), UTC)):
+        tell(f"warning: {host_list(ending.hosts, 60)}: {ending.message}; {FIX}", err=True)

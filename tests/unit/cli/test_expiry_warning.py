@@ -1,0 +1,69 @@
+"""A command with nothing but a login warns of a certificate that expires soon, and never accepts an expired one."""
+
+from __future__ import annotations
+
+import json
+import ssl
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from http.server import BaseHTTPRequestHandler, HTTPServer
+
+import pytest
+
+from mesosctl.cli import main
+from tests.authority import Authority
+
+
+class _Marathon(BaseHTTPRequestHandler):
+    def do_GET(self) -> None:
+        self.send_response(200)
+        self.send_header("Content-Type", "application/json")
+        self.send_header("Content-Length", "2")
+        self.end_headers()
+        self.wfile.write(b"{}")
+
+    def log_message(self, *_: object) -> None: ...
+
+
+@contextmanager
+def marathon(authority: Authority, days: float) -> Iterator[str]:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(*authority.certificate("localhost", "127.0.0.1", days=days))
+    with HTTPServer(("127.0.0.1", 0), _Marathon) as server:
+        server.socket = context.wrap_socket(server.socket, server_side=True)
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        yield f"https://127.0.0.1:{server.server_port}"
+        server.shutdown()
+
+
+def ask(tmp_path, capsys, *, host_days: float, authority_days: float = 999) -> tuple[int, str, str]:
+    authority = Authority(tmp_path, authority_days)
+    with marathon(authority, host_days) as url, pytest.raises(SystemExit) as ended:
+        main(["api", "/v2/info", "--marathon", url, "--ca-file", str(authority.file)])
+    out, err = capsys.readouterr()
+    return ended.value.code, out, " ".join(err.split())
+
+
+@pytest.mark.parametrize(
+    ("days", "warning"),
+    [
+        ({"host_days": 90.5}, ""),
+        ({"host_days": 89.5}, "warning: 127.0.0.1: the certificate expires in 89 days"),
+        (
+            {"host_days": 500, "authority_days": 30.5},
+            "warning: 127.0.0.1: the certificate authority expires in 30 days",
+        ),
+    ],
+)
+def test_the_warning_begins_90_days_ahead_and_leaves_the_output_alone(tmp_path, capsys, days, warning):
+    code, out, err = ask(tmp_path, capsys, **days)
+    assert (code, json.loads(out)) == (0, {})
+    assert err.partition(",")[0] == warning
+
+
+def test_an_expired_certificate_is_refused_with_the_way_to_renew_it(tmp_path, capsys):
+    code, _, err = ask(tmp_path, capsys, host_days=-0.01)
+    assert code == 1
+    assert "certificate has expired" in err
+    assert "says how to renew it" in err
