@@ -193,6 +193,11 @@ class Master:
                 )
         return by_agent
 
+    def connected_frameworks(self) -> set[str]:
+        """The ids of the frameworks whose scheduler is subscribed."""
+        frameworks = self._get("/frameworks").get("frameworks") or ()
+        return {framework["id"] for framework in frameworks if framework.get("connected")}
+
     def strangers(self) -> list[str]:
         """Names of the frameworks that are connected and have shown no credential."""
         frameworks = self._get("/frameworks").get("frameworks") or ()

@@ -171,6 +171,8 @@ class Trash:
         volumes, trash = (
             tuple(_stored(report.host, volume) for volume in listing[key]) for key in ("volumes", "trash")
         )
+        reserved_by = {volume.id: volume.framework_id for volume in report.volumes}
+        volumes = tuple(replace(volume, framework_id=reserved_by.get(volume.id, "")) for volume in volumes)
         return replace(plain, volumes=volumes, trash=trash, retention=listing["retention"])
 
     def _with_holders(self, plain: Holdings) -> Holdings:

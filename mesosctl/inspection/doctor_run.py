@@ -11,13 +11,13 @@ from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.placement import is_crowded_out
 from mesosctl.engine.run import Run
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection import client_ways, control_machine, disks, spread, work_causes
+from mesosctl.inspection import client_ways, control_machine, disks, orphaned_volumes, spread, work_causes
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_agents
 from mesosctl.inspection.check import proxy
 from mesosctl.inspection.check.all_checks import faults
 from mesosctl.inspection.client_ways import ClientWays
 from mesosctl.inspection.deep_survey import gather_deeply
-from mesosctl.inspection.doctor import diagnose, installed_certificates
+from mesosctl.inspection.doctor import ENDS_SOON, diagnose, faulty_hosts, installed_certificates
 from mesosctl.inspection.proxy import proxy_causes, proxy_processes
 from mesosctl.inspection.proxy.proxy_processes import OutdatedTask
 from mesosctl.inspection.status import ClusterStatus, gather, with_disasters
@@ -60,7 +60,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     causes = diagnose(cluster, run.facts, faults(cluster, run.facts, failures), status, certificates=certificates)
     may_probe = probe and not own_faults and not status.disasters
     probes = _probes(run, status, causes) if may_probe else []
-    ways = client_ways.go(run, {host for cause in causes for host in cause.hosts}) if may_probe else ClientWays()
+    ways = client_ways.go(run, faulty_hosts(causes)) if may_probe else ClientWays()
     causes = [cause for cause in causes if not work_causes.repeats_probes(cause, cluster, run.facts, probes)]
     # A host that has moved is still registered at its former address.
     unlisted = () if any(cause.id == "address" for cause in causes) else status.unlisted
@@ -73,7 +73,9 @@ def examine(run: Run, *, probe: bool) -> Examination:
     causes += work_causes.of_docker(cluster, run.facts, status)
     if not status.disasters:
         causes += work_causes.of_cut_off_agents(status, _hostnames(cluster, causes))
-    if not causes:  # otherwise these may be mere symptoms
+    orphans = orphaned_volumes.find(cluster, run.facts, status)
+    causes += orphans.causes()
+    if all(cause.title == ENDS_SOON for cause in causes):  # otherwise these may be mere symptoms
         causes += work_causes.of_stuck_apps(cluster, status, _crowded_out(cluster, status))
     causes += state_folder.twins(cluster)
 
@@ -86,7 +88,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
         tuple(probes),
         ways,
         proxy_processes.tasks_with_old_proxy(cluster, agents),
-        warnings,
+        [*warnings, *orphans.warnings()],
     )
 
 
@@ -117,7 +119,7 @@ def _cause(refusal: Problem) -> Problem:
 
 def _probes(run: Run, status: ClusterStatus, causes: Sequence[Problem]) -> list[AgentProbe]:
     """Agents whose host has a known fault are left out: their probe would only wait, and then repeat it."""
-    faulty = {host for cause in causes for host in cause.hosts}
+    faulty = faulty_hosts(causes)
     down = {host.host for host in status.hosts if host.failure}
     standings = {host.host: host.standings.get(Role.MASTER) for host in status.hosts}
     # A master that does not lead, or may be frozen, is not asked.

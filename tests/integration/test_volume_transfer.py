@@ -22,6 +22,10 @@ import yaml
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.engine.limit import Limit
 from mesosctl.errors import ExitCode, MesosctlError
+from mesosctl.facts import assumed
+from mesosctl.facts.mesos import MesosFacts
+from mesosctl.inspection import orphaned_volumes
+from mesosctl.inspection.status import ClusterStatus
 from mesosctl.inventory.load import load_inventory
 from mesosctl.operations.context import Context, Ledger
 from mesosctl.operations.storage import volume_file
@@ -235,3 +239,57 @@ def test_the_app_runs_again_however_an_export_ends(store: Store, end: str, code:
         assert export.wait(120) == code, export.stderr.read()
     assert not any(instance["heldFor"] for instance in store.marathon.get("/v2/volumes").json["instances"])
     assert store.task(app) != task
+
+
+def orphan_all_volumes(store: Store) -> None:
+    """As when Marathon's framework has timed out: it exits, and its next process registers with a new id."""
+    with store.context.apis() as apis:
+        apis.master().tear_down(apis.marathon.framework_id())
+    store.marathon.wait()
+    store.marathon.start(*FLAGS)
+    store.marathon.until(lambda: store.marathon.get("/v2/info").json["frameworkId"])
+
+
+def orphans_by_doctor(store: Store) -> tuple[list[str], list[str]]:
+    """The apps whose orphaned volumes are causes, and those that are warnings."""
+    facts = {"h1": replace(assumed("debian"), mesos=MesosFacts(volume_paths=("some",)))}
+    found = orphaned_volumes.find(store.context.cluster, facts, ClusterStatus(hosts=()))
+    return [volume.app for volume in found.awaited], [volume.app for volume in found.left_over]
+
+
+@pytest.mark.slow
+def test_an_export_and_an_import_recover_orphaned_volumes(store: Store, tmp_path: Path) -> None:
+    """This must be the module's last test: it orphans the volumes of the others too."""
+    for app in ("/kept", "/again"):
+        store.deploy(app, cpus=0.01)
+        store.task(app)
+    orphans = {app: store.volumes(app)[0] for app in ("/kept", "/again")}
+    store.marathon.until(lambda: all(Path(volume.path, "seen").exists() for volume in orphans.values()))
+    assert orphans_by_doctor(store) == ([], [])
+
+    orphan_all_volumes(store)
+    store.marathon.until(lambda: not any(volume.used_by for app in orphans for volume in store.volumes(app)))
+    assert set(orphans) <= set(orphans_by_doctor(store)[0])
+    for app in orphans:
+        store.run(f"export {app} {tmp_path}{app}.tar -y")
+    refusal = store.run(f"import /kept {tmp_path}/kept.tar -y", ExitCode.REFUSED)
+    assert "app scale /kept 0" in json.dumps(refusal)
+
+    # One app keeps its definition, and the other is destroyed and applied again.
+    store.marathon.change("PUT", "/v2/apps/kept", {"instances": 0})
+    store.marathon.change("DELETE", "/v2/apps/again")
+    store.marathon.until_deployed()
+    store.deploy("/again", cpus=0.01, instances=0)
+    for app, orphan in orphans.items():
+        (first_task,) = Path(orphan.path, "seen").read_text().split()
+        (filled,) = store.run(f"import {app} {tmp_path}{app}.tar -y")["volumes"]
+        store.marathon.change("PUT", f"/v2/apps{app}", {"instances": 1})
+        seen, expected = Path(filled["path"], "seen"), [first_task, store.task(app)]
+        store.marathon.until(lambda seen=seen, expected=expected: seen.read_text().split() == expected)
+        assert Path(orphan.path, "seen").read_text().split() == [first_task]
+
+    awaited, left_over = orphans_by_doctor(store)
+    assert set(orphans).isdisjoint(awaited)
+    assert set(orphans) <= set(left_over)
+    (exported,) = store.run(f"export /kept {tmp_path}/new.tar -y")["volumes"]
+    assert exported["id"] != orphans["/kept"].id

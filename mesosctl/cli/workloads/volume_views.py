@@ -64,6 +64,8 @@ class VolumeImportView(ClusterView[ImportPlan, Transferred]):
     def show_plan(self, plan: ImportPlan, *, dry_run: bool) -> None:
         into = described(plan.volume) if plan.volume else f"{plan.app}: a new volume"
         echo(f"  {into} will be filled from {self.source}")
+        if plan.orphan:
+            echo(f"  it will stand in for the orphaned {described(plan.orphan)}, which will stay as it is")
         if plan.previous:
             echo(f"  its current contents will be set aside in\n    {printable(plan.previous)}")
         elif plan.volume and not plan.volume.empty:

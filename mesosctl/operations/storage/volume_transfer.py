@@ -122,7 +122,7 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
     def _volume(self, users: VolumeUsers) -> StoredVolume:
         trash = (entry for agent in users.holdings for entry in agent.trash)
         volume = next((entry for entry in trash if entry.entry == self.choice.owner), None)
-        volume = volume or self.choice.among(users.volumes())
+        volume = volume or self.choice.among(users.without_leftovers()) or self.choice.among(users.volumes())
         if volume is None:
             require_reports(users.holdings)
             if spare := self.choice.among(users.spares()):
@@ -143,6 +143,10 @@ class ImportPlan(Plan):
     """Where the volume's current contents will be set aside; "" for the trash."""
     size: int | None = None
     """Of the new data. That of a pipe is unknown."""
+    orphan: StoredVolume | None = None
+    """The orphaned volume that the new one stands in for. It stays on its agent."""
+    stranded: Resident | None = None
+    """The instance that counts on the orphan. Another one will replace it."""
 
 
 @dataclass(kw_only=True)
@@ -157,24 +161,53 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
 
     def plan(self, context: Context) -> ImportPlan:
         users = VolumeUsers.ask(context, measured_holdings(context))
-        volume = self.choice.among(users.volumes())
+        by_id = next((volume for volume in users.volumes() if volume.id == self.choice.owner), None)
+        volume = self.choice.among([by_id] if by_id else users.without_leftovers())
         if volume is None:
-            app = absolute(self.choice.owner)
-            self._check_app_without_volumes(app, users, context)
-            plan = ImportPlan(question=f"Import into {app}?", app=app, volume=None)
+            plan = self._plan_first_volume(users, context)
+        elif users.is_orphaned(volume):
+            plan = self._plan_successor(volume, users, context)
         else:
-            previous = previous_place(context.cluster, volume)
-            if users.obstacle and not volume.disk and not previous:  # an earlier release of the bundled agent
-                raise RefusedError("its agent cannot fill volumes", where=volume.host, fix=users.obstacle.fix)
-            instance = users.instance_to_stop(volume)
-            question = f"Import into {volume.app or volume.id}?"
-            plan = ImportPlan(question=question, app=volume.app, volume=volume, instance=instance, previous=previous)
+            plan = self._plan_existing(volume, users, context)
         self.source.verify()
         return replace(plan, size=self.source.summary.size if self.source.summary else None)
 
+    def _plan_first_volume(self, users: VolumeUsers, context: Context) -> ImportPlan:
+        app = absolute(self.choice.owner)
+        require_reports(users.holdings)
+        if users.obstacle:
+            raise users.obstacle
+        if any(resident.app == app for resident in users.residents) or not context.is_whole:
+            raise RefusedError(f"these agents have no volume of {app}", fix=f"mesosctl app show {app} says where it is")
+        _require_resident_app(app, context)
+        return ImportPlan(question=f"Import into {app}?", app=app, volume=None)
+
+    def _plan_successor(self, orphan: StoredVolume, users: VolumeUsers, context: Context) -> ImportPlan:
+        """No instance would get data that went into an orphan, so the app gets a new instance with new volumes."""
+        app, stranded = orphan.app, users.owner(orphan)
+        if users.obstacle:
+            what = f"this volume of {app} is orphaned: Marathon has a new framework id, and no instance will get it"
+            fix = f"destroy {app}, run it again so that it gets a new volume, scale it to 0, and import into that"
+            raise RefusedError(what, where=orphan.host, fix=fix)
+        if stranded and not stranded.suspended:
+            what = f"this volume of {app} is orphaned, and a new instance must not start before its data are there"
+            raise RefusedError(what, where=orphan.host, fix=f"mesosctl app scale {app} 0, then run this again")
+        _require_resident_app(app, context)
+        return ImportPlan(question=f"Import into {app}?", app=app, volume=None, orphan=orphan, stranded=stranded)
+
+    def _plan_existing(self, volume: StoredVolume, users: VolumeUsers, context: Context) -> ImportPlan:
+        previous = previous_place(context.cluster, volume)
+        if users.obstacle and not volume.disk and not previous:  # an earlier release of the bundled agent
+            raise RefusedError("its agent cannot fill volumes", where=volume.host, fix=users.obstacle.fix)
+        instance = users.instance_to_stop(volume)
+        if volume.app and volume.framework_id:
+            _require_taker(volume, users, context)
+        question = f"Import into {volume.app or volume.id}?"
+        return ImportPlan(question=question, app=volume.app, volume=volume, instance=instance, previous=previous)
+
     def apply(self, plan: ImportPlan, context: Context) -> Transferred:
         if plan.volume is None:
-            return self._fill_new(plan.app, context)
+            return self._fill_new(plan, context)
         pauses = Pauses(context)
         with pauses.stopped(plan.instance, [plan.volume]):
             transferred = self._fill(plan.volume, context)
@@ -182,30 +215,22 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         pauses.await_return(done=f"The data are imported; the previous ones {way_back}")
         return transferred
 
-    def _check_app_without_volumes(self, app: str, users: VolumeUsers, context: Context) -> None:
-        require_reports(users.holdings)
-        if users.obstacle:
-            raise users.obstacle
-        if any(resident.app == app for resident in users.residents) or not context.is_whole:
-            raise RefusedError(f"these agents have no volume of {app}", fix=f"mesosctl app show {app} says where it is")
-        with context.apis() as apis:
-            definitions = apis.marathon.definitions()
-        if not any(definition["id"] == app and has_volumes(definition) for definition in definitions):
-            raise RefusedError(
-                f"there is no app or pod {app} with a persistent volume",
-                fix="apply its definition first; with `instances: 0` it never starts on an empty volume",
-            )
-
-    def _fill_new(self, app: str, context: Context) -> Transferred:
+    def _fill_new(self, plan: ImportPlan, context: Context) -> Transferred:
         """Give the app a suspended instance, whose volumes it uses when it is scaled up."""
+        app = plan.app
+        choice = VolumeChoice(app, volume_name(plan.orphan)) if plan.orphan else self.choice
         context.events.say(f"Creating a volume for {app}")
         with context.apis() as apis:
             residents = Residents(apis.marathon, WAIT_SECONDS)
+            if plan.stranded and plan.stranded.site:  # first, or it would count against the app's constraints
+                context.changing(f"{plan.stranded.id} removed")
+                residents.give_up(plan.stranded.id, plan.stranded.site.host)
+
             instance = residents.add(app, context.action)
             context.changing(f"{instance.id} added")
             with residents.held(instance.id, context.action) as held:
                 assert held.site
-                volume = self.choice.among([await_volume(context, volume.id) for volume in held.site.volumes])
+                volume = choice.among([await_volume(context, volume.id) for volume in held.site.volumes])
                 assert volume
                 return self._fill(volume, context)
 
@@ -218,6 +243,31 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
             raise MesosctlError(error.what, where=error.where, fix=f"the volume is unchanged; {error.fix}") from None
         assert self.source.summary
         return Transferred(volume=volume, file=self.source.summary, disarmed=filled.disarmed)
+
+
+def _require_resident_app(app: str, context: Context) -> None:
+    with context.apis() as apis:
+        definitions = apis.marathon.definitions()
+    if not any(definition["id"] == app and has_volumes(definition) for definition in definitions):
+        raise RefusedError(
+            f"there is no app or pod {app} with a persistent volume",
+            fix="apply its definition first; with `instances: 0` it never starts on an empty volume",
+        )
+
+
+def _require_taker(volume: StoredVolume, users: VolumeUsers, context: Context) -> None:
+    """Raise RefusedError unless an instance will get this volume of a Marathon."""
+    if users.orphans is None:
+        what = f"cannot tell whether an instance of {volume.app} will get this volume: the servers do not answer"
+        raise RefusedError(what, where=volume.host, fix="mesosctl start-cluster; mesosctl doctor says what is wrong")
+    if users.obstacle or users.owner(volume):
+        return
+
+    with context.apis() as apis:
+        is_ours = volume.framework_id == apis.marathon.framework_id()
+    if is_ours:
+        what = f"no instance of {volume.app} has this volume any more, and Marathon will destroy it"
+        raise RefusedError(what, where=volume.host, fix="run this again once `mesosctl volume list` no longer has it")
 
 
 def _holdings_even_of_stopped_agents(context: Context) -> list[Holdings]:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 
+from mesosctl.clients.orphaned_volumes import orphaned
 from mesosctl.clients.residents import Residents
 from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
@@ -26,14 +27,31 @@ class VolumeUsers:
     residents: Sequence[Resident] = ()
     obstacle: MesosctlError | None = None
     """Why Marathon cannot stop an instance."""
+    orphans: Collection[str] | None = None
+    """The ids of the volumes that Marathon reserved under a former framework id. None if the servers do not say."""
 
     @classmethod
     def ask(cls, context: Context, holdings: Sequence[Holdings]) -> VolumeUsers:
+        orphans = None
         try:
             with context.apis() as apis:
-                return cls(holdings, Residents(apis.marathon).list())
+                with suppress(MesosctlError):
+                    orphans = orphaned(apis, (volume for agent in holdings for volume in agent.volumes))
+                return cls(holdings, Residents(apis.marathon).list(), orphans=orphans)
         except MesosctlError as error:
-            return cls(holdings, obstacle=error)
+            return cls(holdings, obstacle=error, orphans=orphans)
+
+    def owner(self, volume: StoredVolume) -> Resident | None:
+        """The instance that counts on this volume, whether or not it can get it."""
+        sites = ((resident, resident.site) for resident in self.residents if resident.site)
+        return next((resident for resident, site in sites if volume.id in (own.id for own in site.volumes)), None)
+
+    def is_orphaned(self, volume: StoredVolume) -> bool:
+        return volume.id in (self.orphans or ())
+
+    def without_leftovers(self) -> list[StoredVolume]:
+        """The live volumes, without the orphans that no instance counts on any more."""
+        return [volume for volume in self.volumes() if not self.is_orphaned(volume) or self.owner(volume)]
 
     def volumes(self) -> list[StoredVolume]:
         """The live volumes, without the other ends of moves: those are incomplete, or out of date."""
@@ -50,12 +68,11 @@ class VolumeUsers:
 
         Raises RefusedError if its user cannot be stopped. `otherwise` is what the operator can do instead.
         """
-        for resident in self.residents:
-            if resident.site and volume.id in (own.id for own in resident.site.volumes):
-                if resident.held_for:
-                    what = f"{volume.app} is held stopped for {resident.held_for}"
-                    raise RefusedError(what, where=volume.host, fix="finish that first")
-                return resident
+        if resident := self.owner(volume):
+            if resident.held_for:
+                what = f"{volume.app} is held stopped for {resident.held_for}"
+                raise RefusedError(what, where=volume.host, fix="finish that first")
+            return resident
         if self.is_in_use(volume):
             reason = self.obstacle.what if self.obstacle else "Marathon does not know its task"
             stop = f"stop it first: mesosctl app scale {volume.app} 0" if volume.app else "stop its task first"

@@ -97,6 +97,12 @@ IDS = (
         "although another has room and meets its constraints.",
     ),
     declare(IdKind.CAUSE, "missing-volume", meaning="An app is waiting for a volume that its agent does not offer."),
+    declare(
+        IdKind.CAUSE,
+        "orphaned-volume",
+        meaning="Marathon has a new framework id, and cannot use a volume that it reserved before. The data are "
+        "intact: export and import them. It is only a warning if no instance waits for the volume.",
+    ),
     declare(IdKind.CAUSE, "secrets-off", meaning="An app is waiting for a secret, and secrets are turned off."),
     declare(IdKind.CAUSE, "held", meaning="An instance is held stopped while a command reads or fills its volume."),
     declare(

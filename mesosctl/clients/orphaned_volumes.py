@@ -1,0 +1,35 @@
+"""Volumes that Marathon reserved under a framework id that it no longer has.
+
+It gets a new id when its framework is torn down or times out, or when ZooKeeper has lost its data. The volumes stay on
+their agents with their data, but Marathon only uses reservations that carry its present id.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from mesosctl.clients.apis import ClusterApis
+from mesosctl.clients.volumes import Volume
+from mesosctl.errors import MesosctlError
+
+
+def orphaned(apis: ClusterApis, volumes: Iterable[Volume]) -> set[str]:
+    """Return the persistence ids of those that are orphaned. Raises MesosctlError if that cannot be known."""
+    reserved = [volume for volume in volumes if volume.app and volume.framework_id]
+    present = _present_id(apis) if reserved else None
+    foreign = [volume for volume in reserved if volume.framework_id != present]
+    if not foreign:
+        return set()
+
+    connected = apis.master().connected_frameworks()  # a second Marathon may share the cluster
+    ids = {volume.id for volume in foreign if volume.framework_id not in connected}
+    if ids and present is None:
+        raise MesosctlError("Marathon does not tell its framework id", fix="mesosctl doctor says why")
+    return ids
+
+
+def _present_id(apis: ClusterApis) -> str | None:
+    try:
+        return apis.marathon.framework_id()
+    except MesosctlError:
+        return None

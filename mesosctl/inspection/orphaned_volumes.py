@@ -1,0 +1,85 @@
+"""What `doctor` says of the volumes that a new framework id of Marathon has orphaned."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import closing, suppress
+from dataclasses import dataclass, replace
+
+from mesosctl.clients.apis import ClusterApis
+from mesosctl.clients.orphaned_volumes import orphaned
+from mesosctl.clients.residents import Residents, ResidentsUnsupported
+from mesosctl.clients.volumes import Volume
+from mesosctl.errors import MesosctlError
+from mesosctl.facts import Facts
+from mesosctl.inspection.status import ClusterStatus
+from mesosctl.model import Cluster, Role
+from mesosctl.problems import Problem, Severity
+
+ID = "orphaned-volume"
+SHOWN = 5
+
+
+@dataclass(frozen=True, slots=True)
+class OrphanedVolumes:
+    awaited: Sequence[Volume] = ()
+    """An instance still counts on them, and will never start."""
+    left_over: Sequence[Volume] = ()
+
+    def causes(self) -> list[Problem]:
+        if not self.awaited:
+            return []
+        app = self.awaited[0].app
+        fix = (
+            f"for each app: mesosctl app scale {app} 0 && mesosctl volume export {app} FILE && "
+            f"mesosctl volume import {app} FILE && mesosctl app scale {app} N"
+        )
+        return [_problem(self.awaited, fix)]
+
+    def warnings(self) -> list[Problem]:
+        if not self.left_over:
+            return []
+        fix = (
+            "`mesosctl volume export ID FILE` saves the data, with an id from `mesosctl volume list -o json`. "
+            "The master's /destroy-volumes and /unreserve free the space"
+        )
+        return [replace(_problem(self.left_over, fix), severity=Severity.WARNING)]
+
+
+def find(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatus) -> OrphanedVolumes:
+    """Only agents with volumes are asked. Without a working Marathon its id is unknown, and other causes say why."""
+    marathons = status.healths.get("marathon")
+    with_volumes = (name for name, host in facts.items() if host.mesos.volume_paths or host.mesos.reserved_paths)
+    holders = [host for host in map(cluster.host, with_volumes) if host.has(Role.AGENT)]
+    if not holders or status.disasters or (marathons and not marathons.healthy):
+        return OrphanedVolumes()
+
+    with suppress(MesosctlError), closing(ClusterApis(cluster, via_ssh=True)) as apis:
+        volumes = [volume for agent in apis.trash().holdings(holders) for volume in agent.volumes]
+        if ids := orphaned(apis, volumes):
+            awaited = _awaited(apis, volumes, status)
+            orphans = [volume for volume in volumes if volume.id in ids]
+            return OrphanedVolumes(
+                awaited=[volume for volume in orphans if volume.id in awaited],
+                left_over=[volume for volume in orphans if volume.id not in awaited],
+            )
+    return OrphanedVolumes()
+
+
+def _awaited(apis: ClusterApis, volumes: Sequence[Volume], status: ClusterStatus) -> set[str]:
+    """The ids of the volumes that Marathon's instances count on."""
+    try:
+        sites = (resident.site for resident in Residents(apis.marathon).list())
+        return {volume.id for site in sites if site for volume in site.volumes}
+    except ResidentsUnsupported:
+        waiting = {app.id for app in status.troubled}
+        return {volume.id for volume in volumes if volume.app in waiting}
+
+
+def _problem(volumes: Sequence[Volume], fix: str) -> Problem:
+    lines = [f"{volume.app}: {volume.path} on {volume.host}" for volume in volumes[:SHOWN]]
+    if len(volumes) > SHOWN:
+        lines.append(f"and {len(volumes) - SHOWN} more")
+    lines.append("The data are intact, but Marathon has a new framework id, and no instance will get these volumes")
+    hosts = tuple(dict.fromkeys(volume.host for volume in volumes))
+    return Problem(ID, hosts, "\n".join(lines), fix, title="orphaned volumes")
