@@ -42,7 +42,12 @@ FEATURES = {
     "health": ("cluster/test_monitoring", "cluster/test_verify", "integration/test_cli_cluster"),
     "advice": ("cluster/test_advice",),
     "hosts_change": ("cluster/test_dependents", "cluster/test_hosts_differ", "cluster/test_patch*"),
-    "security": ("cluster/test_team*", "cluster/test_upgrades_secured", "integration/test_secure*"),
+    "security": (
+        "cluster/test_absence",
+        "cluster/test_team*",
+        "cluster/test_upgrades_secured",
+        "integration/test_secure*",
+    ),
     "ensemble": ("cluster/test_zookeeper_*",),
     "faults": (
         "cluster/test_faults",
