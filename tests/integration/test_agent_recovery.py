@@ -280,6 +280,23 @@ def test_a_full_disk_without_a_reserve(small_disk: Path, site: Site) -> None:
     assert len(processes_of(f"{SLEEP}62")) == 1
 
 
+@pytest.mark.slow
+def test_the_fetchers_cache_goes_before_any_sandbox(small_disk: Path, site: Site, tmp_path: Path) -> None:
+    download = tmp_path / "download"
+    download.write_bytes(bytes(8 * 2**20))
+    command = CommandInfo(value="true", uris=(CommandInfo.URI(value=str(download), cache=True),))
+    site.start()
+    task = TaskInfo(name="a", task_id=TaskID("a"), agent_id=AGENT_ID, command=command)
+    site.master.send(agent_protocol.RunTasks(CHECKPOINTED, (task,), None))
+    site.master.states_until("FINISHED", "a")
+    (cached,) = small_disk.glob("fetch/*/*")
+
+    small_disk.joinpath("other").write_bytes(bytes(shutil.disk_usage(small_disk).free - 12 * 2**20))
+    eventually(lambda: not cached.exists())
+    site.running("b", f"exec {SLEEP}65")
+    assert site.agent.sandbox("a").joinpath("download").exists()
+
+
 def use_up_inodes(folder: Path) -> None:
     with suppress(OSError):
         for number in range(4000):
