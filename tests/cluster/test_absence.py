@@ -142,6 +142,9 @@ def test_neither_expiry_nor_a_stopped_cluster_ends_a_task(cluster):
     say(f"deployed, {end - time.time():.0f} s before the expiry:\n{warning}")
     eventually(lambda: bool(in_writer(cluster, "cat /tmp/written")))
     before, ids = processes(cluster), task_ids(cluster)
+    over_ssh = cluster.mesosctl("exec", "true").stderr
+    doctor = cluster.mesosctl("doctor", expect=ExitCode.FAILED).stdout
+    say(f"{end - time.time():.0f} s before the expiry:\n{over_ssh}{doctor}")
 
     time.sleep(max(0.0, end + 1 - time.time()))
     cluster.sh("h2", "systemctl restart --no-block mesos-agent")
@@ -167,6 +170,8 @@ def test_neither_expiry_nor_a_stopped_cluster_ends_a_task(cluster):
     assert task_ids(cluster) == ids
     assert len(before) == len(ids) == 8
     assert "the certificate expires in 0 days" in warning
+    assert "the certificate expires in 0 days" in over_ssh
+    assert "3 of 3 agents ran a test task" in doctor
     assert "certificate has expired" in refusal
     assert "App names and VIPs will stop working" in stop.stdout
     assert "will end" not in stop.stderr

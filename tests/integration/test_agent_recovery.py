@@ -117,6 +117,7 @@ def test_the_executor_api_is_closed_until_the_agent_has_recovered(site: Site) ->
         assert health.result()[0] == 200
     register = site.master.registrations.get(timeout=60)
     assert [running.task.task_id.value for running in register.tasks] == ["a"]
+    assert '"result": "failed"' not in site.agent.log.read_text(), "an executor that knocks has attempted no change"
     (statistics,) = site.agent.get("/monitor/statistics")
     assert statistics["executor_id"] == "a"
     metrics = site.agent.get("/metrics/snapshot")
