@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from mesosctl.errors import ExitCode
+from tests import forked
 from tests.integration.marathon import WAIT_SECONDS, Marathon
 
 PASSWORD = "p:ss wörd"
@@ -32,22 +33,18 @@ class Cli:
         }
 
     def command(self, name: str, *arguments: str) -> list[str]:
-        if name in ("run", "update", "restart", "rollback") and "--stable" not in arguments:
-            arguments = (*arguments, "--stable", "0")
-        return [sys.executable, "-m", "mesosctl", "app", name, *arguments, "--user", "ops:env:SECRET"]
+        return [sys.executable, "-m", "mesosctl", *_words(name, *arguments)]
 
     def __call__(
         self, name: str, *arguments: str, code: ExitCode | None = ExitCode.OK, given: object = None, **environment: str
     ) -> str:
         """What it prints, errors last. `code`: how it ends, None for anyhow; `given`: standard input."""
-        done = subprocess.run(
-            self.command(name, *arguments),
-            input="" if given is None else json.dumps(given),
-            capture_output=True,
-            text=True,
+        done = forked.mesosctl(
+            _words(name, *arguments),
+            self.folder,
+            {**self.environment, **environment},
+            stdin="" if given is None else json.dumps(given),
             timeout=2 * WAIT_SECONDS,
-            env={**self.environment, **environment},
-            cwd=self.folder,
         )
         assert code in (None, done.returncode), (done.returncode, done.stdout, done.stderr)
         assert "Traceback" not in done.stderr
@@ -58,6 +55,12 @@ class Cli:
 
     def get(self, path: str) -> Any:
         return self.marathon.get(path, **LOGIN).json
+
+
+def _words(name: str, *arguments: str) -> list[str]:
+    if name in ("run", "update", "restart", "rollback") and "--stable" not in arguments:
+        arguments = (*arguments, "--stable", "0")
+    return ["app", name, *arguments, "--user", "ops:env:SECRET"]
 
 
 def sleeper(id: str, **fields: Any) -> dict[str, Any]:
