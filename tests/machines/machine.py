@@ -79,6 +79,13 @@ class Machine:
             self._process.wait()
             self._process = None
 
+    def power_off(self) -> None:
+        """Let it shut down, and wait until it is off."""
+        assert self._process
+        self.ssh("systemctl --no-block poweroff")
+        self._process.wait(BOOT_TIMEOUT)
+        self.cut_power()
+
     def reboot(self) -> None:
         """Let it shut down and boot, and wait until root can log in again."""
         before = self.boot_id()
