@@ -12,7 +12,7 @@ import pytest
 
 from mesosctl import lab
 from mesosctl.cli import COLLECT_AFTER
-from mesosctl.lab import ImageKind, Lab, Release
+from mesosctl.lab import ImageKind, Lab, Release, UserImage
 from tests import bystanders, needs, slow_parts
 
 try:
@@ -146,7 +146,9 @@ def _bystanders_are_untouched(request: pytest.FixtureRequest) -> Iterator[None]:
 
 
 @contextmanager
-def temporary_lab(name: str, hosts: int, kind: ImageKind, release: Release = Release.BOOKWORM) -> Iterator[Lab]:
+def temporary_lab(
+    name: str, hosts: int, kind: ImageKind, release: Release | UserImage = Release.BOOKWORM
+) -> Iterator[Lab]:
     """A lab with bystanders that goes away when the block ends. A small machine cannot carry all labs at once."""
     needs.require(needs.HOSTS)
     full_name = f"t{os.getpid()}-{name}"

@@ -68,6 +68,7 @@ MATRICES = {
         "cluster/test_clusterd",
         "cluster/test_control_machines",
         "cluster/test_debian13",
+        "cluster/test_images",
         "cluster/test_offline",
         "cluster/test_other_hosts",
     ),

@@ -9,5 +9,6 @@ from mesosctl.lab.hosts import Lab, LabError, LabHost
 from mesosctl.lab.image import ImageKind
 from mesosctl.lab.lifecycle import down, find, labs, up
 from mesosctl.lab.load import load
+from mesosctl.lab.user_image import UserImage
 
-__all__ = ["ImageKind", "Lab", "LabError", "LabHost", "Release", "down", "find", "labs", "load", "up"]
+__all__ = ["ImageKind", "Lab", "LabError", "LabHost", "Release", "UserImage", "down", "find", "labs", "load", "up"]

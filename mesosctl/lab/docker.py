@@ -6,12 +6,14 @@ Our own engine keeps its data, socket and process id apart from any other, and i
 
 from __future__ import annotations
 
+import io
 import os
 import shutil
 import signal
 import subprocess
+import tarfile
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -74,6 +76,18 @@ class DockerEngine:
         options = ["--interactive"] if stdin is not None else []
         command = self.command("exec", *options, container, *argv)
         return subprocess.run(command, input=stdin, capture_output=True, timeout=timeout)
+
+
+def archive(files: Mapping[str, bytes]) -> bytes:
+    """A tar archive of files by their paths, as `docker cp` and `docker build` take it."""
+    packed = io.BytesIO()
+    with tarfile.open(fileobj=packed, mode="w") as tar:
+        for path, content in files.items():
+            member = tarfile.TarInfo(path.lstrip("/"))
+            member.size = len(content)
+            member.mode = 0o644
+            tar.addfile(member, io.BytesIO(content))
+    return packed.getvalue()
 
 
 DATA = MACHINE_STATE / "docker"

@@ -5,11 +5,9 @@ Nothing is printed or cached: every call asks the Docker engine again.
 
 from __future__ import annotations
 
-import io
 import json
 import socket
 import subprocess
-import tarfile
 import time
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -18,7 +16,7 @@ from pathlib import Path
 
 from mesosctl.distribution.debian import Release
 from mesosctl.errors import MesosctlError, UsageError
-from mesosctl.lab.docker import DockerEngine, DockerError
+from mesosctl.lab.docker import DockerEngine, DockerError, archive
 from mesosctl.lab.state import LabState
 from mesosctl.support.atomic_files import write_atomically
 
@@ -52,7 +50,7 @@ class Lab:
     docker: DockerEngine
     state: LabState
     release: str = Release.BOOKWORM
-    """Debian release of its hosts."""
+    """Debian release of its hosts, or the name of the user's image that they were made from."""
 
     @property
     def key(self) -> Path:
@@ -141,7 +139,8 @@ class Lab:
 
         def apply(host: LabHost) -> None:
             addresses = [self.host(other).address for other in cuts.get(host.name, ())]
-            self.docker.run("cp", "-", f"{host.container}:/", stdin=_archive(CUTS, "\n".join([*addresses, ""])))
+            content = "".join(f"{address}\n" for address in addresses)
+            self.docker.run("cp", "-", f"{host.container}:/", stdin=archive({CUTS: content.encode()}))
             self._if_running("exec", host, "lab-cuts")
 
         each(hosts, apply)
@@ -194,15 +193,3 @@ def _has_ssh(address: str) -> bool:
             return connection.recv(4) == b"SSH-"
     except OSError:
         return False
-
-
-def _archive(path: str, content: str) -> bytes:
-    """A tar archive with one file, as `docker cp` takes it."""
-    data = content.encode()
-    member = tarfile.TarInfo(path.lstrip("/"))
-    member.size = len(data)
-    member.mode = 0o644
-    archive = io.BytesIO()
-    with tarfile.open(fileobj=archive, mode="w") as tar:
-        tar.addfile(member, io.BytesIO(data))
-    return archive.getvalue()

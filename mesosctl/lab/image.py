@@ -8,28 +8,31 @@ image that a registry would have. A tag is the hash of all inputs.
 
 from __future__ import annotations
 
-import hashlib
-import os
 import shutil
 import subprocess
 import tempfile
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import replace
 from enum import StrEnum
-from importlib import resources
 from pathlib import Path
-from types import MappingProxyType
 
 from mesosctl.distribution.debian import PackageSource, Release, package_source
-from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.lab.docker import INSTALL, DockerEngine, DockerError
+from mesosctl.errors import RefusedError
+from mesosctl.lab.builds import (
+    BUILD_LOG,
+    build_image,
+    has_image,
+    lab_file,
+    local_certificates,
+    recipe_hash,
+    remove_outdated,
+    run_step,
+)
+from mesosctl.lab.docker import INSTALL, DockerEngine
 from mesosctl.lab.state import MACHINE_STATE, Progress
 
 REPOSITORY = "mesosctl-lab"
 NGINX = "mesosctl-lab-nginx"
-BUILD_LOG = MACHINE_STATE / "build.log"
-LOCAL_CERTIFICATES = Path("/usr/local/share/ca-certificates")
 
 SERVER_PACKAGES = [
     "systemd",
@@ -75,10 +78,6 @@ class ImageKind(StrEnum):
     BAKED = "baked"
 
 
-class BuildError(MesosctlError):
-    """An image that could not be built."""
-
-
 def ensure(docker: DockerEngine, kind: ImageKind, progress: Progress, release: Release = Release.BOOKWORM) -> str:
     """The name of the image of that kind and release, built first if it is missing or outdated.
 
@@ -87,22 +86,22 @@ def ensure(docker: DockerEngine, kind: ImageKind, progress: Progress, release: R
     """
     source = package_source(release=release)
     names = tags(source)
-    if _exists(docker, names[kind]):
+    if has_image(docker, names[kind]):
         return names[kind]
     BUILD_LOG.unlink(missing_ok=True)
-    if not _exists(docker, names[ImageKind.PLAIN]):
+    if not has_image(docker, names[ImageKind.PLAIN]):
         _build_plain(docker, names[ImageKind.PLAIN], source, progress)
     if kind is ImageKind.BAKED:
         _build_baked(docker, names, source, progress)
     current = {tag for release in Release for tag in tags(replace(source, release=release)).values()}
-    _remove_outdated(docker, REPOSITORY, current)
+    remove_outdated(docker, REPOSITORY, current)
     return names[kind]
 
 
 def tags(source: PackageSource) -> dict[ImageKind, str]:
     """The names of the images that the present recipe makes from a package source."""
     plain = f"{REPOSITORY}:plain-{_plain_recipe(source)}"
-    baked = f"{REPOSITORY}:baked-{_hash(plain, _dockerfile(plain, source.release))}"
+    baked = f"{REPOSITORY}:baked-{recipe_hash(plain, _dockerfile(plain, source.release))}"
     return {ImageKind.PLAIN: plain, ImageKind.BAKED: baked}
 
 
@@ -113,21 +112,21 @@ def ensure_nginx(docker: DockerEngine, progress: Progress) -> str:
     """
     source = package_source()
     plain = tags(source)[ImageKind.PLAIN]
-    recipe = _file("nginx.dockerfile").decode().replace("PLAIN", plain)
-    tag = f"{NGINX}:{_hash(recipe)}"
-    if not _exists(docker, tag):
-        if not _exists(docker, plain):
+    recipe = lab_file("nginx.dockerfile").decode().replace("PLAIN", plain)
+    tag = f"{NGINX}:{recipe_hash(recipe)}"
+    if not has_image(docker, tag):
+        if not has_image(docker, plain):
             _build_plain(docker, plain, source, progress)
         progress("building the image of nginx (once)")
-        _build(docker, tag, recipe, progress)
-        _remove_outdated(docker, NGINX, {tag})
+        build_image(docker, tag, recipe.encode(), progress)
+        remove_outdated(docker, NGINX, {tag})
     return tag
 
 
 def _plain_recipe(source: PackageSource) -> str:
-    files = [_file(name) for name in ("setup.sh", "init.sh", "cuts.sh")]
-    certificates = [path.read_bytes() for path in _local_certificates()]
-    return _hash(source.release, source.sources_list, source.settings, *SERVER_PACKAGES, *files, *certificates)
+    files = [lab_file(name) for name in ("setup.sh", "init.sh", "cuts.sh")]
+    certificates = [path.read_bytes() for path in local_certificates()]
+    return recipe_hash(source.release, source.sources_list, source.settings, *SERVER_PACKAGES, *files, *certificates)
 
 
 def _baked_packages(release: Release) -> str:
@@ -142,26 +141,6 @@ def _dockerfile(plain: str, release: Release) -> str:
         f"&& systemctl disable {' '.join(UNUSED_UNITS)} "
         "&& apt-get clean && rm -rf /var/lib/apt/lists/*\n"
     )
-
-
-def _file(name: str) -> bytes:
-    return resources.files("mesosctl.lab").joinpath("files", name).read_bytes()
-
-
-def _hash(*parts: str | bytes) -> str:
-    digest = hashlib.sha256()
-    for part in parts:
-        data = part.encode() if isinstance(part, str) else part
-        digest.update(b"%d:" % len(data) + data)
-    return digest.hexdigest()[:12]
-
-
-def _local_certificates() -> list[Path]:
-    return sorted(LOCAL_CERTIFICATES.glob("**/*.crt"))
-
-
-def _exists(docker: DockerEngine, tag: str) -> bool:
-    return bool(docker.run("images", "--quiet", tag))
 
 
 def _build_plain(docker: DockerEngine, tag: str, source: PackageSource, progress: Progress) -> None:
@@ -184,15 +163,15 @@ def _build_plain(docker: DockerEngine, tag: str, source: PackageSource, progress
         command = [mmdebstrap, "--mode=root", "--format=directory", "--variant=minbase", f"--aptopt={settings}"]
         command += [f"--hook-dir={MERGED_USR}"]
         command += [f"--include={','.join(SERVER_PACKAGES)}", source.release, str(root), "-"]
-        _step(command, phases=phases, progress=progress, stdin=source.sources_list.encode())
+        run_step(command, phases=phases, progress=progress, stdin=source.sources_list.encode())
         (root / "etc/apt/apt.conf.d/99mmdebstrap").unlink(missing_ok=True)  # the settings have a file of their own
         progress("making it a lab host")
         _place_files(root, source)
-        _step(["chroot", str(root), "sh", "/setup.sh"])
+        run_step(["chroot", str(root), "sh", "/setup.sh"])
         (root / "setup.sh").unlink()
         progress("importing the image")
-        _step(["tar", "--create", "--numeric-owner", "--directory", str(root), "--file", str(archive), "."])
-        _step(docker.command("import", "--change", 'CMD ["/usr/local/sbin/lab-init"]', str(archive), tag))
+        run_step(["tar", "--create", "--numeric-owner", "--directory", str(root), "--file", str(archive), "."])
+        run_step(docker.command("import", "--change", 'CMD ["/usr/local/sbin/lab-init"]', str(archive), tag))
     finally:
         discard(folder)
 
@@ -209,13 +188,13 @@ def discard(folder: Path) -> None:
 def _place_files(root: Path, source: PackageSource) -> None:
     """Write the files into the new root file system that setup.sh does not create itself."""
     files = {
-        "setup.sh": _file("setup.sh"),
-        "usr/local/sbin/lab-init": _file("init.sh"),
-        "usr/local/sbin/lab-cuts": _file("cuts.sh"),
+        "setup.sh": lab_file("setup.sh"),
+        "usr/local/sbin/lab-init": lab_file("init.sh"),
+        "usr/local/sbin/lab-cuts": lab_file("cuts.sh"),
         "etc/apt/sources.list": source.sources_list.encode(),
         "etc/apt/apt.conf.d/90lab": source.settings.encode(),
     }
-    for certificate in _local_certificates():
+    for certificate in local_certificates():
         files[f"usr/local/share/ca-certificates/{certificate.name}"] = certificate.read_bytes()
     for name, content in files.items():
         path = root / name
@@ -228,67 +207,5 @@ def _build_baked(
 ) -> None:
     packages = _baked_packages(source.release)
     progress(f"building the baked image of {source.release} (once; takes minutes): {packages}")
-    _build(docker, names[ImageKind.BAKED], _dockerfile(names[ImageKind.PLAIN], source.release), progress)
-
-
-def _build(docker: DockerEngine, tag: str, dockerfile: str, progress: Progress) -> None:
-    phases = {
-        "Get:": "downloading packages",
-        "Unpacking": "installing packages",
-        "Setting up": "configuring packages",
-        "Successfully built": "the image is ready",
-    }
-    # The classic builder needs no plug-in, and with the host's network no bridge is needed.
-    command = docker.command("build", "--network", "host", "--force-rm", *docker.share_of_cpu(), "--tag", tag, "-")
-    _step(
-        command,
-        phases=phases,
-        progress=progress,
-        environment={**os.environ, "DOCKER_BUILDKIT": "0"},
-        stdin=dockerfile.encode(),
-    )
-
-
-def _step(
-    command: list[str],
-    *,
-    phases: Mapping[str, str] = MappingProxyType({}),
-    progress: Progress = lambda text: None,
-    environment: Mapping[str, str] | None = None,
-    stdin: bytes = b"",
-) -> None:
-    """Run a command of the build. Its output goes to the log.
-
-    Each phase, recognised by the beginnings of its lines, is reported once. Raises BuildError with the last line of the
-    output.
-    """
-    awaited = dict(phases)
-    last = ""
-    with BUILD_LOG.open("ab") as log, tempfile.TemporaryFile() as source:
-        log.write(f"$ {' '.join(command)}\n".encode())
-        source.write(stdin)
-        source.seek(0)
-        with subprocess.Popen(
-            command, env=environment, stdin=source, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
-        ) as process:
-            assert process.stdout is not None
-            for raw in process.stdout:
-                log.write(raw)
-                line = raw.decode(errors="replace").strip()
-                last = line or last
-                for start in [start for start in awaited if line.startswith(start)]:
-                    progress(awaited.pop(start))
-    if process.returncode:
-        raise BuildError(
-            f"the lab's image could not be built: {last}",
-            where=Path(command[0]).name,
-            fix=f"the log is {BUILD_LOG}",
-        )
-
-
-def _remove_outdated(docker: DockerEngine, repository: str, current: set[str]) -> None:
-    """Removes our images of earlier recipes; those that a lab still uses stay until the next build."""
-    for tag in docker.run("images", "--format", "{{.Repository}}:{{.Tag}}", repository).splitlines():
-        if tag not in current:
-            with suppress(DockerError):
-                docker.run("rmi", tag)
+    dockerfile = _dockerfile(names[ImageKind.PLAIN], source.release)
+    build_image(docker, names[ImageKind.BAKED], dockerfile.encode(), progress)

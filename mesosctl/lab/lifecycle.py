@@ -26,6 +26,7 @@ from mesosctl.lab.image import ImageKind, ensure
 from mesosctl.lab.inventory import inventory_text
 from mesosctl.lab.machine import CAP_SYS_RESOURCE, MAX_INOTIFY, has_capability, host_limit, resolv_conf, routes
 from mesosctl.lab.state import Progress, lab_state, locked
+from mesosctl.lab.user_image import UserImage, ensure_host_image
 
 LABEL = "mesosctl.lab"
 NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,19}")
@@ -66,9 +67,11 @@ def up(
     hosts: int = 5,
     image: ImageKind = ImageKind.BAKED,
     progress: Progress = lambda text: None,
-    release: Release = Release.BOOKWORM,
+    release: Release | UserImage = Release.BOOKWORM,
 ) -> Lab:
     """Create a lab and wait until all its hosts answer over SSH, or return the lab of that name if it runs completely.
+
+    Hosts that are made from a user's image are always plain.
 
     Raises RefusedError (this machine cannot host a lab; the lab exists in another shape), UsageError, BuildError,
     LabError (a host does not come up), DockerError.
@@ -79,11 +82,14 @@ def up(
         )
     if not 1 <= hosts <= MAX_HOSTS:
         raise UsageError(f"a lab has 1 to {MAX_HOSTS} hosts, not {hosts}")
+    if isinstance(release, UserImage):
+        image = ImageKind.PLAIN
+
     require_root_and_docker()  # before the lock, which only root can take
     with locked("labs", lambda: progress("waiting for another lab to start")):
         docker = engine(progress)
         if name in _names(docker):
-            return _existing(_lab(docker, name), hosts, image, release)
+            return _existing(_lab(docker, name), hosts, image, str(release))
         try:
             return _create(docker, name, hosts, image, progress, release)
         except BaseException:
@@ -116,14 +122,21 @@ def down(name: str) -> bool:
     return exists
 
 
-def _create(docker: DockerEngine, name: str, count: int, kind: ImageKind, progress: Progress, release: Release) -> Lab:
+def _create(
+    docker: DockerEngine, name: str, count: int, kind: ImageKind, progress: Progress, release: Release | UserImage
+) -> Lab:
     others = len(docker.run("ps", "--quiet", "--filter", f"label={LABEL}").splitlines())
     if others + count > host_limit():
         raise RefusedError(
             f"the kernel's {MAX_INOTIFY} allows {host_limit()} lab hosts, and {others} are already running",
             fix="sysctl -w fs.inotify.max_user_instances=1024 allows more",
         )
-    tag = ensure(docker, kind, progress, release)
+
+    if isinstance(release, UserImage):
+        tag = ensure_host_image(docker, release, progress)
+    else:
+        tag = ensure(docker, kind, progress, release)
+
     progress(f"starting {count} host{'s' if count > 1 else ''}")
     state = lab_state(name)
     state.remove()
@@ -136,11 +149,13 @@ def _create(docker: DockerEngine, name: str, count: int, kind: ImageKind, progre
         )
         for number in range(count)
     ]
-    labels = {LABEL: name, f"{LABEL}.image": kind, f"{LABEL}.release": release}
+    labels = {LABEL: name, f"{LABEL}.image": kind, f"{LABEL}.release": str(release)}
     each(hosts, lambda host: _run_host(docker, name, host, labels, tag, public_key))
+
     progress("waiting for ssh")
     each(hosts, lambda host: wait_for_ssh(docker, host))
     each(hosts, lambda host: _write_hosts_file(docker, host))
+
     host_keys = {}
     for host in hosts:
         read = ["sh", "-c", "cut -d ' ' -f 1,2 /etc/ssh/ssh_host_*_key.pub"]
@@ -149,7 +164,7 @@ def _create(docker: DockerEngine, name: str, count: int, kind: ImageKind, progre
     state.write(state.known_hosts, "".join(known))
     addresses = {host.name: host.address for host in hosts}
     state.write(state.inventory, inventory_text(name, addresses, host_keys, state.key))
-    return Lab(name=name, image=kind, hosts=tuple(hosts), docker=docker, state=state, release=release)
+    return Lab(name=name, image=kind, hosts=tuple(hosts), docker=docker, state=state, release=str(release))
 
 
 def _run_host(
@@ -193,7 +208,7 @@ def _write_hosts_file(docker: DockerEngine, host: LabHost) -> None:
     docker.run("exec", "--interactive", host.container, "sh", "-c", script, stdin=content.encode())
 
 
-def _existing(lab: Lab, count: int, kind: ImageKind, release: Release) -> Lab:
+def _existing(lab: Lab, count: int, kind: ImageKind, release: str) -> Lab:
     """The existing lab, if it has the requested shape and runs completely. Raises RefusedError."""
     remove = f"remove it with: mesosctl lab down --name {lab.name}"
     if not lab.state.inventory.exists():

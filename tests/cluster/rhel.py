@@ -57,7 +57,7 @@ gpgkey=file:///etc/pki/rpm-gpg/RPM-GPG-KEY-Rocky-9
 def rhel_lab(name: str, hosts: int, *, firewalld: bool = False) -> Iterator[Lab]:
     """A lab of such hosts, as long as the block runs."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(lifecycle, "ensure", partial(_ensure, firewalld=firewalld))
+        patch.setattr(lifecycle, "ensure", partial(ensure_image, firewalld=firewalld))
         with temporary_lab(name, hosts, ImageKind.PLAIN) as lab:
             yield lab
 
@@ -95,7 +95,9 @@ def mirror_zookeeper(mirror: Path, code: Path) -> None:
     module.write_text(module.read_text().replace(package.PINNED_SHA256, digest))
 
 
-def _ensure(docker: DockerEngine, kind: ImageKind, progress: Progress, release: Release, *, firewalld: bool) -> str:
+def ensure_image(
+    docker: DockerEngine, kind: ImageKind, progress: Progress, release: Release, *, firewalld: bool
+) -> str:
     """In place of `mesosctl.lab.image.ensure`, and under its lock: the image's name, built where it is missing."""
     plain, baked = (ensure(docker, kind, progress, release) for kind in (ImageKind.PLAIN, ImageKind.BAKED))
     files = [path.read_bytes() for path in sorted(RECIPE.iterdir())]

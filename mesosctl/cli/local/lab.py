@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import click
+from click.core import ParameterSource
 
 from mesosctl import lab as labs
 from mesosctl.cli.common import dry_run_option, output_option
@@ -73,15 +74,29 @@ def lab() -> None:
     show_default=True,
     help="Debian release of the hosts.",
 )
+@click.option(
+    "--from",
+    "image",
+    metavar="IMAGE",
+    help="Make bare hosts from a Docker image that has apt or dnf, such as ubuntu:24.04. A missing one is pulled.",
+)
 @output_option
 @dry_run_option
 def up(
-    hosts: int, name: str, inventory: Path | None, baked: bool, release: str, output: str, dry_run: bool
+    hosts: int,
+    name: str,
+    inventory: Path | None,
+    baked: bool,
+    release: str,
+    image: str | None,
+    output: str,
+    dry_run: bool,
 ) -> ExitCode:
     """Create a lab and print its inventory.
 
-    The first lab of a release builds the hosts' image, which takes a few minutes.
+    The first lab of a release or an image builds the hosts' image, which takes a few minutes.
     """
+    system = labs.Release(release) if image is None else _user_image(image, baked=baked)
     if dry_run:
         if _exists(name):
             echo(f"the lab {name} already exists", err=True)
@@ -89,7 +104,7 @@ def up(
         return would(f"create the lab {name} with {plural(hosts, 'host')}", output)
     kind = labs.ImageKind.BAKED if baked else labs.ImageKind.PLAIN
     with _progress() as tell:
-        made = labs.up(name, hosts, kind, tell, labs.Release(release))
+        made = labs.up(name, hosts, kind, tell, system)
     text = made.inventory_text()
     if inventory:
         made.copy_inventory(inventory)
@@ -97,6 +112,16 @@ def up(
         made, output, text=partial(_show_new, inventory), document=lambda made: {**_described(made), "inventory": text}
     )
     return ExitCode.OK
+
+
+def _user_image(image: str, *, baked: bool) -> labs.UserImage:
+    """The value of --from. Raises UsageError for the options that only the lab's own images have."""
+    source_of = click.get_current_context().get_parameter_source
+    if source_of("release") is not ParameterSource.DEFAULT:
+        raise UsageError("--from and --release both select the hosts' system", fix="leave one of them out")
+    if baked and source_of("baked") is not ParameterSource.DEFAULT:
+        raise UsageError("hosts from an image have no preinstalled packages", fix="leave out --baked")
+    return labs.UserImage(image)
 
 
 def _show_new(inventory: Path | None, made: labs.Lab) -> None:
@@ -125,8 +150,9 @@ def _show_labs(existing: Sequence[labs.Lab]) -> None:
     if not rows:
         echo("no labs", err=True)
         return
+    release_width = max(9, *(len(one.release) for one in existing))
     for row in [("LAB", "HOST", "ADDRESS", "IMAGE", "RELEASE", "STATE"), *rows]:
-        echo("{:<12} {:<5} {:<15} {:<6} {:<9} {}".format(*row))
+        echo("{:<12} {:<5} {:<15} {:<6} {:<{width}} {}".format(*row, width=release_width))
 
 
 @lab.command(context_settings={"ignore_unknown_options": True, "allow_interspersed_args": False})

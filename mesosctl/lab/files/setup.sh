@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs inside the new root file system of the plain image (chroot) and makes it a minimal Debian server.
+# Runs inside a new image that has the packages of a minimal server, and makes it a lab host.
 set -eu
 
 # Hardware and consoles that a lab host does not have.
@@ -13,12 +13,13 @@ echo '# A lab host mounts nothing of its own.' >/etc/fstab
 
 # ops becomes root without a password, opw with one. Both passwords are public: these hosts are for experiments.
 for user in ops opw; do
-    useradd --create-home --shell /bin/bash "$user"
+    id "$user" >/dev/null 2>&1 || useradd --create-home --shell /bin/bash "$user"
     echo "$user:$user-lab" | chpasswd
 done
 echo 'ops ALL=(ALL:ALL) NOPASSWD: ALL' >/etc/sudoers.d/ops
 echo 'opw ALL=(ALL:ALL) ALL' >/etc/sudoers.d/opw
 chmod 0440 /etc/sudoers.d/ops /etc/sudoers.d/opw
+mkdir -p /etc/ssh/sshd_config.d
 echo 'PasswordAuthentication yes' >/etc/ssh/sshd_config.d/lab.conf
 
 # What every host must have of its own.
@@ -29,7 +30,9 @@ rm -f /var/lib/dbus/machine-id
 mkdir -p /etc/mesosctl-lab
 : >/etc/mesosctl-lab/cuts
 chmod 0755 /usr/local/sbin/lab-init /usr/local/sbin/lab-cuts
-update-ca-certificates >/dev/null 2>&1
 
-apt-get clean
-rm -rf /var/lib/apt/lists/*
+if command -v apt-get >/dev/null; then
+    update-ca-certificates >/dev/null 2>&1
+    apt-get clean
+    rm -rf /var/lib/apt/lists/*
+fi

@@ -18,7 +18,7 @@ from mesosctl import cli, lab
 from mesosctl.distribution import debian
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inventory.load import load_inventory
-from mesosctl.lab import docker, image, machine
+from mesosctl.lab import docker, image, machine, user_image
 from mesosctl.lab.docker import DockerEngine
 from mesosctl.lab.inventory import inventory_text, roles
 from mesosctl.lab.state import LabState
@@ -240,6 +240,59 @@ def test_an_unknown_release(capsys: pytest.CaptureFixture[str]) -> None:
         cli.main(["lab", "up", "--release", "buster"])
     assert ended.value.code == ExitCode.USAGE
     assert "'buster' is not one of 'bookworm', 'trixie'" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("arguments", "said"),
+    [
+        (["--from", "ubuntu:24.04", "--release", "bookworm"], "--from and --release"),
+        (["--from", "ubuntu:24.04", "--baked"], "leave out --baked"),
+        (["--from", ""], "not the name of a Docker image"),
+        (["--from=--all-tags"], "not the name of a Docker image"),
+        (["--from", "ubuntu 24.04", "--dry-run"], "not the name of a Docker image"),
+    ],
+)
+def test_an_image_that_cannot_be_meant(arguments: list[str], said: str, capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit) as ended:
+        cli.main(["lab", "up", *arguments])
+    assert ended.value.code == ExitCode.USAGE
+    assert said in capsys.readouterr().err
+
+
+class Registry:
+    """In place of `DockerEngine.run`: an engine that has no image until it pulls one of these, and builds nothing."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch, **ids: str) -> None:
+        self.ids = ids
+        self.pulled: list[str] = []
+        monkeypatch.setattr(DockerEngine, "run", self.run)
+        monkeypatch.setattr(user_image, "has_image", lambda *_: True)
+
+    def run(self, *arguments: str, timeout: float = 0) -> str:
+        name = arguments[-1]
+        if arguments[0] == "pull" and name in self.ids:
+            self.pulled.append(name)
+        if name not in self.pulled:
+            raise docker.DockerError("not found")
+        return self.ids[name]
+
+
+def test_an_image_is_pulled_once_and_its_hosts_follow_its_content(monkeypatch: pytest.MonkeyPatch) -> None:
+    registry = Registry(monkeypatch, ubuntu="sha256:1")
+
+    def host_image() -> str:
+        return user_image.ensure_host_image(DockerEngine(), lab.UserImage("ubuntu"), lambda text: None)
+
+    first = host_image()
+    assert (host_image(), registry.pulled) == (first, ["ubuntu"])
+    registry.ids["ubuntu"] = "sha256:2"
+    assert host_image() != first
+
+
+def test_an_image_that_no_registry_has(monkeypatch: pytest.MonkeyPatch) -> None:
+    Registry(monkeypatch)
+    with pytest.raises(UsageError, match="has no image ubunto, and cannot pull it: not found"):
+        user_image.ensure_host_image(DockerEngine(), lab.UserImage("ubunto"), lambda text: None)
 
 
 def test_list_shows_the_release(

@@ -19,3 +19,13 @@ def test_gitlab_runs_every_part():
     job = yaml.safe_load((ROOT / ".gitlab-ci.yml").read_text())["slow-tests"]
     assert job["parallel"]["matrix"] == [{"PART": [*FEATURES, *MATRICES]}]
     assert "AGAIN=1" in job["script"][-1], "CI skips nothing because it passed earlier"
+
+
+def test_the_job_for_other_systems_runs_a_test_that_exists():
+    workflow = (ROOT / ".github/workflows/systems.yml").read_text()
+    steps = yaml.safe_load(workflow)["jobs"]["readme"]["steps"]
+    [step] = [step for step in steps if "env" in step]
+    path, _, test = step["run"].split()[-1].partition("::")
+    source = (ROOT / path).read_text()
+    assert f"def {test}(" in source
+    assert all(f'"{variable}"' in source for variable in step["env"])

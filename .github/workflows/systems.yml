@@ -1,0 +1,62 @@
+---
+# Real Ubuntu and Rocky Linux, on GitHub's own runners. docs/systems.md says what has run.
+name: systems
+on:
+  push:
+  pull_request:
+  schedule:
+    - cron: "43 3 * * 1" # the images and their repositories change without us
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  make-test:
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 20
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - runner: ubuntu-22.04
+            python: "3.14" # its own is too old
+          - runner: ubuntu-24.04
+          - runner: ubuntu-24.04-arm
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        if: matrix.python
+        with:
+          python-version: ${{ matrix.python }}
+      - run: make test COMPLETE=1
+  readme:
+    runs-on: ubuntu-24.04 # the newest systemd needs its cgroup v2
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        image:
+          - ubuntu:22.04
+          - ubuntu:24.04
+          - ubuntu:26.04
+          - rockylinux/rockylinux:8
+          - rockylinux/rockylinux:9
+          - rockylinux/rockylinux:10
+    steps:
+      - uses: actions/checkout@v4
+      - name: Install mesosctl, the proxy and the app's image
+        run: |
+          sudo apt-get update
+          sudo apt-get install --yes --no-install-recommends python3-venv tinyproxy-bin
+          make .venv/.dev
+          docker pull nginx
+      - name: Run the README's commands on two hosts behind a proxy
+        env:
+          MESOSCTL_TESTS_IMAGE: ${{ matrix.image }}
+        run: >-
+          sudo --preserve-env=MESOSCTL_TESTS_IMAGE .venv/bin/pytest --capture=no --timeout=1500 --junitxml=report.xml
+          tests/cluster/test_images.py::test_the_readme_works_on_hosts_from_an_image
+      - name: Fail if that test was skipped
+        run: .venv/bin/python -m tests.left_out --complete report.xml
+      - name: Show how the hosts' image was built
+        if: failure()
+        run: sudo cat /var/lib/mesosctl-lab/build.log

@@ -1,0 +1,117 @@
+"""What the recipes of the lab's images share: their inputs, Docker's builder, and the log."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+import subprocess
+import tempfile
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from importlib import resources
+from pathlib import Path
+from types import MappingProxyType
+
+from mesosctl.errors import MesosctlError
+from mesosctl.lab.docker import DockerEngine, DockerError
+from mesosctl.lab.state import MACHINE_STATE, Progress
+
+BUILD_LOG = MACHINE_STATE / "build.log"
+LOCAL_CERTIFICATES = Path("/usr/local/share/ca-certificates")
+COLOUR = re.compile(r"\x1b\[[0-9;]*m")
+BUILDERS_LINES = ("--->", "Removing intermediate container", "The command '")
+"""What Docker prints after the line in which a step says why it has failed."""
+ERROR_LINES = ("E: ", "Error: ")
+"""How apt, mmdebstrap and dnf begin an error. It is not always their last line."""
+
+
+class BuildError(MesosctlError):
+    """An image that could not be built."""
+
+
+def build_image(docker: DockerEngine, tag: str, recipe: bytes, progress: Progress, options: Sequence[str] = ()) -> None:
+    """`recipe` is a Dockerfile, or a tar archive with one and the files that it copies. Raises BuildError."""
+    phases = {
+        "Get:": "downloading packages",
+        "Unpacking": "installing packages",
+        "Setting up": "configuring packages",
+        "Successfully built": "the image is ready",
+    }
+    # The classic builder needs no plug-in, and with the host's network no bridge is needed.
+    options = ["--network", "host", "--force-rm", *docker.share_of_cpu(), *options]
+    run_step(
+        docker.command("build", *options, "--tag", tag, "-"),
+        phases=phases,
+        progress=progress,
+        environment={**os.environ, "DOCKER_BUILDKIT": "0"},
+        stdin=recipe,
+    )
+
+
+def run_step(
+    command: list[str],
+    *,
+    phases: Mapping[str, str] = MappingProxyType({}),
+    progress: Progress = lambda text: None,
+    environment: Mapping[str, str] | None = None,
+    stdin: bytes = b"",
+) -> None:
+    """Run a command of the build. Its output goes to the log.
+
+    Each phase, recognised by the beginnings of its lines, is reported once. Raises BuildError with the last error in
+    the output, or else its last line.
+    """
+    awaited = dict(phases)
+    last = last_error = ""
+    with BUILD_LOG.open("ab") as log, tempfile.TemporaryFile() as source:
+        log.write(f"$ {' '.join(command)}\n".encode())
+        source.write(stdin)
+        source.seek(0)
+        with subprocess.Popen(
+            command, env=environment, stdin=source, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+        ) as process:
+            assert process.stdout is not None
+            for raw in process.stdout:
+                log.write(raw)
+                line = COLOUR.sub("", raw.decode(errors="replace")).strip()
+                if line and not line.startswith(BUILDERS_LINES):
+                    last = line
+                if line.startswith(ERROR_LINES):
+                    last_error = line
+                for start in [start for start in awaited if line.startswith(start)]:
+                    progress(awaited.pop(start))
+    if process.returncode:
+        raise BuildError(
+            f"the lab's image could not be built: {last_error or last}",
+            where=Path(command[0]).name,
+            fix=f"the log is {BUILD_LOG}",
+        )
+
+
+def has_image(docker: DockerEngine, tag: str) -> bool:
+    return bool(docker.run("images", "--quiet", tag))
+
+
+def remove_outdated(docker: DockerEngine, repository: str, current: set[str]) -> None:
+    """Removes our images of earlier recipes; those that a lab still uses stay until the next build."""
+    for tag in docker.run("images", "--format", "{{.Repository}}:{{.Tag}}", repository).splitlines():
+        if tag not in current:
+            with suppress(DockerError):
+                docker.run("rmi", tag)
+
+
+def lab_file(name: str) -> bytes:
+    return resources.files("mesosctl.lab").joinpath("files", name).read_bytes()
+
+
+def recipe_hash(*parts: str | bytes) -> str:
+    digest = hashlib.sha256()
+    for part in parts:
+        data = part.encode() if isinstance(part, str) else part
+        digest.update(b"%d:" % len(data) + data)
+    return digest.hexdigest()[:12]
+
+
+def local_certificates() -> list[Path]:
+    return sorted(LOCAL_CERTIFICATES.glob("**/*.crt"))
