@@ -41,7 +41,12 @@ FEATURES = {
     ),
     "health": ("cluster/test_monitoring", "cluster/test_verify", "integration/test_cli_cluster"),
     "advice": ("cluster/test_advice",),
-    "hosts_change": ("cluster/test_dependents", "cluster/test_hosts_differ", "cluster/test_patch*"),
+    "hosts_change": (
+        "cluster/test_dependents",
+        "cluster/test_editions",
+        "cluster/test_hosts_differ",
+        "cluster/test_patch*",
+    ),
     "security": (
         "cluster/test_absence",
         "cluster/test_team*",
