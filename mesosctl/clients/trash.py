@@ -25,9 +25,6 @@ from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 
-TOO_FULL = "may be deleted at once: the disk is too full to keep a trash"
-"""What every plan says instead of promising the trash. Cheaper things go first, but may not be enough."""
-
 
 def id_prefix(app: str) -> str:
     """How the persistence ids of an app or a pod begin. Marathon's are `APP#NAME#UUID`."""

@@ -11,6 +11,9 @@ DEFAULT_HEADROOM = 0.1
 _MARGIN = 0.1
 """A disk is filling if no more than this part is left above its headroom."""
 
+TOO_FULL = "may be deleted at once: the disk is too full to keep a trash"
+"""What every plan says instead of promising the trash. Cheaper things go first, but may not be enough."""
+
 
 class Pressure(IntEnum):
     NONE = 0

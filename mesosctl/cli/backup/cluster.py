@@ -28,7 +28,6 @@ from mesosctl.cli.output.transfer import meter
 from mesosctl.cli.present import perform_locally
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
-from mesosctl.clients.trash import TOO_FULL
 from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.operations.backup import control_machine, instances, saving, sealed, secret_keys, trees
 from mesosctl.operations.backup.contents import Contents, Data, SavedVolume
@@ -36,6 +35,7 @@ from mesosctl.operations.backup.instances import omitted
 from mesosctl.operations.backup.volumes import BackupPlan, BackUpWithVolumes, SavedData, is_selected
 from mesosctl.operations.recovery.outgrowing import Arrival, OldLogins
 from mesosctl.operations.recovery.restore import Restore, Restored, RestorePlan, RestoreRefusal
+from mesosctl.shared.disk_space import TOO_FULL
 from mesosctl.support.text import plural, printable, some
 
 LOSSES = ("lost-apps", "lost-settings", "lost-volumes", "lost-features", "gained-rights")

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from mesosctl.clients.trash import TOO_FULL
+from mesosctl.shared.disk_space import TOO_FULL
 from mesosctl.support.text import duration, host_list, plural, printable
 
 if TYPE_CHECKING:

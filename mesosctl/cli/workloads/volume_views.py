@@ -15,7 +15,6 @@ from mesosctl.cli.output.tasks_and_volumes import (
     volume_line,
 )
 from mesosctl.cli.screen import Fields, echo
-from mesosctl.clients.trash import TOO_FULL
 from mesosctl.errors import ExitCode
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.runner import Performed
@@ -24,6 +23,7 @@ from mesosctl.operations.storage.volumes import (
     PurgePlan,
     VolumeRestoration,
 )
+from mesosctl.shared.disk_space import TOO_FULL
 from mesosctl.support.text import plural, printable
 
 

@@ -12,7 +12,6 @@ import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from mesosctl.clients.trash import TOO_FULL
 from mesosctl.clients.volumes import Task, Volume, report_from_disk
 from mesosctl.facts import Facts
 from mesosctl.model import Host, Role
@@ -24,6 +23,7 @@ from mesosctl.operations.backup.recovery_steps import run_steps
 from mesosctl.operations.context import Context
 from mesosctl.operations.parts import services
 from mesosctl.problems import Problem
+from mesosctl.shared.disk_space import TOO_FULL
 from mesosctl.support.text import host_list, plural
 from mesosctl.tasks.marathon.component import COMPONENT as MARATHON
 from mesosctl.tasks.marathon.flags import marathon_flags

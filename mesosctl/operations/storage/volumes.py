@@ -7,12 +7,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from mesosctl.clients.marathon import absolute
-from mesosctl.clients.trash import TOO_FULL, Holdings, StoredVolume, id_prefix
+from mesosctl.clients.trash import Holdings, StoredVolume, id_prefix
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import Context
+from mesosctl.shared.disk_space import TOO_FULL
 from mesosctl.support.text import host_list, plural
 from mesosctl.tasks.mesos.flags import agent_flags
 
