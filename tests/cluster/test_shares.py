@@ -42,7 +42,10 @@ def host(cluster: Cluster) -> SharedHost:
 
 
 def test_tasks_shows_shared_memory(cluster: Cluster, host: SharedHost) -> None:
-    shares.check_shared_memory(lambda: {task["name"]: task["mem"]["used"] for task in cluster.report("tasks")["tasks"]})
+    def megabytes() -> dict[str, float]:
+        return {task["name"]: task["mem"]["used"] or 0 for task in cluster.report("tasks")["tasks"]}
+
+    shares.check_shared_memory(megabytes)
 
 
 def test_a_busy_core_is_shared_in_proportion_to_cpus(host: SharedHost) -> None:
