@@ -69,8 +69,9 @@ class VersionHistory:
         self.events = marathon.history(self.id)
         self.failed = self._versions_with(*_FAILURES)
         """The versions whose instances have crashed, or whose deployment was cancelled."""
-        if isinstance(present.answer, AppAnswer) and present.answer.last_task_failure:
-            self.failed.add(present.answer.last_task_failure.version)
+        failure = present.answer.last_task_failure if isinstance(present.answer, AppAnswer) else None
+        if failure and failure.state != "TASK_GONE":  # a host that has lost power says nothing about the version
+            self.failed.add(failure.version)
 
     def _versions_with(self, *kinds: str) -> set[str]:
         return {event.answer.version for event in self.events if event.answer.kind in kinds and event.answer.version}
