@@ -78,4 +78,4 @@ slow-tests:
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"
   script:
-    - make test-slow AGAIN=1 PART=$PART
+    - make test-slow AGAIN=1 COMPLETE=1 PART=$PART

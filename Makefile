@@ -80,7 +80,7 @@ test-hosts: system compiled  ## What can lose data or quorum, on real hosts; the
 # It continues where a run of the same commit stopped. AGAIN=1, as in CI, also runs what has passed.
 test-slow: system compiled  ## Everything else; PART=feature, PART=matrix or a subject of tests/slow_parts.py for some of it
 	sh tests/install-system-packages.sh $(FOR_HOSTS) createrepo-c dnf docker-registry golang-go musl-tools rpm user-mode-linux
-	$(BIN)/python -m tests.slow_run $(if $(AGAIN),--again) $(PART)
+	PYTHONHASHSEED=0 $(BIN)/python -m tests.slow_run $(if $(AGAIN),--again) $(if $(COMPLETE),--complete) $(PART)
 
 # Programs that tests start as another user cannot write bytecode, so each of them would compile its modules.
 compiled: $(VENV)/.ready

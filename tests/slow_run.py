@@ -24,7 +24,7 @@ RESULTS = Path("build/test-slow")
 
 class Result(StrEnum):
     PASSED = "passed"
-    SKIPPED = "skipped some tests"
+    SKIPPED = "skipped some or all tests"
     """None failed. The module runs again, because the machine may have got what they need."""
     FAILED = "failed"
     NOT_RUN = "not run"
@@ -46,15 +46,16 @@ def main(arguments: Sequence[str]) -> int:
         selection = ["-n", options.workers, "-m", "slow", "--durations=15", *pending]
         status = pytest.main(selection, plugins=[Recorder(pending, results)])
 
-    print(summary(sizes, results))
-    is_open = any(results.of(module) in (Result.FAILED, Result.NOT_RUN) for module in sizes)
-    return status or int(is_open)
+    print(summary(sizes, results, options.parts))
+    good_enough = {Result.PASSED} if options.complete else {Result.PASSED, Result.SKIPPED}
+    return status or int(any(results.of(module) not in good_enough for module in sizes))
 
 
 def _parse(arguments: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tests.slow_run", description=__doc__)
     parser.add_argument("parts", nargs="*", metavar="PART", help="a name in tests/slow_parts.py; all by default")
     parser.add_argument("--workers", default="2", metavar="N")
+    parser.add_argument("--complete", action="store_true", help="fail if a test was skipped")
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--again", action="store_true", help="also run the modules that have passed")
     mode.add_argument("--summary", action="store_true", help="only show the results of this commit")
@@ -150,11 +151,12 @@ class Recorder:
                 self._results.store(module, Result.SKIPPED if module in self._with_skips else Result.PASSED)
 
 
-def summary(modules: Iterable[str], results: Results) -> str:
+def summary(modules: Iterable[str], results: Results, parts: Sequence[str]) -> str:
+    tests = f"Slow tests ({', '.join(parts)})" if parts else "Slow tests"
     if results.commit:
-        lines = [f"Slow tests of commit {results.commit[:8]}:"]
+        lines = [f"{tests} of commit {results.commit[:8]}:"]
     else:
-        lines = ["Slow tests of a tree that is no commit. They count for none, and will all run again:"]
+        lines = [f"{tests} of a tree that is no commit. They count for none, and will all run again:"]
 
     for result in Result:
         names = [_name(module) for module in modules if results.of(module) is result]

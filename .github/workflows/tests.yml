@@ -55,4 +55,4 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
-      - run: make test-slow AGAIN=1 PART=${{ matrix.part }}
+      - run: make test-slow AGAIN=1 COMPLETE=1 PART=${{ matrix.part }}

@@ -83,7 +83,7 @@ class Repository:
     def finish(self, process: subprocess.Popen[str]) -> Run:
         output = process.communicate()[0]
         ran = sorted(path.name for path in (self.root / "build/ran").iterdir())
-        return Run(process.returncode, ran, output.rpartition("Slow tests of ")[2])
+        return Run(process.returncode, ran, output.rpartition("Slow tests ")[2])
 
     def run(self, *arguments: str, **orders: str) -> Run:
         return self.finish(self.start(*arguments, **orders))
@@ -127,7 +127,7 @@ def test_a_stopped_run_continues(repository: Repository, stop: signal.Signals) -
         ("fail", 1, "failed"),
         ("fail in teardown", 1, "failed"),
         ("crash", 1, "failed"),
-        ("skip", 0, "skipped some tests"),
+        ("skip", 0, "skipped some or all tests"),
     ],
 )
 def test_a_module_that_has_not_passed_runs_again(repository: Repository, order: str, status: int, result: str) -> None:
@@ -135,6 +135,11 @@ def test_a_module_that_has_not_passed_runs_again(repository: Repository, order: 
     assert first.status == status
     assert f"1  {result}: cluster/test_shop" in first.summary
     assert repository.run().ran == ["shop"]
+
+
+def test_a_complete_run_fails_if_a_test_is_skipped(repository: Repository) -> None:
+    assert repository.run("--complete", shop="skip").status == 1
+    assert repository.run("--complete").status == 0
 
 
 def test_a_result_holds_for_its_commit_until_it_is_run_again(repository: Repository) -> None:
