@@ -3,6 +3,7 @@
 name: systems
 on:
   push:
+    branches: [main]
   pull_request:
   schedule:
     - cron: "43 3 * * 1" # the images and their repositories change without us
@@ -60,3 +61,8 @@ jobs:
       - name: Show how the hosts' image was built
         if: failure()
         run: sudo cat /var/lib/mesosctl-lab/build.log
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: report-${{ strategy.job-index }}
+          path: report.xml

@@ -359,7 +359,7 @@ def test_sudoers_are_valid(tmp_path: Path) -> None:
     subprocess.run(["/usr/sbin/visudo", "-cf", str(tmp_path / "sudoers")], check=True, capture_output=True)
 
 
-OFF = ProxyTools(profile=False, wget=False, docker=False, maven=False, git=False, packages=False, sudo=False)
+OFF = ProxyTools(**dict.fromkeys(ProxyTools.__annotations__, False))
 
 
 @pytest.mark.parametrize("family", ["debian", "redhat"])
