@@ -53,6 +53,62 @@ def test_a_zone_without_an_instance_comes_first() -> None:
     assert hosts(world) == {"a1": 1, "a3": 1}
 
 
+SPREAD = APP | {"instances": 3, "constraints": [["hostname", "GROUP_BY"]]}
+OTHER = APP | {"id": "/other", "instances": 1}
+
+
+def placed_on(world: World, *agents: str) -> Counter[str]:
+    """Where the app's instances are after the offers of these agents, which come together."""
+    world.marathon.offers([offer(host, host) for host in agents])
+    world.clock.advance(0)
+    return Counter(instance.agent.host for instance in world.marathon.instances("/web") if instance.agent)
+
+
+@pytest.mark.parametrize("others", range(1, 7))
+def test_an_app_is_spread_although_another_takes_its_turn_on_an_offer(others: int) -> None:
+    world = World()
+    world.put(OTHER | {"instances": others}, SPREAD)
+    assert placed_on(world, "a1", "a2", "a3") == {"a1": 1, "a2": 1, "a3": 1}
+
+
+def test_an_instance_waits_for_the_agent_whose_offer_another_app_has_just_used() -> None:
+    world = World()
+    world.put(OTHER)
+    world.offer("a1")
+    world.put(SPREAD)
+
+    assert placed_on(world, "a2", "a3") == {"a2": 1, "a3": 1}
+    world.clock.advance(1)
+    assert placed_on(world, "a1") == {"a1": 1, "a2": 1, "a3": 1}
+
+
+def test_the_wait_for_an_agent_ends_with_a_revive_and_is_not_repeated() -> None:
+    world = World()
+    world.offer("gone")
+    world.put(SPREAD)
+    assert placed_on(world, "a1") == {"a1": 1}
+
+    revives = world.effects.revives
+    for _ in range(3):
+        world.clock.advance(0.5)
+        assert placed_on(world, "a1") == {"a1": 1}
+    assert world.effects.revives == revives
+
+    world.clock.advance(0.5)
+    assert world.effects.revives == revives + 1
+    assert placed_on(world, "a1") == {"a1": 3}
+
+
+@pytest.mark.parametrize(("cpus", "age"), [(8, 0), (1, 6)], ids=["filled by the other app", "long ago"])
+def test_no_instance_waits_for_an_agent_that_promises_nothing(cpus: int, age: int) -> None:
+    world = World()
+    world.put(OTHER | {"cpus": cpus})
+    world.offer("a1")
+    world.clock.advance(age)
+    world.put(SPREAD)
+    assert placed_on(world, "a2") == {"a2": 3}
+
+
 def test_a_single_group_takes_all_instances_from_one_offer() -> None:
     world = World()
     world.put(APP | {"instances": 3, "constraints": [["hostname", "GROUP_BY"]]})

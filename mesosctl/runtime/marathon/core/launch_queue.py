@@ -56,6 +56,7 @@ from mesosctl.runtime.marathon.core.resizing import Resizer
 from mesosctl.runtime.marathon.core.revives import Revives
 from mesosctl.runtime.marathon.core.secrets import SecretStore, SecretValues, UnavailableSecretError
 from mesosctl.runtime.marathon.core.set_aside import DefinitionReviews, Faults, checked_launch_size
+from mesosctl.runtime.marathon.core.spreading import Spreading
 from mesosctl.runtime.marathon.core.structs import (
     Condition,
     Instance,
@@ -145,6 +146,7 @@ class Launcher:
         self.jobs = JobRunner(options, clock, effects, random, self.matcher, secrets, self._want_offers)
         self.faults = Faults(clock)
         self.resizer = Resizer(options, clock, instances, definition, random, self.faults, self._want_offers)
+        self._spreading = Spreading(clock, self.matcher, self._want_offers)
         self._reviews = DefinitionReviews()
         self._backoff = LaunchDelays()
         self._attempts = LaunchAttempts()
@@ -311,6 +313,7 @@ class Launcher:
             has_progressed = False
             for use in uses:
                 if launches_left and (yield from self._place_one(use)):
+                    self._spreading.note(use.remaining)
                     launches_left -= 1
                     has_progressed = True
                 if use.is_first_round:
@@ -325,6 +328,7 @@ class Launcher:
         self._decline(unused)
         waiting = self._instances.waiting()
         self._attempts.keep_only(waiting)
+        self._spreading.offers_answered(waiting)
         if not waiting:
             self._suppress_if_idle()
 
@@ -366,6 +370,7 @@ class Launcher:
         remaining = RemainingOffer.of(offer, self._framework_id)
         self._confirm_spares(remaining)
         remaining, resizing = self.resizer.use(remaining, self._framework_id, _OPERATIONS_PER_OFFER)
+        self._spreading.note(remaining)
         turns = deque(self._instances.waiting())
         # In a full cluster, the first app in the queue would otherwise take everything that becomes free.
         turns.rotate(-self._first % len(turns) if turns else 0)
@@ -480,6 +485,9 @@ class Launcher:
                 attempt.unused(app, remaining, match, now)
             if match == (Reason.CONSTRAINT,) and any(rule.operator == "GROUP_BY" for rule in app.constraints):
                 use.turns.append(app.id)  # it may fit once other groups have grown
+            return False
+        if not instance.reservation and self._spreading.passes_up(app, remaining, placed):
+            use.turns.append(app.id)
             return False
         size = checked_launch_size(app, secrets)
         reserving: list[Offer.Operation] = []
