@@ -114,8 +114,9 @@ class ClusterConnection(ClusterApis):
         reload = functools.partial(load_inventory, cluster.path, require_secrets=self._via_ssh, uses_proxy=False)
         with self._catching_up:  # agents are asked by several threads
             if not self._newest:
-                own = reload() if leave_namesake(cluster) else cluster
-                self._newest = reload() if catch_up(own) else own
+                catch_up(reload() if leave_namesake(cluster) else cluster)
+                # Also if that has failed: a parallel command may have stored the secrets since the inventory was read.
+                self._newest = reload()
             return self._newest
 
     def _renewed(self, former: Cluster, url: str, login: Login | None) -> HttpServer | None:

@@ -11,7 +11,9 @@ from unittest.mock import Mock
 import pytest
 
 from mesosctl.facts.mesos import MesosFacts
+from mesosctl.inspection import catch_up
 from mesosctl.inspection.apps.connection import ClusterConnection, MarathonSelection
+from mesosctl.inventory import load
 from mesosctl.model.vault import OPERATOR, fingerprint
 from mesosctl.security import vault
 from mesosctl.tasks.record.revision import NAMES, PASSWORDS, RECORD
@@ -45,6 +47,20 @@ def revoked(team, host):
 def only_up(team, *servers):
     for name in SERVERS:
         team.hosts[name].is_up = name in servers
+
+
+def serve_with(secrets, monkeypatch):
+    """Stand in for a Marathon without apps that has these secrets. Returns the list that collects its requests."""
+    sent = []
+
+    def handshake(server):
+        if server._tls.get_ca_certs(binary_form=True) != [ssl.PEM_cert_to_DER_cert(secrets.trusted)]:
+            raise ssl.SSLCertVerificationError
+        answer = io.BytesIO(b'HTTP/1.0 200 OK\r\n\r\n{"apps": []}')
+        return Mock(sendall=sent.append, makefile=lambda mode: answer)
+
+    monkeypatch.setattr(HttpServer, "_open_socket", handshake)
+    return sent
 
 
 def grow(team, machine):
@@ -345,17 +361,31 @@ def test_revoking_an_operator_names_the_users_that_another_machine_added(team):
 
 def test_app_commands_follow_a_rotation(team, monkeypatch):
     team.ben.run("secure --rotate -y")
-    current, sent = vault.read(team.ben.state), []
+    current = vault.read(team.ben.state)
+    sent = serve_with(current, monkeypatch)
 
-    def handshake(server):
-        if server._tls.get_ca_certs(binary_form=True) != [ssl.PEM_cert_to_DER_cert(current.trusted)]:
-            raise ssl.SSLCertVerificationError
-        answer = io.BytesIO(b'HTTP/1.0 200 OK\r\n\r\n{"apps": []}')
-        return Mock(sendall=sent.append, makefile=lambda mode: answer)
-
-    monkeypatch.setattr(HttpServer, "_open_socket", handshake)
     monkeypatch.setenv("MESOSCTL_STATE", str(team.anna.state.folder.parent))
     assert not ClusterConnection(MarathonSelection(inventory=str(team.anna.inventory))).marathon.apps()
+    assert Login(OPERATOR, current.passwords[OPERATOR]).header.encode() in sent[0]
+
+
+@pytest.mark.parametrize("step", [(load, "load_inventory"), (catch_up, "_ask")], ids=["reading", "asking"])
+def test_a_clone_uses_the_secrets_that_a_parallel_command_has_just_stored(team, monkeypatch, step):
+    """Without stored secrets, reading the inventory makes up new ones."""
+    original = getattr(*step)
+
+    def overtaken(*arguments, **keywords):
+        monkeypatch.setattr(*step, original)
+        result = original(*arguments, **keywords)
+        team.ci.run("plan")
+        return result
+
+    monkeypatch.setattr(*step, overtaken)
+    monkeypatch.setenv("MESOSCTL_STATE", str(team.ci.state.folder.parent))
+    current = vault.read(team.anna.state)
+    sent = serve_with(current, monkeypatch)
+
+    assert not ClusterConnection(MarathonSelection(inventory=str(team.ci.inventory))).marathon.apps()
     assert Login(OPERATOR, current.passwords[OPERATOR]).header.encode() in sent[0]
 
 
