@@ -209,7 +209,7 @@ def root() -> None:
     from mesosctl.transport.prompts import asking_at
 
     certificate_ends.forget()
-    context.call_on_close(warn_of_expiry)
+    context.call_on_close(lambda: warn_of_expiry(context.invoked_subcommand))
     context.with_resource(asking_at(keyboard.read_secret if keyboard.is_attended() else None))
 
 

@@ -7,7 +7,7 @@ from mesosctl.transport import certificate_ends
 FIX = "`mesosctl status`, on a machine with the cluster's inventory, says how to renew it"
 
 
-def warn_of_expiry() -> None:
+def warn_of_expiry(command: str | None) -> None:
     if not (seen := certificate_ends.seen()):
         return
     # Most clusters' commands never get here, and start faster without these.
@@ -18,5 +18,6 @@ def warn_of_expiry() -> None:
     from mesosctl.support.text import host_list
     from mesosctl.transport import server_time
 
+    fix = "" if command == "status" else f"; {FIX}"
     for ending in ending_soon(dict(sorted(seen.items())), datetime.fromtimestamp(server_time.now(), UTC)):
-        tell(f"warning: {host_list(ending.hosts, 60)}: {ending.message}; {FIX}", err=True)
+        tell(f"warning: {host_list(ending.hosts, 60)}: {ending.message}{fix}", err=True)

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 
 from mesosctl.support.frozen import frozen
-from mesosctl.support.text import plural
+from mesosctl.support.text import host_list, plural
 
 HOST, AUTHORITY, INGRESS = "host", "authority", "ingress"
 
@@ -60,4 +60,8 @@ def ending_soon(of_host: Mapping[str, Iterable[Expiry]], now: datetime) -> Itera
         first = min(ends.values())
         expired = tuple(host for host, end in ends.items() if end <= now)
         when = "expired" if expired else f"expires in {plural((first - now).days, 'day')},"
-        yield Ending(kind, expired or tuple(ends), first - now, f"{subject} {when} on {first:%Y-%m-%d}")
+        hosts, message = expired or tuple(ends), f"{subject} {when} on {first:%Y-%m-%d}"
+        earliest = [host for host in hosts if ends[host].date() == first.date()]
+        if len(earliest) < len(hosts):
+            message += f" ({host_list(earliest, 40)}; later on the other hosts)"
+        yield Ending(kind, hosts, first - now, message)

@@ -7,11 +7,13 @@ import ssl
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
+from datetime import UTC, datetime
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
 
 from mesosctl.cli import main
+from mesosctl.model.expiry import HOST, Expiry, ending_soon
 from tests.authority import Authority
 
 
@@ -60,6 +62,14 @@ def test_the_warning_begins_90_days_ahead_and_leaves_the_output_alone(tmp_path, 
     code, out, err = ask(tmp_path, capsys, **days)
     assert (code, json.loads(out)) == (0, {})
     assert err.partition(",")[0] == warning
+
+
+@pytest.mark.parametrize(("days", "end"), [(10, "2030-01-11"), (60, "2030-01-11 (a1; later on the other hosts)")])
+def test_the_earliest_date_is_not_claimed_for_other_hosts(days, end):
+    now = datetime(2030, 1, 1, tzinfo=UTC)
+    of_host = {host: [Expiry(HOST, int(now.timestamp()) + left * 86400)] for host, left in (("a1", 10), ("a2", days))}
+    (ending,) = ending_soon(of_host, now)
+    assert (ending.hosts, ending.message) == (("a1", "a2"), f"the certificate expires in 10 days, on {end}")
 
 
 def test_an_expired_certificate_is_refused_with_the_way_to_renew_it(tmp_path, capsys):
