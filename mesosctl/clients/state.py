@@ -93,7 +93,7 @@ class Instance:
     agent: str = ""
     """The agent's id."""
     healthy: bool | None = None
-    """None without health checks, or before their first result."""
+    """None without health checks, before their first result, and while it is unreachable."""
     outdated: bool = False
     """Whether the instance has an older configuration."""
     since: str = ""
@@ -437,13 +437,15 @@ def _app_instance(task: AppTask, app: AppAnswer, unready: Collection[str]) -> In
     configured_at = app.version_info.last_config_change_at if app.version_info else ""
     results = task.health_check_results
     passed = sum(bool(result and result.alive) for result in results)
+    # Marathon keeps the last results of an unreachable task, but they say nothing about the present.
+    is_health_known = bool(results) and task.state != "TASK_UNREACHABLE"
     return Instance(
         task=task.id,
         state=task.state,
         host=task.host,
         ports=task.ports,
         agent=task.agent_id,
-        healthy=all(result and result.alive for result in results) if results else None,
+        healthy=all(result and result.alive for result in results) if is_health_known else None,
         outdated=bool(task.version) and task.version < configured_at,
         since=task.started_at or task.staged_at or "",
         version=task.version,

@@ -124,3 +124,12 @@ def test_the_list_counts_only_instances_that_are_running(state: str, instances: 
     with serving(lambda _, path, *__: (200, apps if path.startswith(("/v2/apps", "/v2/queue")) else [])) as marathon:
         listed = CliRunner().invoke(list_, ["--marathon", marathon.url], catch_exceptions=False)
     assert listed.output.splitlines()[1].split()[2] == instances
+
+
+@pytest.mark.parametrize(("state", "healthy"), [("TASK_RUNNING", "1/1"), ("TASK_UNREACHABLE", "0/1")])
+def test_an_unreachable_instance_does_not_count_as_healthy(state: str, healthy: str) -> None:
+    checked = app(task(state) | {"healthCheckResults": [{"alive": True}]}) | {"healthChecks": [{"protocol": "TCP"}]}
+    apps = {"apps": [checked], "queue": []}
+    with serving(lambda _, path, *__: (200, apps if path.startswith(("/v2/apps", "/v2/queue")) else [])) as marathon:
+        listed = CliRunner().invoke(list_, ["--marathon", marathon.url], catch_exceptions=False)
+    assert listed.output.splitlines()[1].split()[3] == healthy
