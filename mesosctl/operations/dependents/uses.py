@@ -29,7 +29,10 @@ class Uses:
         return self._spec is None or uses_names(self._spec)
 
     def ingress_labels(self) -> bool:
-        return self._spec is None or (isinstance(self._spec, App) and has_labels(self._spec))
+        """Whether its labels ask for a route. They may also keep every port off the ingress."""
+        if self._spec is None:
+            return True
+        return isinstance(self._spec, App) and has_labels(self._spec) and bool(self._routes())
 
     def host_name_in(self, domains: Collection[str]) -> bool:
         """Whether one of its host names is among these, which may have wildcards."""

@@ -175,6 +175,14 @@ def test_an_unreadable_definition_counts_as_a_user_of_names():
     assert Uses("/a", {"cpus": "of a later Marathon"}).names()
 
 
+@pytest.mark.parametrize(
+    ("labels", "is_served"), [({"HAPROXY_GROUP": "external"}, True), ({"HAPROXY_0_ENABLED": "false"}, False)]
+)
+def test_an_app_that_opts_out_of_the_ingress_does_not_depend_on_it(labels, is_served):
+    app = parse_app({"id": "/a", "cmd": "x", "portDefinitions": [{"port": 10000}], "labels": labels})
+    assert Uses("/a", app_json(app)).ingress_labels() is is_served
+
+
 def test_a_rollback_names_what_the_previous_release_lacks(workload, cli, monkeypatch):
     lacks = ["limits", "ingress_policy", "moves"]
     former = upgrade.Former(releases={"m1": "old"}, zookeepers={}, packages={}, obstacles=[], lacks=lacks)
