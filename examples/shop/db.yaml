@@ -20,7 +20,7 @@ container:
     - {containerPath: /var/lib/postgresql/data, persistent: {size: 1024}}
 healthChecks:
   - protocol: COMMAND
-    command: {value: pg_isready --host 127.0.0.1}
+    command: {value: pg_isready --host 127.0.0.1 --username shop}
     delaySeconds: 0
     intervalSeconds: 2
     gracePeriodSeconds: 300  # recovery after a crash can take minutes
