@@ -50,6 +50,16 @@ class StoredVolume(Volume):
     """The executors that hold it."""
     trash_room: int | None = None
     """How many more bytes its disk takes before the agent may empty the trash there. None if it has no such limit."""
+    room_until_filling: int | None = None
+    """How many more bytes its disk takes before it comes near that point."""
+    trash_limit: float | None = None
+    """That point, as the part of the disk that is in use."""
+
+    def trash_caveat(self, incoming_bytes: int = 0) -> str:
+        """What a plan adds to a promise of the trash, if the disk is filling once so many bytes are added to it."""
+        if self.room_until_filling is None or incoming_bytes < self.room_until_filling:
+            return ""
+        return f", unless its disk gets {self.trash_limit:.0%} full"
 
     def trash_keeps(self, incoming_bytes: int | None = 0) -> bool:
         """Whether its disk has room for a trash, once so many bytes are added to it. None: an unknown number."""
@@ -59,6 +69,18 @@ class StoredVolume(Volume):
     def is_over_size(self) -> bool:
         """Whether it is known to hold more than is reserved for it."""
         return bool(self.megabytes and self.used_bytes and self.used_bytes > self.megabytes * 2**20)
+
+
+@dataclass(frozen=True, slots=True)
+class DeletedEntry:
+    """An entry of the trash that its agent deleted before it expired, to free a disk."""
+
+    host: str
+    app: str
+    id: str
+    entry: str
+    deleted: float
+    """When, in seconds since the epoch."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,6 +97,7 @@ class Holdings:
     """Why the agent gave no report. It may then hold anything."""
     work_dir: str = ""
     """Set by operations that empty it."""
+    deleted_early: tuple[DeletedEntry, ...] = ()
 
     def of(self, is_selected: Callable[[str], bool]) -> Holdings:
         """The part that belongs to some apps and pods."""
@@ -83,6 +106,7 @@ class Holdings:
             tasks=tuple(item for item in self.tasks if is_selected(item.app)),
             volumes=tuple(item for item in self.volumes if is_selected(item.app)),
             trash=tuple(item for item in self.trash if is_selected(item.app)),
+            deleted_early=tuple(item for item in self.deleted_early if is_selected(item.app)),
         )
 
 
@@ -170,7 +194,8 @@ class Trash:
         )
         reserved_by = {volume.id: volume.framework_id for volume in report.volumes}
         volumes = tuple(replace(volume, framework_id=reserved_by.get(volume.id, "")) for volume in volumes)
-        return replace(plain, volumes=volumes, trash=trash, retention=listing["retention"])
+        deleted = tuple(_deleted(report.host, view) for view in listing.get("deleted_early", ()))
+        return replace(plain, volumes=volumes, trash=trash, retention=listing["retention"], deleted_early=deleted)
 
     def _with_holders(self, plain: Holdings) -> Holdings:
         """Apache's `/state` adds up the resources of a task. Only the operator API names its volumes."""
@@ -220,4 +245,10 @@ def _stored(host: str, view: Json) -> StoredVolume:
         empty=view.get("empty", False),
         used_by=tuple(view.get("used_by", ())),
         trash_room=view.get("trash_room"),
+        room_until_filling=view.get("room_until_filling"),
+        trash_limit=view.get("trash_limit"),
     )
+
+
+def _deleted(host: str, view: Json) -> DeletedEntry:
+    return DeletedEntry(host, app_of_volume(view["id"]), id=view["id"], entry=view["entry"], deleted=view["deleted"])

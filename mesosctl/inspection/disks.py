@@ -64,6 +64,7 @@ def _filling(host: Host, mount_point: str, space: DiskSpace, headroom: float) ->
     text = f"{mount_point}: {space}"
     if headroom:
         text += f"; above {1 - headroom:.0%}, the agent deletes old sandboxes there, and then any trash"
+        text += " (`mesosctl volume list` shows what it has deleted early)"
 
     unit = "--inodes" if space.is_fuller_in_inodes else "-h"
     largest = f"du -x {unit} -d 4 {mount_point} | sort -h | tail"

@@ -79,6 +79,10 @@ class DiskSpace(NamedTuple):
             return 0
         return self.free_bytes - round(headroom * self.total_bytes)
 
+    def room_until_filling(self, headroom: float) -> int:
+        """Return how many bytes can be written before the disk is filling."""
+        return self.room(headroom + _MARGIN)
+
     def after_freeing(self, amount: Amount) -> DiskSpace:
         return self._replace(free_bytes=self.free_bytes + amount.bytes, free_inodes=self.free_inodes + amount.inodes)
 

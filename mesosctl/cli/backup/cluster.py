@@ -251,7 +251,9 @@ def _held(data: Data) -> Iterator[str]:
 def _fate_of_replaced(volume: SavedVolume, plan: RestorePlan) -> str:
     if not plan.has_trash:
         return "will be set aside"
-    return "will go to the trash" if plan.trash_keeps_replaced(volume.app) else TOO_FULL
+    if not plan.trash_keeps_replaced(volume.app):
+        return TOO_FULL
+    return f"will go to the trash{plan.trash_caveat(volume.app)}"
 
 
 def _volume_fates(volumes: Sequence[SavedVolume], plan: RestorePlan, replaced: Sequence[str]) -> Iterator[str]:

@@ -14,7 +14,7 @@ from mesosctl.shared.disk_space import TOO_FULL
 from mesosctl.support.text import duration, host_list, plural, printable
 
 if TYPE_CHECKING:
-    from mesosctl.clients.trash import Holdings, StoredVolume
+    from mesosctl.clients.trash import DeletedEntry, Holdings, StoredVolume
     from mesosctl.clients.volumes import Task
 
 
@@ -58,7 +58,7 @@ def _fate_of_released(volume: StoredVolume, retention: float) -> str:
 def to_trash(volume: StoredVolume, how_long: str = "", *, incoming_bytes: int | None = 0) -> str:
     """What will happen to the data of a volume. `incoming_bytes` replace them; None if their size is unknown."""
     if volume.trash_keeps(incoming_bytes):
-        return f"will go to the trash{how_long}"
+        return f"will go to the trash{how_long}{volume.trash_caveat(incoming_bytes or 0)}"
     if incoming_bytes is None and volume.trash_room:
         return f"will go to the trash, unless the new data take more than {byte_size(volume.trash_room)}"
     return click.style(TOO_FULL, fg="red")
@@ -124,6 +124,16 @@ def holdings_document(holdings: Sequence[Holdings]) -> dict[str, object]:
     return {
         "volumes": [volume_document(volume) for agent in holdings for volume in (*agent.volumes, *agent.trash)],
         "silent_agents": [{"host": agent.host, "error": agent.error.what} for agent in holdings if agent.error],
+    }
+
+
+def deleted_entry_document(entry: DeletedEntry) -> dict[str, object]:
+    return {
+        "host": entry.host,
+        "app": entry.app or None,
+        "id": entry.id,
+        "entry": entry.entry,
+        "deleted": _moment(entry.deleted),
     }
 
 

@@ -21,6 +21,7 @@ from mesosctl.cli.common import (
 from mesosctl.cli.connection import connection_options, host_session
 from mesosctl.cli.envelope import conclude, documented, reporting_errors
 from mesosctl.cli.output.tasks_and_volumes import (
+    deleted_entry_document,
     holdings_document,
     used,
 )
@@ -42,11 +43,11 @@ from mesosctl.operations.storage.volumes import (
     RestoreVolume,
     require_reports,
 )
-from mesosctl.support.text import duration, host_list
+from mesosctl.support.text import duration, host_list, printable
 from mesosctl.transport import server_time
 
 if TYPE_CHECKING:
-    from mesosctl.clients.trash import StoredVolume
+    from mesosctl.clients.trash import DeletedEntry, StoredVolume
 
 host_options = run_options_without("timeout", "step_timeout", "output")
 volume_option = click.option("--volume", "name", default="", metavar="PATH", help="Which of an instance's volumes.")
@@ -70,7 +71,14 @@ def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection
     session = host_session(connection, RunOptions(limit=limit), needs_ssh=False)
     holdings = volumes_of(connection, session.limit.hosts, app)
     spares = spares_among(connection, holdings)
-    fields: Fields = {"cluster": session.cluster.name, **holdings_document(holdings), "spares": list(spares)}
+    deleted_early = [entry for agent in holdings for entry in agent.deleted_early]
+    fields: Fields = {
+        "cluster": session.cluster.name,
+        **holdings_document(holdings),
+        "spares": list(spares),
+        "deleted_early": [deleted_entry_document(entry) for entry in deleted_early],
+    }
+
     volumes = [volume for agent in holdings for volume in (*agent.volumes, *agent.trash)]
     if volumes:
         rows = [_row(volume, spares.get(volume.id)) for volume in volumes]
@@ -82,11 +90,20 @@ def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection
     if crowded := [volume.host for volume in volumes if volume.entry and not volume.trash_keeps()]:
         hosts = host_list(list(dict.fromkeys(crowded)), 60)
         echo(f"{hosts}: a disk is so full that its trash may be deleted at any time; see mesosctl doctor", err=True)
+    for entry in deleted_early:
+        echo(_loss(entry), err=True)
+
     with reporting_errors(lambda: fields):
         require_reports(holdings)
     if not volumes:
         echo(f"{absolute(app)} has no persistent volumes" if app else "There are no persistent volumes")
     return conclude(ExitCode.OK, lambda: fields)
+
+
+def _loss(entry: DeletedEntry) -> str:
+    age = duration(server_time.now() - entry.deleted)
+    what = f"trashed volume {entry.entry} on {entry.host}"
+    return printable(f"{entry.app or entry.id}: {what} was deleted early, {age} ago, because its disk was too full")
 
 
 def _row(volume: StoredVolume, spare: Spare | None) -> tuple[str, ...]:

@@ -107,8 +107,10 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
             echo(f"  {described(plan.entry)} will become the next volume of {owner} on that disk")
             if not plan.entry.trash_keeps():
                 echo(f"  until then it {TOO_FULL}")
+            elif caveat := plan.entry.trash_caveat():
+                echo(f"  until then it will stay in the trash{caveat}")
         for entry in plan.unclaimed:
-            fate = "will stay in the trash" if entry.trash_keeps() else TOO_FULL
+            fate = f"will stay in the trash{entry.trash_caveat()}" if entry.trash_keeps() else TOO_FULL
             echo(f"  {described(entry)} will no longer wait for it, and {fate}")
 
     def show_result(self, done: Performed[VolumeRestoration, Outcome]) -> None:

@@ -49,6 +49,8 @@ class Workloads:
     summary: trees.OnAgents = trees.NOT_ASKED
     too_full: frozenset[str] = frozenset()
     """The ids of the volumes whose disk has no room for a trash."""
+    trash_caveats: Mapping[str, str] = field(default_factory=dict)
+    """By the id of a volume: what a plan adds if its disk is filling."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -61,6 +63,8 @@ class Losses:
     """How long a host keeps released volumes. One that is missing deletes them."""
     too_full: Collection[str] = ()
     """The ids of the volumes whose disk has no room for a trash."""
+    trash_caveats: Mapping[str, str] = field(default_factory=dict)
+    """By the id of a volume: what a plan adds if its disk is filling."""
     ownerless: tuple[Volume, ...] = ()
     """Volumes of former Marathons. Nobody will use or release them."""
     former_marathons: tuple[str, ...] = ()
@@ -84,7 +88,7 @@ class Losses:
 
     def _fate(self, volume: Volume) -> str:
         if self.goes_to_trash(volume):
-            return f"will go to the trash, for {self.trash[volume.host]}"
+            return f"will go to the trash, for {self.trash[volume.host]}{self.trash_caveats.get(volume.id, '')}"
         return TOO_FULL if volume.host in self.trash else "will be deleted: this agent has no trash"
 
     def refusals(self, reason: str) -> Iterator[Problem]:
@@ -130,6 +134,7 @@ def ask(context: Context) -> Workloads:
         unasked=tuple(host.name for host in unasked),
         summary=summary,
         too_full=frozenset(volume.id for agent in holdings for volume in agent.volumes if not volume.trash_keeps()),
+        trash_caveats={volume.id: volume.trash_caveat() for agent in holdings for volume in agent.volumes},
     )
 
 
@@ -152,6 +157,7 @@ def of(context: Context, workloads: Workloads, state: Data, framework_id: str, *
         volumes=tuple(volume for volume in volumes if is_own(volume.framework_id)),
         trash={name: kept for name, facts in context.facts.items() if (kept := _retention(facts))},
         too_full=workloads.too_full,
+        trash_caveats=workloads.trash_caveats,
         ownerless=tuple(
             volume
             for volume in volumes

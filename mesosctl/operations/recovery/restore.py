@@ -87,6 +87,12 @@ class RestorePlan(Plan):
         volumes = (volume for volume in self.current if volume.app == app)
         return all(volume.trash_keeps(self._incoming_bytes(volume.host)) for volume in volumes)
 
+    def trash_caveat(self, app: str) -> str:
+        """What the plan adds if one of those disks will be filling."""
+        volumes = (volume for volume in self.current if volume.app == app)
+        caveats = (volume.trash_caveat(self._incoming_bytes(volume.host)) for volume in volumes)
+        return next(filter(None, caveats), "")
+
     def _incoming_bytes(self, host: str) -> int:
         apps = {volume.app for volume in self.current if volume.host == host}
         return sum(saved.used_bytes or 0 for saved in self.filled if saved.app in apps)

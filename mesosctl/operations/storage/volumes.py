@@ -133,7 +133,7 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
     def _refuse_harm(self, entry: StoredVolume, volume: StoredVolume) -> None:
         owner = volume.app or volume.id
         lacks_consent = not volume.empty and not self.replace
-        fate = "will then go to the trash" if volume.trash_keeps() else TOO_FULL
+        fate = f"will then go to the trash{volume.trash_caveat()}" if volume.trash_keeps() else TOO_FULL
         consent = f"add --replace; its current data {fate}"
         if volume.used_by:
             stop = f"mesosctl app scale {owner} 0" if volume.app else "kill it"

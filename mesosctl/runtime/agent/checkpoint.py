@@ -7,6 +7,7 @@ The layout is Apache Mesos' (src/slave/paths.hpp), the encoding is JSON:
     resources/resources.info                    dynamic reservations and persistent volumes
     reserve, reserve.inodes/                    see `mesosctl.runtime.agent.reserve` (not in Apache Mesos)
     volumes.created                             see `mesosctl.runtime.agent.volume_keeper` (not in Apache Mesos)
+    volumes.evicted                             see `mesosctl.runtime.agent.evictions` (not in Apache Mesos)
     slaves/latest                               a link to the newest of:
     slaves/AGENT/slave.info
     slaves/AGENT/journal                        see `mesosctl.runtime.agent.journal`

@@ -26,6 +26,7 @@ from aiohttp import web
 from mesosctl.runtime.agent.capacity import shortfalls
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.disk_usage import used_bytes
+from mesosctl.runtime.agent.evictions import Eviction
 from mesosctl.runtime.agent.records import ExecutorState
 from mesosctl.runtime.agent.trash import Entry, EntryState, has_data
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
@@ -96,7 +97,10 @@ class VolumeApi:
                 await asyncio.wait_for(asyncio.to_thread(measure), _MEASURE_SECONDS)
         for view in (*live, *trashed):
             view["used_bytes"] = sizes.get(view["path"])
-        return {"retention": self._keeper.retention, "volumes": live, "trash": trashed}
+
+        evictions = self._keeper.evictions.current()
+        evicted = [_eviction_view(gone) for gone in evictions if permit.allows("view_roles", role_of(gone.volume))]
+        return {"retention": self._keeper.retention, "volumes": live, "trash": trashed, "deleted_early": evicted}
 
     def _set_aside(self, request: web.Request) -> SetAsideItems:
         permit = permit_of(request)
@@ -207,29 +211,40 @@ class VolumeApi:
 
     def _live_view(self, volume: Resource) -> Json:
         path = self._path(volume)
-        return _view(volume, path, disk_root(self._keeper.work_dir, volume)) | {
+        return {
+            **_view(volume, path, disk_root(self._keeper.work_dir, volume)),
             "created": self._keeper.created.get(str(path)),
             "empty": not has_data(path),
             "used_by": self._users(volume),
-            "trash_room": None if is_whole_disk(volume) else self._trash_room(path),
+            **self._room_view(path, has_own_disk=is_whole_disk(volume)),
         }
 
     def _entry_view(self, entry: Entry) -> Json:
         record = entry.record
-        return _view(record.volume, entry.path, entry.disk) | {
+        return {
+            **_view(record.volume, entry.path, entry.disk),
             "entry": entry.id,
             "trashed": record.trashed,
             "expires": record.expires,
             "claim": record.claim,
-            "trash_room": None if record.inside else self._trash_room(entry.path),
+            **self._room_view(entry.path, has_own_disk=record.inside),
         }
 
-    def _trash_room(self, path: Path) -> int | None:
-        """Return how many more bytes a disk takes before the collector may empty its trash. None if it never will."""
-        try:
-            return DiskSpace.of(path).room(self._headroom) if self._headroom and not path.is_mount() else None
-        except OSError:
-            return None
+    def _room_view(self, path: Path, *, has_own_disk: bool) -> Json:
+        """Return how far a disk is from the point where the collector may empty its trash. None if it never will."""
+        with suppress(OSError):
+            if self._headroom and not has_own_disk and not path.is_mount():
+                space = DiskSpace.of(path)
+                return {
+                    "trash_room": space.room(self._headroom),
+                    "room_until_filling": space.room_until_filling(self._headroom),
+                    "trash_limit": 1 - self._headroom,
+                }
+        return {"trash_room": None, "room_until_filling": None, "trash_limit": None}
+
+
+def _eviction_view(eviction: Eviction) -> Json:
+    return {"entry": eviction.entry, "id": persistence_id(eviction.volume), "deleted": eviction.deleted}
 
 
 def _view(volume: Resource, path: Path, disk: Path) -> Json:

@@ -13,6 +13,7 @@ from pathlib import Path
 import msgspec
 
 from mesosctl.runtime.agent.checkpoint import META, NAME_BYTES, is_file_name
+from mesosctl.runtime.agent.evictions import Evictions
 from mesosctl.runtime.agent.garbage import Garbage, Kind
 from mesosctl.runtime.agent.records import UnusableVolume
 from mesosctl.runtime.agent.trash import Entry, EntryState, Trash
@@ -35,6 +36,7 @@ class VolumeKeeper:
         self.work_dir = work_dir
         self.retention = retention
         self.trash = Trash(work_dir, now)
+        self.evictions = Evictions(work_dir, now)
         self.created: dict[str, float] = {}
         self._now = now
         with suppress(OSError, msgspec.MsgspecError):
@@ -143,9 +145,16 @@ class VolumeKeeper:
         return [entry for entry in entries if not entry.record.inside]
 
     async def _give_up(self, entry: Entry, kind: Kind) -> None:
-        if entry in self._on_shared_disks() and _kind(entry) is kind:  # otherwise it was restored meanwhile
-            self.trash.condemn(entry)
+        if entry not in self._on_shared_disks() or _kind(entry) is not kind:  # it was restored meanwhile
+            return
+
+        was_promised = entry.state is not EntryState.PURGING
+        self.trash.condemn(entry)
+        try:
             await asyncio.to_thread(self.trash.erase, entry)
+        finally:
+            if was_promised:  # only now is there room for the note
+                self.evictions.note(entry)
 
     def _by_identity(self, resources: Iterable[Resource]) -> dict[tuple[Path, str], Resource]:
         """The directory alone does not identify a volume: all volumes of a MOUNT disk have the same."""

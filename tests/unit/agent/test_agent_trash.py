@@ -334,6 +334,20 @@ def test_the_oldest_entries_go_until_the_disk_has_room(tmp_path: Path, monkeypat
     assert host.trash() == [{"d": ""}, {"a": ""}]
 
 
+def test_an_entry_that_was_deleted_early_is_remembered_until_it_would_have_expired(tmp_path: Path) -> None:
+    host = Host(tmp_path)
+    evicted, purged = host.destroyed("a"), host.destroyed("b")
+    host.keeper.trash.condemn(purged)
+    for kind in (Kind.CACHED_FILE, Kind.TRASH):
+        (garbage,) = asyncio.run(host.keeper.garbage(kind))
+        asyncio.run(garbage.remove())
+
+    host.restart()
+    assert [(gone.entry, gone.deleted) for gone in host.keeper.evictions.current()] == [(evicted.id, host.now)]
+    host.now += WEEK
+    assert not host.keeper.evictions.current()
+
+
 def test_an_entry_that_is_claimed_or_restored_meanwhile_is_not_collected(tmp_path: Path) -> None:
     host = Host(tmp_path)
     waiting, restored = host.destroyed("a"), host.destroyed("b")
@@ -463,14 +477,16 @@ def test_only_permitted_operators_see_and_change_the_trash(tmp_path: Path) -> No
             assert (await routes.ask("/trash/purge", {"entry": routes.entry}, login))[0] == status
             assert (await routes.ask("/trash/receive", {"volume": "two"}, login))[0] == status
         assert [(await routes.ask("/volumes", login=login))[0] for login in (None, executor)] == [401, 401]
-        assert await routes.ask("/volumes", login=GUEST) == (200, {"retention": WEEK, "volumes": [], "trash": []})
+        routes.host.keeper.evictions.note(routes.host.keeper.trash.entries(EntryState.KEPT)[0])
+        nothing = {"retention": WEEK, "volumes": [], "trash": [], "deleted_early": []}
+        assert await routes.ask("/volumes", login=GUEST) == (200, nothing)
         _, listing = await routes.ask("/volumes?measure=true")
         assert [each["id"] for each in (*listing["volumes"], *listing["trash"]) if each["used_bytes"]] == [
             "two",
             "db#data#1",
         ]
         assert (await routes.ask("/trash/purge", {"entry": routes.entry}))[0] == 200
-        assert routes.host.leftovers() == {"a"}
+        assert routes.host.leftovers() == {"a", "volumes.evicted"}
 
     guest = {"values": ["guest"]}
     lists = {

@@ -8,7 +8,7 @@ from typing import Any
 from msgspec import inspect
 
 from mesosctl.runtime import agent_protocol, needed_images, stored_data
-from mesosctl.runtime.agent import checkpoint, image_pruning, journal, trash, volume_keeper
+from mesosctl.runtime.agent import checkpoint, evictions, image_pruning, journal, trash, volume_keeper
 from mesosctl.runtime.agent.nested import checkpoint as nested_checkpoint
 from mesosctl.runtime.marathon.core.job_structs import JobState
 from mesosctl.runtime.marathon.core.secrets import SealedSecret
@@ -49,6 +49,7 @@ ROOTS: dict[str, Any] = {
     f"marathon:{records.JOBS_CURRENT}": bool,
     f"agent:{trash.TRASH}/": trash.TrashRecord,
     f"agent:{volume_keeper.CREATED}": dict[str, float],
+    f"agent:{evictions.EVICTED}": list[evictions.Eviction],
     f"agent:{image_pruning.RECORD}": image_pruning.PullRecord,
     f"checkpoint:{checkpoint.BOOT_ID}": str,
     f"checkpoint:{checkpoint.STARTS}": int,

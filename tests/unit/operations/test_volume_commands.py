@@ -6,7 +6,7 @@ import json
 import pytest
 
 from mesosctl.cli.output.tasks_and_volumes import release_lines, to_trash
-from mesosctl.clients.trash import Trash
+from mesosctl.clients.trash import DeletedEntry, Holdings, Trash
 from mesosctl.clients.volumes import Task
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.operations.backup.contents import SavedVolume
@@ -79,6 +79,41 @@ def test_no_plan_promises_the_trash_of_a_disk_that_is_too_full(mesosctl, agents,
     )
     assert ["go to the trash" in " ".join(plan.split()) for plan in plans] == [is_promised] * 4
     assert ("may be deleted" in mesosctl("volume list").err) is not is_promised
+
+
+@pytest.mark.parametrize(("room", "has_caveat"), [(None, False), (2**20, False), (0, True)])
+def test_every_plan_has_a_caveat_for_the_trash_of_a_filling_disk(mesosctl, agents, room, has_caveat):
+    disk = {"trash_room": 2**30, "room_until_filling": room, "trash_limit": 0.85}
+    volume = live(empty=False, **disk)
+    report(agents, trashed(**disk), volume)
+    losses = Losses(volumes=(volume,), trash={"a1": "7days"}, trash_caveats={volume.id: volume.trash_caveat()})
+    restore = RestorePlan(resumed=False, others=[], lost=Lost((), ()), empty_volumes=[], current=[volume])
+    plans = (
+        mesosctl("volume restore db --replace -n", 2).out,
+        mesosctl("volume restore db -y", 4).err,
+        mesosctl("volume restore e1 --to other -n", 2).out,
+        *release_lines(agents.holdings.return_value),
+        *losses.volume_lines(),
+        restore.trash_caveat("/db"),
+    )
+    assert ["unless its disk gets 85% full" in " ".join(plan.split()) for plan in plans] == [has_caveat] * 6
+
+
+def test_imported_data_may_make_a_disk_a_filling_one():
+    volume = live(trash_room=2**30, room_until_filling=1000, trash_limit=0.9)
+    assert to_trash(volume, incoming_bytes=999) == "will go to the trash"
+    assert to_trash(volume, incoming_bytes=1000) == "will go to the trash, unless its disk gets 90% full"
+
+
+def test_the_list_reports_entries_that_were_deleted_early(mesosctl, agents):
+    deleted = DeletedEntry("a1", "/db", id=live().id, entry="e1", deleted=0.0)
+    agents.holdings.return_value = [Holdings("a1", deleted_early=(deleted,))]
+
+    assert "/db: trashed volume e1 on a1 was deleted early" in mesosctl("volume list").err
+    assert "deleted early" not in mesosctl("volume list other").err
+    assert json.loads(mesosctl("volume list -o json").out)["deleted_early"] == [
+        {"host": "a1", "app": "/db", "id": live().id, "entry": "e1", "deleted": "1970-01-01T00:00:00+00:00"}
+    ]
 
 
 @pytest.mark.parametrize(
