@@ -122,7 +122,9 @@ def _verdict(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
     yield from _out_of_date(status) if status.out_of_date else login_lines(cluster)
     if not status.green:
         yield "Run mesosctl doctor to see the causes and how to fix them"
-    yield f"status {cluster.name}: {overall}"
+    asked, listed = len(status.hosts), len(cluster.hosts)
+    scope = f" (only {asked} of {listed} hosts checked)" if asked < listed else ""
+    yield f"status {cluster.name}: {overall}{scope}"
 
 
 def _out_of_date(status: ClusterStatus) -> Iterator[str]:

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl import tasks
+from mesosctl.cli.output import status_table
 from mesosctl.facts import assumed
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.status import ClusterStatus, read
@@ -394,3 +395,10 @@ def test_problems_keep_the_fields_that_each_place_of_the_document_was_released_w
     assert document["disasters"] == [{"id": "id", "what": "title", "hosts": ("m1",), "evidence": "text", "fix": "fix"}]
     [of_host] = document["hosts"]
     assert of_host["problems"] == of_host["master"]["set_aside"] == [{"cause": "id", "message": "text", "fix": "fix"}]
+
+
+@pytest.mark.parametrize(("asked", "verdict"), [(4, "green"), (2, "green (only 2 of 4 hosts checked)")])
+def test_the_verdict_says_if_it_leaves_hosts_out(asked: int, verdict: str, capsys: pytest.CaptureFixture[str]) -> None:
+    hosts = tuple(HostStatus(host=host.name) for host in CLUSTER.hosts[:asked])
+    status_table.show(CLUSTER, ClusterStatus(hosts=hosts))
+    assert capsys.readouterr().out.splitlines()[-1] == f"status c: {verdict}"
