@@ -72,6 +72,48 @@ def test_one_crash_is_over_with_the_restart_and_a_long_run_begins_a_new_count() 
     assert told(world)[2] == "crashed once, Command terminated with signal Killed, next start in 12 s"
 
 
+def crashed_and_then_unhealthy() -> World:
+    world = World()
+    world.put(APP | {"healthChecks": [CHECK]})
+    crash(world, launch(world))
+    world.clock.advance(12)
+    task = launch(world)
+    world.clock.advance(60)
+    world.status(task, TaskState.TASK_KILLED, healthy=False, message="No answer")
+    return world
+
+
+def test_ends_of_different_kinds_are_not_all_counted_as_the_last_kind() -> None:
+    message = "failed 2 times in 72 s in different ways, last killed as unhealthy on a1: No answer, next start in 12 s"
+    assert told(crashed_and_then_unhealthy()) == ("failing", "health-check", message)
+
+
+def test_a_healthy_app_is_not_failing_for_unrelated_ends() -> None:
+    world = World()
+    world.put(APP | {"healthChecks": [CHECK]})
+    for message in ("Container exited with status 1", "Abnormal executor termination"):
+        task = launch(world)
+        world.clock.advance(5)
+        world.answer(200)
+        world.clock.advance(100)
+        world.answer(200)
+        crash(world, task, message)
+        world.clock.advance(12)
+
+    launch(world)
+    assert told(world)[0] == "failing"
+    world.clock.advance(5)
+    world.answer(200)
+    assert told(world) == ("running", "", "")
+
+
+def test_ends_of_different_kinds_still_fail_a_release() -> None:
+    world = crashed_and_then_unhealthy()
+    world.clock.advance(12)
+    crash(world, launch(world))
+    assert release_failure(diagnosis(world).symptoms)
+
+
 def test_a_new_definition_does_not_inherit_crashes() -> None:
     world = crash_loop(3)
     world.put({"id": "a", "cmd": "fixed"}, force=True)

@@ -68,17 +68,20 @@ class Crashes:
         if last and (lasted >= STABLE_SECONDS or last.configuration != configuration):
             last = None  # a new series begins
         exited = _EXIT_STATUS.search(message) if kind is CrashKind.EXITED else None
+        exit_status = int(exited[1]) if exited else None
         series = self._series[instance.id] = CrashSeries(
             crashes=last.crashes + 1 if last else 1,
             first_at=last.first_at if last else self._clock.now(),
             at=self._clock.now(),
             kind=kind,
             message=" ".join(message[:_MOST_CHARACTERS].split()),
-            exit_status=int(exited[1]) if exited else None,
+            exit_status=exit_status,
             task=next(place for place in task_places(instance) if place.task_id == task.id),
             lasted=lasted,
             configuration=configuration,
             exceeded_mem=_exceeded_mem(instance.app, task),
+            is_mixed=last is not None and (last.is_mixed or last.kind is not kind),
+            is_new_cause=last is not None and (last.kind, last.exit_status) != (kind, exit_status),
         )
         event = EventKind.UNHEALTHY if kind is CrashKind.UNHEALTHY else EventKind.CRASHED
         self._history.incident(instance, event, _describe(series), task, exit_status=series.exit_status)
@@ -99,6 +102,9 @@ class Crashes:
         if series.crashes == 1 or series.kind is CrashKind.NOT_LAUNCHED:
             return None
         if series.kind is CrashKind.UNHEALTHY and healthy:
+            return None
+        # Unrelated ends are no loop, so nothing suggests that this task will end like the last one.
+        if series.is_new_cause and (healthy or not app.checked):
             return None
         # The time between two restarts of Docker says nothing about how long the app can run.
         lasted = 0.0 if series.exit_status == _DOCKER_FAILED else series.lasted

@@ -219,6 +219,7 @@ class Diagnoser:
         loops = current or loops
         last, crashes = max(loops, key=lambda series: series.at), sum(series.crashes for series in loops)
         elapsed = self._seconds_since(min(series.first_at for series in loops))
+        is_mixed = any(series.is_mixed or series.kind is not last.kind for series in loops)
         next_start = max(1, round(delay)) if delay else None
         details = FailingInstances(
             instances=len(loops),
@@ -237,7 +238,7 @@ class Diagnoser:
             ending=ending(last),
             in_a_row=max(series.crashes for series in loops),
             current=bool(current),
-            reason=_describe_crashes(last, crashes, elapsed),
+            reason=_describe_crashes(last, crashes, elapsed, is_mixed=is_mixed),
         )
         message = f"{details.reason}, next start in {duration(next_start)}" if next_start else details.reason
         return _Failing(_Cause(AppStatus.FAILING, last.kind.value, message), details)
@@ -361,8 +362,10 @@ def _without_trouble(counts: InstanceCounts, urls: Sequence[AppUrl], *, is_deplo
     return _Cause(AppStatus.RUNNING)
 
 
-def _describe_crashes(last: CrashSeries, crashes: int, elapsed: int) -> str:
+def _describe_crashes(last: CrashSeries, crashes: int, elapsed: int, *, is_mixed: bool) -> str:
     often = "once" if crashes == 1 else f"{crashes} times in {duration(elapsed)}"
+    if is_mixed:
+        return f"failed {often} in different ways, last {verb(last)} on {last.task.host}: {ending(last)}"
     if last.kind is CrashKind.EXITED:
         return f"{verb(last)} {often}, {ending(last)}"
     return f"{verb(last)} {often}, last on {last.task.host}: {ending(last)}"

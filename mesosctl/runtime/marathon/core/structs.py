@@ -211,6 +211,10 @@ class CrashSeries(msgspec.Struct, frozen=True):
     configuration: str
     exceeded_mem: float | None = None
     """The `mem` of a task that was killed for using more."""
+    is_mixed: bool = False
+    """The crashes are not all of one kind."""
+    is_new_cause: bool = False
+    """The last one differs from the one before, in its kind or its exit status."""
 
 
 class Instance(msgspec.Struct, frozen=True, gc=False):
