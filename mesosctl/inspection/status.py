@@ -28,7 +28,7 @@ from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.marathon.component import Marathons
 from mesosctl.tasks.marathon.service import READY_TIMEOUT
 from mesosctl.tasks.mesos import interpreter
-from mesosctl.tasks.mesos.agent import AgentState
+from mesosctl.tasks.mesos.agent import DOCKER_STOPPED, AgentState, start_docker
 from mesosctl.tasks.mesos.master import MasterState
 from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.mesos.releases import FORMER_LINK
@@ -225,6 +225,10 @@ def _problems(answer: PrintedValues, host_status: HostStatus, mask: Callable[[st
     for component in COMPONENTS:
         if standing := host_status.standings.get(component.role):
             yield from component.probe.problems(standing)
+    agent = host_status.standings.get(Role.AGENT)
+    if isinstance(agent, AgentState) and agent.docker_stopped:
+        message = "Docker is not running, so no app with an image starts here"
+        yield Problem(DOCKER_STOPPED, (), message, start_docker([host_status.host]))
     for service in answer.all("stopped"):
         message = f"service {service}: its process was stopped by a signal (SIGSTOP), although it appears to be running"
         fix = f"resume it: mesosctl exec --limit {host_status.host} -- systemctl kill --signal=CONT {service}"

@@ -21,6 +21,7 @@ from mesosctl.support.text import SHOWN
 from mesosctl.tasks.common import agent_hostname, set_aside
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.marathon import secret_keys
+from mesosctl.tasks.mesos.agent import DOCKER_STOPPED, start_docker
 from mesosctl.tasks.mesos.master import Masters, MasterState
 from mesosctl.tasks.ports import calls
 
@@ -74,10 +75,8 @@ def of_docker(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatu
         if engine.path and is_needed and not engine.running:
             hosts.append(host.name)
     if hosts:
-        fix = f"mesosctl exec --limit {','.join(hosts[:SHOWN])} -- systemctl start docker"
-        yield Problem(
-            "docker-stopped", tuple(hosts), "no app with an image starts there", fix, title="Docker is not running"
-        )
+        evidence = "no app with an image starts there"
+        yield Problem(DOCKER_STOPPED, tuple(hosts), evidence, start_docker(hosts), title="Docker is not running")
 
 
 def of_cut_off_agents(status: ClusterStatus, explained: Collection[str]) -> Iterator[Problem]:

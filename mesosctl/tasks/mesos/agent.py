@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
@@ -12,7 +12,7 @@ from mesosctl.problems import Problem
 from mesosctl.resources.types import Command, Resource
 from mesosctl.shared.marathon_model.answers.set_aside import RESOURCE, SetAside
 from mesosctl.support.frozen import frozen
-from mesosctl.support.text import printable
+from mesosctl.support.text import SHOWN, printable
 from mesosctl.tasks.common import runtime_programs, set_aside
 from mesosctl.tasks.common.local_http import packed
 from mesosctl.tasks.component import Component, Entries, Folders
@@ -101,14 +101,15 @@ def _read(answer: PrintedValues) -> AgentState:
     )
 
 
+def start_docker(hosts: Sequence[str]) -> str:
+    """The advice of both `status` and `doctor` for agents whose engine is not running."""
+    return f"mesosctl exec --limit {','.join(hosts[:SHOWN])} -- systemctl start docker"
+
+
 def _problems(state: AgentState) -> Iterator[Problem]:
     for path in state.unmounted:
         message = f"no file system is mounted at the disk {path}, and the agent does not start without it"
         yield Problem(NOT_MOUNTED, (), message, "mount it, and add it to /etc/fstab", title="a disk is not mounted")
-
-    if state.docker_stopped:
-        message = "Docker is not running, so no app with an image starts here"
-        yield Problem(DOCKER_STOPPED, (), message, "`mesosctl bootstrap` starts it")
 
     if names := " ".join(state.stray_containers):
         message = f"still running without a task, and holding ports and volumes: {names}"

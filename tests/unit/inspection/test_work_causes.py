@@ -204,6 +204,7 @@ def test_an_agent_without_its_docker_engine_is_not_green():
     status = ClusterStatus(hosts=(host,))
     assert not status.green
     assert [problem.id for problem in host.problems] == ["docker-stopped"]
+    assert host.problems[0].fix == f"mesosctl exec --limit {host.host} -- systemctl start docker"
     assert diagnose(CLUSTER, {}, (), status) == [], "`of_docker` names it, and only once"
 
 
