@@ -60,6 +60,7 @@ FEATURES = {
         "cluster/test_mesos",
         "cluster/test_runtime_faults",
         "integration/test_agent_recovery",
+        "integration/test_docker_away",
     ),
 }
 """What only the slow tier shows of a feature. Run a part when you change its subject."""

@@ -6,6 +6,7 @@ import io
 import os
 import re
 import shutil
+import signal
 import subprocess
 import tarfile
 from collections.abc import Iterable, Iterator
@@ -37,26 +38,53 @@ def engine(folder: Path) -> Iterator[None]:
             yield
 
 
-@contextmanager
-def own_engine(folder: Path) -> Iterator[None]:
-    """An engine whose root is `folder/data`."""
-    socket = folder / "socket"
-    command = ["dockerd", f"--host=unix://{socket}", "--iptables=false", "--ip6tables=false", f"--bridge={BRIDGE}"]
-    command += [f"--data-root={folder / 'data'}", f"--exec-root={folder / 'exec'}", f"--pidfile={folder / 'pid'}"]
-    with (
-        _bridge(),
-        pytest.MonkeyPatch.context() as environment,
-        (folder / "log").open("wb") as log,
-        subprocess.Popen(command, stdout=log, stderr=log) as process,
-    ):
-        environment.setenv("DOCKER_HOST", f"unix://{socket}")
-        environment.setenv("MESOS_DOCKER_SOCKET", str(socket))
+class OwnEngine:
+    """An engine whose root is `folder/data`. It can be stopped and started again."""
+
+    def __init__(self, folder: Path, options: Iterable[str]) -> None:
+        self.socket = folder / "socket"
+        self._log = folder / "log"
+        self._command = [
+            *("dockerd", f"--host=unix://{self.socket}", "--iptables=false", "--ip6tables=false", f"--bridge={BRIDGE}"),
+            *(f"--data-root={folder / 'data'}", f"--exec-root={folder / 'exec'}", f"--pidfile={folder / 'pid'}"),
+            *options,
+        ]
+        self._process: subprocess.Popen[bytes] | None = None
+
+    def start(self) -> None:
+        if self._process is None:
+            with self._log.open("ab") as log:
+                self._process = subprocess.Popen(self._command, stdout=log, stderr=log)
+            wait_until_started(self._process, _answers, self._log.read_text)
+
+    def stop(self) -> None:
+        if self._process:
+            self._process.terminate()
+            self._process.wait()
+            self._process = None
+
+    @contextmanager
+    def frozen(self) -> Iterator[None]:
+        """Its socket accepts connections and nothing answers, as while systemd starts an engine."""
+        assert self._process is not None
+        self._process.send_signal(signal.SIGSTOP)
         try:
-            wait_until_started(process, _answers, (folder / "log").read_text)
             yield
         finally:
-            process.terminate()
-            process.wait()
+            self._process.send_signal(signal.SIGCONT)
+
+
+@contextmanager
+def own_engine(folder: Path, *options: str) -> Iterator[OwnEngine]:
+    own = OwnEngine(folder, options)
+    with _bridge(), pytest.MonkeyPatch.context() as environment:
+        environment.setenv("DOCKER_HOST", f"unix://{own.socket}")
+        environment.setenv("MESOS_DOCKER_SOCKET", str(own.socket))
+        try:
+            own.start()
+            yield own
+        finally:
+            own.stop()
             discard(folder)
 
 

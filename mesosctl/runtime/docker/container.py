@@ -1,6 +1,7 @@
 """The container of a docker task, from its creation to its end, and the reports about it.
 
-The executor runs it, not the agent, so that the task continues while the agent is away.
+The executor runs it, not the agent, so that the task continues while the agent is away. Under live-restore it
+also continues while the engine is away: then a stop waits for the engine, and the host shows whether it still runs.
 """
 
 from __future__ import annotations
@@ -10,14 +11,14 @@ import json
 import os
 from collections.abc import Callable, Collection, Coroutine
 from contextlib import suppress
-from signal import Signals
 from typing import Any
 
 import msgspec
 
 from mesosctl.runtime.docker.cpu_weight import correct_weight
 from mesosctl.runtime.docker.create import ContainerPlace
-from mesosctl.runtime.docker.engine import Engine, EngineError
+from mesosctl.runtime.docker.engine import Engine, EngineAway, EngineError
+from mesosctl.runtime.docker.first_process import FirstProcess
 from mesosctl.runtime.docker.shell_stop import freeze_shell, signal_number, stop_programs
 from mesosctl.runtime.process.task_process import SHELL, with_environment
 from mesosctl.runtime.protocol.basics import Label, Labels
@@ -27,6 +28,14 @@ from mesosctl.runtime.protocol.tasks import TaskStatus
 Json = dict[str, Any]
 
 _RETRY_SECONDS = 1.0
+_POLL_SECONDS = 0.1
+_ANSWER_SECONDS = 10.0
+"""An engine that takes longer to pass on a signal, or to describe a container, counts as away."""
+_GLANCE_SECONDS = 1.0
+"""The same for an engine that has already failed to answer."""
+_RETURN_SECONDS = 30.0
+"""How long a stop waits for the engine, without which the last output and the exit status are lost."""
+_LAST_OUTPUT_SECONDS = 1.0
 _KILLED = 137
 _MEMORY_TRIES, _MEMORY_SECONDS = 10, 0.1
 _Protocol = NetworkInfo.Protocol
@@ -47,6 +56,9 @@ class Ended(msgspec.Struct, frozen=True):
     reason: TaskStatus.Reason | None = None
 
 
+_UNSEEN = Ended(_KILLED << 8, "Container ended while Docker's engine was away; its exit status is unknown")
+
+
 class DockerContainer:
     """A container, from its creation to its end."""
 
@@ -54,7 +66,11 @@ class DockerContainer:
         self._engine = engine
         self._place = place
         self._stop_signal = "SIGTERM"
-        self._signalled = False
+        self._has_init = False
+        self._process: FirstProcess | None = None
+        self._signalled = asyncio.Event()
+        self._is_engine_bypassed = False
+        """The engine has failed to answer during the stop, so signals are sent from the host."""
         self._killed = False
         self._programs_stopped = False
         """They have ended in time, and only their frozen shell was killed."""
@@ -76,6 +92,8 @@ class DockerContainer:
             await self._engine.start(name)
             details = await self._inspect()
             self._stop_signal = details["Config"].get("StopSignal") or self._stop_signal
+            self._has_init = bool(details["HostConfig"].get("Init"))
+            self._process = FirstProcess(details["State"]["Pid"], details["Id"])
             variables = details["Config"].get("Env") or ()
             details["Config"]["Env"] = [variable for variable in variables if variable.partition("=")[0] not in secrets]
             about = _started(details)
@@ -85,60 +103,116 @@ class DockerContainer:
             if self._place.has_cpu_weight:
                 with suppress(EngineError, OSError):  # it may have ended already
                     await correct_weight(self._engine, details, self._place.weighed_cpus)
-            await self._wait()
-            with suppress(EngineError):
-                await output
+            code = await self._follow(output, tty=tty)
         finally:
             output.cancel()
-        return await self._end()
+        return await self._end(code)
 
-    async def signal(self, number: int) -> None:
-        """Ask the container to stop (with SIGTERM, or the signal that its image names), or kill it (SIGKILL)."""
-        self._signalled = True
-        if number == Signals.SIGTERM:
-            await self._stop()
-        else:
-            self._killed = True
-            await self._engine.kill(self._place.name, Signals(number).name)
+    async def stop(self, delivered: Callable[[], None]) -> None:
+        """Ask the running container to stop, with SIGTERM or the signal that its image names.
 
-    async def _stop(self) -> None:
-        details = await self._inspect()
-        pid, number = details["State"]["Pid"], signal_number(self._stop_signal)
-        if freeze_shell(pid, details["Id"], number, has_init=bool(details["HostConfig"].get("Init"))):
-            await stop_programs(pid, number)
+        `delivered` is called once it has the signal, which takes a while if the engine is away.
+        """
+        assert self._process is not None
+        self._signalled.set()
+        process, number = self._process, signal_number(self._stop_signal)
+        self._is_engine_bypassed = not await self._wait_for_engine()
+
+        if freeze_shell(process.pid, process.container_id, number, has_init=self._has_init):
+            delivered()
+            await stop_programs(process.pid, number)
             self._programs_stopped = not self._killed
-            await self._engine.kill(self._place.name, "SIGKILL")
+            await self._send("SIGKILL")
         else:
-            await self._engine.kill(self._place.name, self._stop_signal)
+            await self._send(self._stop_signal)
+            delivered()
 
-    async def execute(self, command: CommandInfo) -> int:
-        """Run a command inside and return its exit code. Raises OSError if that cannot be done."""
+    async def kill(self) -> None:
+        self._signalled.set()
+        self._killed = True
+        await self._send("SIGKILL")
+
+    async def _wait_for_engine(self) -> bool:
+        """Returns False if it stays away. A host that shuts down will not start it again."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(_RETURN_SECONDS):
+                while not await self._engine_answers(_ANSWER_SECONDS):
+                    await asyncio.sleep(_RETRY_SECONDS)
+                return True
+        return False
+
+    async def _engine_answers(self, seconds: float) -> bool:
+        try:
+            async with asyncio.timeout(seconds):
+                await self._engine.inspect(self._place.name)
+        except (EngineError, TimeoutError):
+            return False
+        return True
+
+    async def _send(self, signal: str) -> None:
+        """Send a signal through the engine, or else from the host. Returns when either has worked."""
+        while True:
+            if self._is_engine_bypassed and self._process and self._process.signal(signal_number(signal)):
+                return
+            try:
+                async with asyncio.timeout(_ANSWER_SECONDS):
+                    await self._engine.kill(self._place.name, signal)
+                return
+            except (EngineAway, TimeoutError):
+                if self._is_engine_bypassed:
+                    await asyncio.sleep(_RETRY_SECONDS)
+                self._is_engine_bypassed = True
+
+    async def execute(self, command: CommandInfo, running: asyncio.Event) -> int:
+        """Run a command inside and return its exit code. `running` is set from its start to its end.
+
+        Raises EngineAway if the container may be fine, and otherwise OSError if the command cannot run.
+        """
         if command.value is None:
             raise ValueError("The command has no value")
         arguments = [SHELL, "-c", command.value] if command.shell else [command.value, *command.arguments[1:]]
-        variables = with_environment({}, command.environment)
+        variables = [f"{name}={value}" for name, value in with_environment({}, command.environment).items()]
         try:
-            return await self._engine.run(
-                self._place.name, arguments, [f"{name}={value}" for name, value in variables.items()]
-            )
+            return await self._engine.run(self._place.name, arguments, variables, running)
         except EngineError as error:
-            with suppress(EngineError):
-                details = await self._engine.inspect(self._place.name)
-                if details is None or not details["State"]["Running"]:
-                    await (
-                        asyncio.Event().wait()
-                    )  # its end is about to be reported; no check result may come before that
+            running.clear()
+            await self._hold_back_if_ended()
+            if isinstance(error, EngineAway):
+                raise
             raise OSError(str(error)) from None
 
-    async def _end(self) -> Ended:
+    async def _hold_back_if_ended(self) -> None:
+        """Never returns if the container's end is about to be reported: no check result may come before that.
+
+        Raises OSError if it has ended and there is no engine to report it, so that its health check fails.
+        """
+        try:
+            details = await self._engine.inspect(self._place.name)
+        except EngineError:
+            if self._has_ended():
+                raise OSError("The container has ended while Docker's engine is away") from None
+            return
+        if details is None or not details["State"]["Running"]:
+            await asyncio.Event().wait()
+
+    def _has_ended(self) -> bool:
+        return self._process is not None and self._process.has_ended
+
+    async def _end(self, code: int | None) -> Ended:
         """Return the exit of the container. The engine may learn a moment later that it ran out of memory."""
         if self._programs_stopped:
             return Ended(0, "Container exited after the stop signal")
-        for _ in range(_MEMORY_TRIES):
-            details = await self._inspect()
-            if details["State"]["ExitCode"] != _KILLED or self._signalled or details["State"].get("OOMKilled"):
-                break
-            await asyncio.sleep(_MEMORY_SECONDS)
+        if code is None:
+            return _UNSEEN
+        try:
+            for _ in range(_MEMORY_TRIES):
+                details = await self._inspect()
+                state = details["State"]
+                if state["ExitCode"] != _KILLED or self._signalled.is_set() or state.get("OOMKilled"):
+                    break
+                await asyncio.sleep(_MEMORY_SECONDS)
+        except EngineAway:  # without live-restore, it stops its containers and exits
+            return Ended(code << 8, f"Container exited with status {code} when Docker's engine stopped")
         return _ended(details)
 
     async def _inspect(self) -> Json:
@@ -147,16 +221,64 @@ class DockerContainer:
             raise EngineError(f"The container {self._place.name} is gone")
         return details
 
-    async def _wait(self) -> None:
-        """Wait until the container has ended, even if the engine is away for a while."""
-        while True:
-            try:
-                await self._engine.wait(self._place.name)
-                return
-            except EngineError as error:
-                if error.status:
-                    return  # it was removed, as `inspect` will show
+    async def _follow(self, output: asyncio.Task[None], *, tty: bool) -> int | None:
+        """Wait for the container's end, and return its exit code; None if it was stopped without the engine."""
+        reported = asyncio.create_task(self._wait(output, tty=tty))
+        unreported = asyncio.create_task(self._wait_without_engine())
+        try:
+            await asyncio.wait({reported, unreported}, return_when=asyncio.FIRST_COMPLETED)
+            return reported.result() if reported.done() else None
+        finally:
+            reported.cancel()
+            unreported.cancel()
+
+    async def _wait(self, output: asyncio.Task[None], *, tty: bool) -> int:
+        """Return the exit code, however long the engine is away. Raises EngineError if the container is gone."""
+        was_away = False
+        try:
+            while True:
+                with suppress(EngineAway):
+                    code = await self._exit_code()
+                    break
+                was_away = True
+
+                # The stream of output has ended with the engine.
                 await asyncio.sleep(_RETRY_SECONDS)
+                output.cancel()
+                output = asyncio.create_task(self._resume_output(tty=tty))
+
+            # A stream that was opened after the container's end is never closed.
+            with suppress(EngineError, TimeoutError):
+                await asyncio.wait_for(output, _LAST_OUTPUT_SECONDS if was_away else None)
+            return code
+        finally:
+            output.cancel()
+
+    async def _exit_code(self) -> int:
+        """Raises EngineAway if the engine stops waiting for a container that still runs."""
+        with suppress(EngineError):
+            if (code := await self._engine.wait(self._place.name)) >= 0:
+                return code
+
+        state = (await self._inspect())["State"]
+        if state["Running"]:
+            raise EngineAway(f"The engine has stopped waiting for {self._place.name}")
+        return int(state["ExitCode"])
+
+    async def _wait_without_engine(self) -> None:
+        """Return if a container that was told to stop has ended, and there is no engine to report that.
+
+        Any other end is left to the engine: only the exit status tells a finished job from a failed one.
+        """
+        await self._signalled.wait()
+        while not self._has_ended():
+            await asyncio.sleep(_POLL_SECONDS)
+        while await self._engine_answers(_GLANCE_SECONDS if self._is_engine_bypassed else _ANSWER_SECONDS):
+            await asyncio.sleep(_RETRY_SECONDS)
+
+    async def _resume_output(self, *, tty: bool) -> None:
+        with suppress(EngineError):
+            await self._copy_output(asyncio.Event(), tty=tty)
 
     async def _copy_output(self, attached: asyncio.Event, *, tty: bool) -> None:
         async for stream, chunk in self._engine.output(self._place.name, tty=tty, ready=attached.set):

@@ -44,6 +44,10 @@ class EngineError(Exception):
         return "no space left on device" in str(self).lower()
 
 
+class EngineAway(EngineError):
+    """The engine has not answered. That says nothing about its containers, which may outlive it."""
+
+
 class Engine:
     def __init__(self, socket: str) -> None:
         """`socket` is a path, with or without `unix://`. Must be created in the running event loop that uses it."""
@@ -143,6 +147,8 @@ class Engine:
     async def wait(self, name: str) -> int:
         """Return the exit status of a container, as soon as it has ended."""
         ended = await self._call("POST", f"/containers/{name}/wait")
+        if ended is None:
+            raise EngineAway(f"Docker engine at {self._socket}: it has stopped waiting for {name}")
         return int(ended["StatusCode"])
 
     async def kill(self, name: str, signal: str) -> None:
@@ -196,15 +202,26 @@ class Engine:
             async for frame in frames(answer.content):
                 yield frame
 
-    async def run(self, name: str, arguments: list[str], environment: list[str]) -> int:
-        """Run a program inside a running container and return its exit code; its output is dropped."""
+    async def run(
+        self, name: str, arguments: list[str], environment: list[str], running: asyncio.Event | None = None
+    ) -> int:
+        """Run a program inside a running container and return its exit code; its output is dropped.
+
+        `running` is set from the program's start to its end. At other times, any delay is the engine's.
+        """
+        running = running or asyncio.Event()
         body = {"Cmd": arguments, "Env": environment, "AttachStdout": True, "AttachStderr": True}
         created = await self._call("POST", f"/containers/{name}/exec", body=body)
         started = {"Detach": False, "Tty": False}
         async with self._request("POST", f"/exec/{created['Id']}/start", None, started) as answer:
+            running.set()
             async for _ in answer.content.iter_any():
                 pass
-        ended = await self._call("GET", f"/exec/{created['Id']}/json")
+        running.clear()
+
+        ended = await self.inspect_exec(created["Id"])
+        if ended is None or ended["ExitCode"] is None:  # it was restarted, or is about to exit
+            raise EngineAway(f"Docker engine at {self._socket}: it has lost track of the command")
         return int(ended["ExitCode"])
 
     # Commands with input and output
@@ -316,7 +333,7 @@ class Engine:
                     raise EngineError(_message(await answer.read()), answer.status)
                 yield answer
         except (aiohttp.ClientError, OSError, ValueError) as error:
-            raise EngineError(f"Docker engine at {self._socket}: {error or type(error).__name__}") from None
+            raise EngineAway(f"Docker engine at {self._socket}: {error or type(error).__name__}") from None
 
 
 def _with_mac_of_network(body: Json) -> Json:

@@ -109,6 +109,16 @@ class CommandExecutor:
             self._life.failed(problem)
         self._stop_if_orphaned()
 
+    def stop_signal_pending(self) -> None:
+        """See TaskLife."""
+        assert self._life is not None
+        self._life.stop_signal_pending()
+
+    def stop_signal_delivered(self) -> None:
+        """See TaskLife."""
+        assert self._life is not None
+        self._life.stop_signal_delivered()
+
     def exited(self, status: int, message: str | None = None, limitation: TaskStatus.Reason | None = None) -> None:
         """See TaskLife."""
         assert self._life is not None

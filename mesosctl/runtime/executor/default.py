@@ -5,17 +5,18 @@ from __future__ import annotations
 import asyncio
 import os
 import uuid
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from collections.abc import AsyncIterator, Mapping
 from contextlib import aclosing, asynccontextmanager, suppress
 from functools import partial
 from pathlib import Path
+from signal import SIGTERM
 
 from msgspec.structs import replace
 
 from mesosctl.runtime.clock import LoopClock
 from mesosctl.runtime.executor.agent_link import AgentEndpoint, AgentLink, chunks, log, read_head
-from mesosctl.runtime.executor.checks.probes import LoopProber
-from mesosctl.runtime.executor.checks.targets import CommandTarget, GiveUp, NotTried, ResultHandler, Target
+from mesosctl.runtime.executor.checks.probes import IndirectProber
+from mesosctl.runtime.executor.checks.targets import NotTried
 from mesosctl.runtime.executor.default_core import DefaultExecutor
 from mesosctl.runtime.process.task_process import role_environment
 from mesosctl.runtime.protocol.agent import Call, Response
@@ -72,28 +73,6 @@ class AgentApi:
             writer.close()
 
 
-class ProberThroughAgent:
-    """Checks a container whose commands the agent starts. The time that it takes for that is not the task's fault."""
-
-    def __init__(self, run: Callable[[CommandInfo, asyncio.Event], Awaitable[int | NotTried]]) -> None:
-        """`run` gets a command, and an event that it sets while the command is running."""
-        self._run = run
-
-    def probe(self, target: Target, done: ResultHandler) -> GiveUp:
-        running = asyncio.Event()
-        prober = LoopProber(
-            lambda command: self._run(command, running), lambda problem: log(f"A check had no result: {problem}")
-        )
-        cancel = prober.probe(target, done)
-
-        def give_up() -> NotTried | None:
-            cancel()
-            awaits_agent = isinstance(target, CommandTarget) and not running.is_set()
-            return NotTried.NO_AGENT if awaits_agent else None
-
-        return give_up
-
-
 CONTAINERS = "containers"
 """The folder of the sandboxes of nested containers."""
 TASKS = "tasks"
@@ -119,8 +98,9 @@ class DefaultProgram(AgentLink):
     def signal(self, container_id: ContainerID, number: int) -> None:
         self.spawn(self._signal(container_id, number))
 
-    def prober(self, container_id: ContainerID) -> ProberThroughAgent:
-        return ProberThroughAgent(partial(self._run_within, container_id))
+    def prober(self, container_id: ContainerID) -> IndirectProber:
+        run = partial(self._run_within, container_id)
+        return IndirectProber(run, lambda problem: log(f"A check had no result: {problem}"), NotTried.NO_AGENT)
 
     async def run(self) -> None:
         await self.serve_or_fail(self._executor, self._executor.crashed)
@@ -184,8 +164,12 @@ class DefaultProgram(AgentLink):
         """Send a signal; repeated while the agent is away."""
         kill = Call.KillNestedContainer(container_id, number)
         call = Call(type=Call.Type.KILL_NESTED_CONTAINER, kill_nested_container=kill)
+        if number == SIGTERM:
+            self._executor.stop_signal_pending(container_id)
         while not await self._try(call):
             await asyncio.sleep(_RETRY_SECONDS)
+        if number == SIGTERM:
+            self._executor.stop_signal_delivered(container_id)
 
     async def _try(self, call: Call) -> bool:
         """Make a call. Returns False if the agent did not answer."""

@@ -148,6 +148,14 @@ class DefaultExecutor:
         member.problem = problem
         self._settle(member.group)
 
+    def stop_signal_pending(self, container_id: ContainerID) -> None:
+        """See TaskLife."""
+        self._by_container[container_id.value].life.stop_signal_pending()
+
+    def stop_signal_delivered(self, container_id: ContainerID) -> None:
+        """See TaskLife."""
+        self._by_container[container_id.value].life.stop_signal_delivered()
+
     def exited(self, container_id: ContainerID, status: int) -> None:
         """The container ended. `status` is that of waitpid(2)."""
         member = self._by_container[container_id.value]

@@ -11,6 +11,7 @@ import math
 import os
 import sys
 from collections.abc import Callable, Coroutine, Mapping
+from signal import SIGTERM
 from typing import Any
 
 import msgspec
@@ -18,9 +19,10 @@ import msgspec
 from mesosctl.runtime.container_info import limit_of
 from mesosctl.runtime.docker.container import DockerContainer
 from mesosctl.runtime.docker.create import ContainerPlace, create_request
-from mesosctl.runtime.docker.engine import Engine, EngineError
+from mesosctl.runtime.docker.engine import Engine, EngineAway, EngineError
 from mesosctl.runtime.executor.agent_link import log
-from mesosctl.runtime.executor.checks.probes import LoopProber
+from mesosctl.runtime.executor.checks.probes import IndirectProber
+from mesosctl.runtime.executor.checks.targets import NotTried
 from mesosctl.runtime.executor.command import CommandProgram
 from mesosctl.runtime.executor.command_core import CommandExecutor
 from mesosctl.runtime.executor.task_life import grace_seconds
@@ -54,7 +56,7 @@ class DockerProcess:
         )
 
     def signal(self, number: int) -> None:
-        self._spawn(self._signal(number))
+        self._spawn(self._stop() if number == SIGTERM else self._kill())
 
     async def _run(self, request: Json, secrets: set[str]) -> None:
         try:
@@ -67,9 +69,17 @@ class DockerProcess:
         else:
             self._executor.exited(ended.status, ended.message, ended.reason)
 
-    async def _signal(self, number: int) -> None:
+    async def _stop(self) -> None:
+        self._executor.stop_signal_pending()
         try:
-            await self.container.signal(number)
+            await self.container.stop(self._executor.stop_signal_delivered)
+        except EngineError as error:
+            log(str(error))
+            self._executor.stop_signal_delivered()  # the engine has refused it, so only SIGKILL is left
+
+    async def _kill(self) -> None:
+        try:
+            await self.container.kill()
         except EngineError as error:
             log(str(error))
 
@@ -101,11 +111,18 @@ class DockerProgram(CommandProgram):
     def signal(self, number: int) -> None:
         self._docker.signal(number)
 
-    def prober(self) -> LoopProber:
-        container = self._docker.container
-        return LoopProber(
-            container.execute, lambda problem: log(f"A check had no result: {problem}"), container.address
+    def prober(self) -> IndirectProber:
+        address = self._docker.container.address
+        return IndirectProber(
+            self._run_within, lambda problem: log(f"A check had no result: {problem}"), NotTried.NO_ENGINE, address
         )
+
+    async def _run_within(self, command: CommandInfo, running: asyncio.Event) -> int | NotTried:
+        try:
+            return await self._docker.container.execute(command, running)
+        except EngineAway as error:
+            self.complain(f"Cannot run a check without Docker's engine: {error}")
+            return NotTried.NO_ENGINE
 
 
 async def _run_custom_executor(environment: Mapping[str, str]) -> int:

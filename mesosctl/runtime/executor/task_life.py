@@ -70,6 +70,9 @@ class TaskLife:
         self._running = False
         self._container_status: ContainerStatus | None = None
         self._killed_at: float | None = None
+        self._kill_grace = 0.0
+        """The grace period of the latest kill, in seconds."""
+        self._is_signal_pending = False
         self._escalation: Timer | None = None
         self._completion: Timer | None = None
         self._overdue = False
@@ -153,14 +156,30 @@ class TaskLife:
                 self._update(TaskState.TASK_KILLING)
             if self._running:
                 self._command.signal(signal.SIGTERM)
+        self._kill_grace = grace_seconds
+        self._schedule_escalation()
+
+    def stop_signal_pending(self) -> None:
+        """The SIGTERM goes through the agent or Docker's engine, which may be away. The grace period waits for it."""
+        self._is_signal_pending = True
+        self._schedule_escalation()
+
+    def stop_signal_delivered(self) -> None:
+        """The grace period begins."""
+        self._is_signal_pending = False
+        self._killed_at = self._clock.monotonic()
+        self._schedule_escalation()
+
+    def _schedule_escalation(self) -> None:
         if self._escalation:
             self._escalation.cancel()
-        left = self._killed_at + grace_seconds - self._clock.monotonic()
-        self._escalation = self._clock.after(max(0.0, left), lambda: self._escalate(grace_seconds))
+        if self.is_alive and self._killed_at is not None and not self._is_signal_pending:
+            left = self._killed_at + self._kill_grace - self._clock.monotonic()
+            self._escalation = self._clock.after(max(0.0, left), self._escalate)
 
-    def _escalate(self, grace_seconds: float) -> None:
+    def _escalate(self) -> None:
         if self._running:
-            self._exceeded_grace = grace_seconds
+            self._exceeded_grace = self._kill_grace
         self._command.signal(signal.SIGKILL)
 
     def agent_lost(self) -> None:

@@ -13,7 +13,13 @@ import pytest
 from mesosctl.runtime.docker.container import DockerContainer
 from mesosctl.runtime.docker.create import ContainerPlace
 
-FOUND = {"Config": {}, "NetworkSettings": {}, "HostConfig": {"NetworkMode": "host"}, "State": {"ExitCode": 3}}
+FOUND = {
+    "Id": "abc",
+    "Config": {},
+    "NetworkSettings": {},
+    "HostConfig": {"NetworkMode": "host"},
+    "State": {"ExitCode": 3, "Pid": 0},
+}
 
 
 def test_a_task_goes_on_while_the_disk_is_full(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -32,6 +38,7 @@ def test_a_task_goes_on_while_the_disk_is_full(monkeypatch: pytest.MonkeyPatch) 
 
     engine = AsyncMock(output=output)
     engine.inspect.return_value = FOUND
+    engine.wait.return_value = 3
 
     async def run() -> str:
         container = DockerContainer(engine, ContainerPlace("", "c", "", "", "", 1.0, 1.0, enable_cfs=False))

@@ -179,6 +179,20 @@ def test_one_that_is_killed_takes_its_group_along() -> None:
     assert (bench.states("a")[-1], bench.states("b")[-1]) == ("KILLED", "KILLED")
 
 
+def test_the_grace_period_begins_when_the_signal_is_delivered() -> None:
+    bench = Bench()
+    bench.group(task("a"))
+    bench.kill("a")
+    bench.executor.stop_signal_pending(bench.launches["a"])
+    bench.clock.advance(50)
+    bench.kill("a")  # schedulers repeat it
+    bench.clock.advance(50)
+
+    bench.executor.stop_signal_delivered(bench.launches["a"])
+    bench.clock.advance(50)
+    assert bench.signals == [(0, "a", BY_TERM), (103, "a", BY_KILL)]
+
+
 def test_a_kill_while_it_is_being_launched() -> None:
     bench = Bench(killing_state=True)
     bench.group(task("a"), launched=False)

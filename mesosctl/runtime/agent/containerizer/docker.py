@@ -29,7 +29,7 @@ from mesosctl.runtime.agent.fork_server_client import ForkServer
 from mesosctl.runtime.agent.host import offered_memory
 from mesosctl.runtime.agent.image_pruning import ImagePruner
 from mesosctl.runtime.agent.private_images import PrivateImages
-from mesosctl.runtime.agent.records import Ending, ExecutorRecord, LaunchError
+from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState, LaunchError
 from mesosctl.runtime.agent.sandbox import open_output
 from mesosctl.runtime.agent.secret_files import SecretFiles
 from mesosctl.runtime.agent.shares import PULLS, Shares, owner_of
@@ -48,7 +48,7 @@ from mesosctl.runtime.docker.create import (
     docker_info,
     limits_of,
 )
-from mesosctl.runtime.docker.engine import Engine, EngineError
+from mesosctl.runtime.docker.engine import Engine, EngineAway, EngineError
 from mesosctl.runtime.docker.image_accounts import ImageAccounts, read_accounts
 from mesosctl.runtime.executor.docker import task_request
 from mesosctl.runtime.flags.agent import AgentFlags
@@ -67,6 +67,7 @@ log = logging.getLogger(__name__)
 
 _CLEAN_UP_TRIES = 10
 _CLEAN_UP_SECONDS = 0.5
+_RETRY_SECONDS = 1.0
 _PULL_TRIES = 3
 """If the disk has no room for an image. More is freed before each."""
 _CLOSE_SECONDS = 5.0
@@ -89,6 +90,7 @@ class DockerContainerizer:
     ) -> None:
         """`executors` returns those that are not completed. `make_room` frees some of a disk, if it can."""
         self._make_room = make_room
+        self._executors = executors
         self._flags = flags
         self._fork_server = fork_server
         self._clock = clock
@@ -109,6 +111,9 @@ class DockerContainerizer:
         self._pull_shares = Shares(PULLS)
         self._private = PrivateImages(flags.work_dir) if flags.private_images else None
         self._pending: set[asyncio.Task[None]] = set()
+        self._leftovers: set[str] = set()
+        """The names of containers without an executor that may still run, because the engine was away."""
+        self._retries: set[asyncio.Task[None]] = set()
 
     def supports(self, container: ContainerInfo | None) -> bool:
         return in_docker(container)
@@ -118,6 +123,7 @@ class DockerContainerizer:
         container = executor.info.container
         assert container is not None
         try:
+            await self._end_leftovers()  # one of them may use the volume of this task
             place = await self._with_log_limits(self._place(executor))
             if self._flags.enforce_container_cpus:
                 place = msgspec.structs.replace(place, shared_group=await self._shared_group())
@@ -310,9 +316,37 @@ class DockerContainerizer:
         name = f"{NAME_PREFIX}{container_id}"
         try:
             await self._end(name)
+        except EngineAway as error:
+            log.warning("The container %s will be stopped when the engine responds: %s", name, error)
+            if not self._leftovers:
+                self._when_engine_is_back(self._end_leftovers)
+            self._leftovers.add(name)
         except EngineError as error:
             log.error("Cannot stop the container %s: %s", name, error)
         self._clock.after(self._flags.docker_remove_delay, lambda: self._spawn(self.engine.remove(name)))
+
+    async def _end_leftovers(self) -> None:
+        """Raises EngineAway."""
+        while self._leftovers:
+            name = min(self._leftovers)
+            try:
+                await self._end(name)
+            except EngineAway:
+                raise
+            except EngineError as error:
+                log.error("Cannot stop the container %s: %s", name, error)
+            self._leftovers.discard(name)
+
+    def _when_engine_is_back(self, work: Callable[[], Awaitable[None]]) -> None:
+        async def retry() -> None:
+            while True:
+                await asyncio.sleep(_RETRY_SECONDS)
+                with suppress(EngineAway):
+                    return await work()
+
+        task = asyncio.get_running_loop().create_task(_logged(retry()))
+        self._retries.add(task)
+        task.add_done_callback(self._retries.discard)
 
     async def _end(self, name: str) -> None:
         """Kill a container, even if its executor was killed just before it started the container."""
@@ -361,15 +395,21 @@ class DockerContainerizer:
         return dict(self._pulls.metrics("containerizer/docker/image_pull_ms"))
 
     async def recover(self, executors: Sequence[ExecutorRecord]) -> None:
-        container_ids = {executor.container_id for executor in executors}
         try:
-            containers = await self.engine.labelled(f"{LABEL_AGENT}={self._flags.work_dir}")
-            for container in containers:
-                name = container["Names"][0].lstrip("/")
-                if name.removeprefix(NAME_PREFIX) not in container_ids:
-                    await self._recover_orphan(name, running=container["State"] == "running")
+            await self._recover_orphans()
         except EngineError as error:
             log.warning("Docker tasks will fail until the engine responds: %s", error)
+            self._when_engine_is_back(self._recover_orphans)
+
+    async def _recover_orphans(self) -> None:
+        containers = await self.engine.labelled(f"{LABEL_AGENT}={self._flags.work_dir}")
+        # The engine may have been away for long, so tasks have come and gone since the agent's start.
+        living = (executor for executor in self._executors() if executor.state is not ExecutorState.TERMINATED)
+        container_ids = {executor.container_id for executor in living}
+        for container in containers:
+            name = container["Names"][0].lstrip("/")
+            if name.removeprefix(NAME_PREFIX) not in container_ids:
+                await self._recover_orphan(name, running=container["State"] == "running")
 
     async def _recover_orphan(self, name: str, *, running: bool) -> None:
         if running and not self._flags.docker_kill_orphans:
@@ -379,6 +419,8 @@ class DockerContainerizer:
         await self.clean_up(name.removeprefix(NAME_PREFIX))
 
     async def close(self) -> None:
+        for retry in self._retries:  # the next agent finds those containers as orphans
+            retry.cancel()
         if self._pending:  # such as the kills of an agent that leaves for good
             await asyncio.wait(self._pending, timeout=_CLOSE_SECONDS)
         await self.engine.close()

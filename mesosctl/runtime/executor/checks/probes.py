@@ -73,6 +73,36 @@ class LoopProber:
         return self._host or ("::1" if is_ipv6 else "127.0.0.1")
 
 
+class IndirectProber:
+    """Checks a container whose commands another program starts. The time that it takes is not the task's fault."""
+
+    def __init__(
+        self,
+        run: Callable[[CommandInfo, asyncio.Event], Awaitable[int | NotTried]],
+        failed: Callable[[str], None],
+        unanswered: NotTried,
+        host: str | None = None,
+    ) -> None:
+        """`run` gets a command, and an event that it sets while the command is running. `unanswered` is the result of
+        an attempt that times out at any other moment. For the others, see LoopProber."""
+        self._run = run
+        self._failed = failed
+        self._unanswered = unanswered
+        self._host = host
+
+    def probe(self, target: Target, done: ResultHandler) -> GiveUp:
+        running = asyncio.Event()
+        prober = LoopProber(lambda command: self._run(command, running), self._failed, self._host)
+        cancel = prober.probe(target, done)
+
+        def give_up() -> NotTried | None:
+            cancel()
+            awaits_other_program = isinstance(target, CommandTarget) and not running.is_set()
+            return self._unanswered if awaits_other_program else None
+
+        return give_up
+
+
 def _cancel(task: asyncio.Task[None]) -> None:
     task.cancel()
 

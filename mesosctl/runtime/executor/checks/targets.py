@@ -47,6 +47,8 @@ class NotTried(Enum):
 
     NO_AGENT = auto()
     """The agent runs the commands of a pod's checks. It was away or frozen, or its certificate had expired."""
+    NO_ENGINE = auto()
+    """Docker's engine runs the commands in its containers. It was away, starting or frozen."""
 
 
 class ResultHandler(Protocol):
