@@ -13,6 +13,7 @@ import pytest
 from mesosctl import lab
 from mesosctl.cli import COLLECT_AFTER
 from mesosctl.lab import ImageKind, Lab, Release, UserImage
+from mesosctl.lab.state import lab_state
 from tests import bystanders, needs, slow_parts
 
 try:
@@ -185,7 +186,10 @@ def one_host(state_home: None) -> Iterator[Lab]:
 
 @pytest.fixture(scope="module")
 def used_host(one_host: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
-    """That host, and a new control machine. The module must end with `reset --data`."""
+    """That host, and a control machine that knows nothing but the lab. The module must end with `reset --data`."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
+        known = lab_state(one_host.name).directory
+        known.parent.mkdir(parents=True)
+        known.symlink_to(one_host.state.directory)
         yield one_host
