@@ -137,6 +137,8 @@ class AgentReconciler:
                 "Unreachable agent re-registered",
             )
             status = replace(status, healthy=running.status.healthy)
+            if task.state in TERMINAL:  # a scheduler acts on the first news of an end, so that has to say why
+                status = replace(status, message=running.status.message or status.message, labels=running.status.labels)
             self._state.update(framework, status)
             task.statuses += (status,)
 

@@ -15,6 +15,7 @@ from mesosctl.runtime.master.views.frameworks import framework_view
 from mesosctl.runtime.protocol.basics import ExecutorID, FrameworkID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.errors import Refusal
+from mesosctl.runtime.protocol.tasks import TaskState
 from tests.unit.master.partitions import PARTITION_SECONDS, acknowledge, launched, partitioned
 from tests.unit.master_cluster import AGENT, FRAMEWORK, INFO, OLD_INFO, Cluster, running
 
@@ -37,6 +38,16 @@ def tasks_of(cluster: Cluster) -> dict[str, list[tuple[str, str]]]:
     view: Any = msgspec.to_builtins(framework_view(cluster.master.state.frameworks[FRAMEWORK]))
     kinds = ("tasks", "unreachable_tasks", "completed_tasks")
     return {kind: [(each["id"], each["state"]) for each in view[kind]] for kind in kinds if view[kind]}
+
+
+def test_an_agent_that_comes_back_says_why_a_task_has_ended_meanwhile() -> None:
+    cluster = partitioned(INFO, "t")
+    task = running("t")
+    status = msgspec.structs.replace(task.status, state=TaskState.TASK_FAILED, message="Command exited with status 3")
+    cluster.register("a2", AGENT, (msgspec.structs.replace(task, status=status),))
+    (event,) = cluster.take("s1", "UPDATE")
+    assert event.update
+    assert (event.update.status.state, event.update.status.message) == ("TASK_FAILED", status.message)
 
 
 @KINDS
