@@ -60,6 +60,7 @@ class Bench:
         store: Store | None = None,
         found: RecoveredState | None = None,
         acls: Acls | None = None,
+        is_certificate_out_of_date: bool = False,
     ) -> None:
         types = FrameworkInfo.Capability.Type
         capabilities = [types.MULTI_ROLE, *([types.PARTITION_AWARE] if partition_aware else [])]
@@ -82,7 +83,13 @@ class Bench:
         """Executors with the memory that they hold."""
         self.exceeded: Ending | None = None
         info = AgentInfo(hostname="agent.corp", resources=(scalar("cpus", 2.0), scalar("mem", 1024)))
-        self.agent = Agent(info, Settings(ip="10.0.0.1", acls=acls), self.clock, self, store)
+        self.agent = Agent(
+            info,
+            Settings(ip="10.0.0.1", acls=acls, is_certificate_out_of_date=lambda: is_certificate_out_of_date),
+            self.clock,
+            self,
+            store,
+        )
         if found:
             self.agent.recover(found)
         else:

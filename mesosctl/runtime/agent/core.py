@@ -115,7 +115,9 @@ class Agent:
         self._settings = settings
         self._clock = clock
         self._effects = effects
-        self.host_shutdown = HostShutdown(self.registry, clock, effects, self._shutdown)
+        self.host_shutdown = HostShutdown(
+            self.registry, clock, effects, self._shutdown, settings.is_certificate_out_of_date
+        )
 
     # The master
 

@@ -13,12 +13,14 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
+from functools import partial
 
 from mesosctl.runtime.agent import events
 from mesosctl.runtime.agent.effects import AgentEffects
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState, FrameworkRecord, TaskRecord
 from mesosctl.runtime.agent.task_registry import TaskRegistry
 from mesosctl.runtime.clock import Clock
+from mesosctl.runtime.executor.task_life import grace_seconds
 from mesosctl.runtime.protocol.basics import DurationInfo
 from mesosctl.runtime.protocol.containers import KillPolicy
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
@@ -35,6 +37,10 @@ LONGEST_SECONDS = NOTICE_SECONDS + LIMIT_SECONDS + 2 * KILL_SECONDS
 
 _LIMITED = KillPolicy(DurationInfo(int(LIMIT_SECONDS * 1e9)))
 _ANNOUNCED = Ending(TaskStatus.Reason.REASON_AGENT_DRAINING, "")
+_UNREPORTED = Ending(
+    TaskStatus.Reason.REASON_AGENT_DRAINING,
+    "the task was told to stop, but its executor cannot report to an agent whose certificate is out of date",
+)
 NOT_STARTED = Ending(TaskStatus.Reason.REASON_AGENT_DRAINING, "the task was not started")
 
 
@@ -42,12 +48,18 @@ class HostShutdown:
     """`shut_down` asks an executor to exit, and destroys it if it does not."""
 
     def __init__(
-        self, registry: TaskRegistry, clock: Clock, effects: AgentEffects, shut_down: Callable[[ExecutorRecord], None]
+        self,
+        registry: TaskRegistry,
+        clock: Clock,
+        effects: AgentEffects,
+        shut_down: Callable[[ExecutorRecord], None],
+        is_certificate_out_of_date: Callable[[], bool],
     ) -> None:
         self._registry = registry
         self._clock = clock
         self._effects = effects
         self._shut_down = shut_down
+        self._is_certificate_out_of_date = is_certificate_out_of_date
         self._is_notice_over = False
 
     @property
@@ -112,6 +124,15 @@ class HostShutdown:
             self._effects.to_executor(executor.container_id, events.kill(task.info.task_id, _kill_policy(task)))
         if not executor.launched:
             self._shut_down(executor)
+        elif executor.is_built_in and self._is_certificate_out_of_date():
+            # It gets the kills over its old connection, but refuses the new one that it needs to report their result.
+            grace = max(grace_seconds(task.info.kill_policy) for task in executor.launched.values())
+            self._clock.after(min(grace, LIMIT_SECONDS) + KILL_SECONDS, partial(self._destroy_unheard, executor))
+
+    def _destroy_unheard(self, executor: ExecutorRecord) -> None:
+        if executor.state is not ExecutorState.TERMINATED:
+            executor.ending = _UNREPORTED
+            self._effects.destroy(executor)
 
     def _destroy_the_rest(self) -> None:
         for _, executor in self._living():

@@ -85,6 +85,20 @@ def test_a_task_keeps_its_grace_period_up_to_the_limit(own: KillPolicy | None, s
     assert bench.destroyed == bench.launched
 
 
+def test_an_executor_that_cannot_report_is_awaited_only_for_its_grace_period() -> None:
+    bench = Bench(is_certificate_out_of_date=True)
+    bench.run(replace(task("a"), kill_policy=grace(60)))
+    bench.subscribe()
+    bench.agent.host_shutdown.begin()
+    bench.clock.advance(NOTICE_SECONDS + 60)
+    assert (len(kills(bench)), bench.destroyed) == (1, [])
+
+    bench.clock.advance(KILL_SECONDS)
+    assert bench.destroyed == bench.launched
+    bench.exit()
+    assert "certificate is out of date" in (bench.acknowledge_all()[-1].message or "")
+
+
 def test_no_task_is_started_any_more() -> None:
     bench = Bench()
     bench.run(task("being-pulled"))
