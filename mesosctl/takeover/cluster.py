@@ -14,6 +14,7 @@ from mesosctl.inventory.initial import GivenHost, free_name, own_login, usual_lo
 from mesosctl.model import Role
 from mesosctl.settings import formats as form
 from mesosctl.settings.kinds import Wrong
+from mesosctl.support.addresses import is_loopback
 from mesosctl.takeover import mesos, proxy, zookeeper
 from mesosctl.takeover.draft import Draft
 from mesosctl.takeover.flags import flags
@@ -56,7 +57,7 @@ def describe(hosts: Sequence[Read], name: str | None, key_file: Path | None = No
         **({"sudo": True} if user != "root" else {}),
         **({"key": str(key_file)} if key_file else {}),
     }
-    registered = {address: name for host in hosts for address, name in host.survey.agents.items()}
+    registered = _registered_agents(hosts)
     for host in hosts:
         programs = _programs(host, draft)
         if not programs and not host.survey.zookeeper:
@@ -79,6 +80,16 @@ def describe(hosts: Sequence[Read], name: str | None, key_file: Path | None = No
     _settings(surveys, by_role, name, draft)
     _known_names(hosts, by_role[Role.AGENT], registered, draft)
     return draft, others
+
+
+def _registered_agents(hosts: Sequence[Read]) -> dict[str, str]:
+    """The names of the agents by their addresses. One that has registered from loopback is on its master's host."""
+    registered = {}
+    for host in hosts:
+        for address, name in host.survey.agents.items():
+            meant = host.survey.addresses if is_loopback(address) else (address,)
+            registered |= {each: name for each in meant if not is_loopback(each)}
+    return registered
 
 
 def _programs(host: Read, draft: Draft) -> dict[Role, Mapping[str, str]]:
@@ -144,10 +155,10 @@ def _others(
 ) -> list[Other]:
     """Add the hosts of the cluster that were not read, if their roles are known from the others."""
     known = {name for survey in surveys.values() for name in survey.names()}
-    known |= {str(keys["address"]) for keys in draft.hosts.values()} | {"localhost", "127.0.0.1"}
+    known |= {str(keys["address"]) for keys in draft.hosts.values()}
     by_address: dict[str, Other] = {}
     for address, role, number, name in _mentioned(surveys, by_role):
-        if address in known:
+        if address in known or is_loopback(address):
             continue
         other = by_address.setdefault(address, Other(address))
         other.roles.add(role)
