@@ -140,6 +140,7 @@ async def test_the_route_lists_an_app_a_pod_or_a_group_from_the_oldest_event(api
     await api("POST", "/v2/apps", APP | {"id": "/team/a"})
     await api("POST", "/v2/pods", pods.shop())
     await api("PUT", "/v2/apps/team/a?force=true", {"instances": 0})
+    await api.settle(hosts=())
 
     async def kinds(query: str) -> list[tuple[str, str]]:
         return [(each["id"], each["kind"]) for each in (await api("GET", f"/v2/history{query}")).json["events"]]
