@@ -88,7 +88,7 @@ def _registered_agents(hosts: Sequence[Read]) -> dict[str, str]:
     for host in hosts:
         for address, name in host.survey.agents.items():
             meant = host.survey.addresses if is_loopback(address) else (address,)
-            registered |= {each: name for each in meant if not is_loopback(each)}
+            registered |= dict.fromkeys(meant, name)
     return registered
 
 

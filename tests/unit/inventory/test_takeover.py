@@ -128,13 +128,13 @@ def test_hosts_that_were_not_given_are_found(tmp_path: Path) -> None:
 
 def test_an_agent_that_advertises_loopback_is_the_masters_own(tmp_path: Path) -> None:
     """Debian's installer makes a host's name resolve to 127.0.1.1."""
-    found = replace(surveyed("guide", "h1", tmp_path), agents={"127.0.1.1": "h1.corp.example"})
-    [target] = targets([KINDS["guide"]["h1"]])
+    found = replace(surveyed("guide", "h2", tmp_path), agents={"127.0.1.1": "h2.corp.example"})
+    [target] = targets([KINDS["guide"]["h2"]])
 
     draft, others = cluster.describe([cluster.Read(target, False, found)], None)
 
-    assert [other.address for other in others] == ["172.30.1.12", "172.30.1.13"]
-    assert draft.hosts["h1.corp.example"]["address"] == target.address
+    assert [other.address for other in others] == ["172.30.1.11", "172.30.1.13"]
+    assert draft.hosts["h2.corp.example"]["address"] == target.address
 
 
 def test_the_given_key_is_written(tmp_path: Path) -> None:
