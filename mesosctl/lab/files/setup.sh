@@ -7,6 +7,13 @@ for unit in systemd-udevd.service systemd-udevd-kernel.socket systemd-udevd-cont
     console-getty.service dev-hugepages.mount sys-kernel-debug.mount systemd-journald-audit.socket; do
     ln -sf /dev/null "/etc/systemd/system/$unit"
 done
+
+# The kernel is this machine's. Only the network's settings belong to the host.
+ln -sf /dev/null /etc/systemd/system/systemd-binfmt.service
+mkdir -p /etc/systemd/system/systemd-sysctl.service.d
+printf '%s\n' '[Service]' 'ExecStart=' 'ExecStart=/lib/systemd/systemd-sysctl --prefix=/net' \
+    >/etc/systemd/system/systemd-sysctl.service.d/lab.conf
+
 systemctl set-default multi-user.target >/dev/null 2>&1
 echo 'LANG=C.UTF-8' >/etc/default/locale
 echo '# A lab host mounts nothing of its own.' >/etc/fstab
