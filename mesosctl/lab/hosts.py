@@ -183,8 +183,15 @@ def wait_for_ssh(docker: DockerEngine, host: LabHost) -> None:
             console = docker.run("logs", "--tail", "5", host.container)
             raise LabError("does not boot", where=host.name, fix=f"its console ends with: {console or '(nothing)'}")
         time.sleep(0.1)
+
     # Until the end of the boot only root may log in (pam_nologin).
-    docker.exec(host.container, ["sh", "-c", "while [ -e /run/nologin ]; do sleep 0.1; done"], timeout=START_TIMEOUT)
+    wait = ["timeout", f"{START_TIMEOUT:.0f}", "sh", "-c", "while [ -e /run/nologin ]; do sleep 0.1; done"]
+    if docker.exec(host.container, wait, timeout=2 * START_TIMEOUT).returncode:
+        raise LabError(
+            f"has not finished its boot after {START_TIMEOUT:.0f} s, so only root can log in",
+            where=host.name,
+            fix=f"see why: docker exec {host.container} systemctl status systemd-user-sessions",
+        )
 
 
 def _has_ssh(address: str) -> bool:

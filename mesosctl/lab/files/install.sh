@@ -71,3 +71,10 @@ if command -v apt-get >/dev/null; then
 else
     with_dnf
 fi
+
+# The lab's inventory logs in as root, which hardened images forbid. sshd takes the first value that it reads.
+sed -i '1i PermitRootLogin prohibit-password' /etc/ssh/sshd_config
+
+# Some images start no units. Without this one, only root could ever log in.
+mkdir -p /etc/systemd/system/multi-user.target.wants
+ln -sf /lib/systemd/system/systemd-user-sessions.service /etc/systemd/system/multi-user.target.wants/
