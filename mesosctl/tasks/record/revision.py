@@ -89,12 +89,16 @@ def _with_members(
     )
     configured = {address for host in cluster.hosts if host.roles for address in (host.entry, host.address)}
 
+    # A deleted member's place was kept only for its departure. The next run would drop it, and so find a change.
+    listed = {host.entry for host in cluster.hosts}
+    places = tuple(place for place in cluster.origins.learned.places if place.entry in listed)
+
     return replace(
         record,
         name=cluster.name,
         members=declared,
         changes=(*record.changes, *changes),
-        learned=cluster.origins.learned,
+        learned=replace(cluster.origins.learned, places=places),
         edition=edition.declared(cluster),
         other_addresses=tuple(sorted({*record.other_addresses, *configured} - entries)),
     )
