@@ -12,7 +12,7 @@ from urllib.parse import quote
 from mesosctl.model.state import state_home
 from tests.cluster.conftest import PASSWORD, Cluster, srvr_mode, with_status
 from tests.cluster.playbooks import play
-from tests.waiting import eventually
+from tests.waiting import eventually, is_listening
 
 SERVERS = ("h1", "h2", "h3")
 
@@ -118,6 +118,7 @@ def restarting_in_turn(cluster: Cluster) -> Iterator[None]:
     node = f"/rolling-{uuid.uuid4()}"
     written: list[str] = []
     without_quorum: list[dict[str, str]] = []
+    down_together: list[set[str]] = []
     stop = threading.Event()
 
     def write() -> None:
@@ -132,6 +133,8 @@ def restarting_in_turn(cluster: Cluster) -> Iterator[None]:
             # The servers are asked in turn, so one round can mix answers from before and after a restart.
             if sum(bool(mode) for mode in modes.values()) < 2 and cluster.modes() == modes:
                 without_quorum.append(modes)
+            if len(down := not_listening(cluster) & not_listening(cluster)) > 1:
+                down_together.append(down)
 
     threads = [threading.Thread(target=work) for work in (write, watch)]
     for thread in threads:
@@ -145,6 +148,7 @@ def restarting_in_turn(cluster: Cluster) -> Iterator[None]:
 
     after = start_times(cluster)
     assert all(after[host] > before[host] for host in SERVERS)
+    assert not down_together
     assert max(after, key=after.get) == leader, "the leader goes last"
     # Only while the leader itself is away do the two others elect, and say nothing until they have.
     assert not [modes for modes in without_quorum if modes[leader]], without_quorum
@@ -152,6 +156,11 @@ def restarting_in_turn(cluster: Cluster) -> Iterator[None]:
     assert written
     with cluster.client() as zookeeper:
         assert {f"{node}/{child}" for child in zookeeper.get_children(node)} >= set(written), "no write was lost"
+
+
+def not_listening(cluster: Cluster) -> set[str]:
+    """Unlike one that is restarting, a server that only waits for an election accepts connections."""
+    return {host for host in SERVERS if not is_listening(cluster.lab.host(host).address, 2181)}
 
 
 def start_times(cluster: Cluster) -> dict[str, int]:
