@@ -84,7 +84,7 @@ def describe(hosts: Sequence[Read], name: str | None, key_file: Path | None = No
 
 def _registered_agents(hosts: Sequence[Read]) -> dict[str, str]:
     """The names of the agents by their addresses. One that has registered from loopback is on its master's host."""
-    registered = {}
+    registered: dict[str, str] = {}
     for host in hosts:
         for address, name in host.survey.agents.items():
             meant = host.survey.addresses if is_loopback(address) else (address,)
