@@ -75,19 +75,19 @@ def install_mesosctl(lab: Lab, host: str) -> None:
     packages = f"{INSTALLED}/lib/python{sysconfig.get_python_version()}/site-packages"
     sh(lab, host, f"python3 -m venv --without-pip {INSTALLED}; test -d {packages}")
 
-    sources = ["-C", sysconfig.get_path("purelib"), *sorted(_installed_names("mesosctl")), "-C", str(ROOT), "mesosctl"]
+    dependencies = sorted(_files_of_dependencies("mesosctl"))
+    sources = ["-C", sysconfig.get_path("purelib"), *dependencies, "-C", str(ROOT), "mesosctl"]
     sh(lab, host, f"tar -x -C {packages}", subprocess.check_output(["tar", "-c", "--hard-dereference", *sources]))
 
     launcher = f'#!/bin/sh\nexec {INSTALLED}/bin/python -m mesosctl "$@"\n'
     sh(lab, host, "cat >/usr/local/bin/mesosctl; chmod +x /usr/local/bin/mesosctl", launcher.encode())
 
 
-def _installed_names(project: str) -> set[str]:
-    """What a project and its dependencies have at the top of site-packages, without the link to the working tree."""
-    distribution = metadata.distribution(project)
-    names = {file.parts[0] for file in distribution.files or ()}
-    names = {name for name in names if not name.startswith(("..", "__pycache__", "__editable__"))}
-    for requirement in map(Requirement, distribution.requires or ()):
+def _files_of_dependencies(project: str) -> set[str]:
+    """What they have at the top of site-packages."""
+    names = set()
+    for requirement in map(Requirement, metadata.requires(project) or ()):
         if not requirement.marker or requirement.marker.evaluate({"extra": ""}):
-            names |= _installed_names(requirement.name)
-    return names
+            names |= {file.parts[0] for file in metadata.files(requirement.name) or ()}
+            names |= _files_of_dependencies(requirement.name)
+    return names - {"..", "__pycache__"}
