@@ -138,9 +138,16 @@ def _host(host: Read, programs: Mapping[Role, object], draft: Draft) -> dict[str
         peer = zookeeper.peers(survey).get(number)
         if peer and _is_address(peer.address) and peer.address in survey.addresses:
             keys["address"] = peer.address
+    if Role.AGENT in programs and survey.addresses and any(map(is_loopback, survey.agents)):
+        keys["flags"] = _still_on_loopback(keys["address"], survey)
     if keys["address"] != target.address:
         draft.remark(target.address, f"the other servers know it as {keys['address']}, which is its address here")
     return keys
+
+
+def _still_on_loopback(address: str, survey: Survey) -> dict[str, str]:
+    """Running executors know such an agent as 127.0.1.1, and would end if it listened only on the host's address."""
+    return {"ip": "0.0.0.0", "advertise_ip": address if address in survey.addresses else survey.addresses[0]}
 
 
 def _is_address(text: str) -> bool:

@@ -135,6 +135,7 @@ def test_an_agent_that_advertises_loopback_is_the_masters_own(tmp_path: Path) ->
 
     assert [other.address for other in others] == ["172.30.1.11", "172.30.1.13"]
     assert draft.hosts["h2.corp.example"]["address"] == target.address
+    assert draft.hosts["h2.corp.example"]["flags"] == {"ip": "0.0.0.0", "advertise_ip": target.address}
 
 
 def test_the_given_key_is_written(tmp_path: Path) -> None:
