@@ -9,7 +9,7 @@ task_processes() {
 	for _pid in $(grep -lszF -e "MESOS_DIRECTORY=$work_dir/slaves/" -e "MESOS_SANDBOX=$work_dir/slaves/" /proc/[0-9]*/environ | tr -dc '0-9\n'); do
 		[ ! "/proc/$_pid/root" -ef / ] || echo "$_pid"
 	done
-	# The bundled executors show the environment of the server that forked them. They would wait for an agent for ever.
+	# The bundled executors show the environment of the server that forked them. They would wait for an agent forever.
 	for _pid in $(grep -lszx -E 'mesosctl[.]runtime[.]executor[.](fork_server|nursery)' /proc/[0-9]*/cmdline | tr -dc '0-9\n'); do
 		case $(readlink "/proc/$_pid/cwd") in
 		"$(readlink -f "$work_dir")"/slaves/*) [ ! "/proc/$_pid/root" -ef / ] || with_descendants "$_pid" ;;
