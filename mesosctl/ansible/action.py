@@ -36,6 +36,7 @@ from ansible.plugins.action import ActionBase
 
 from mesosctl.ansible import host_keys, variables
 from mesosctl.ansible.components import Done, HostComponents, Part
+from mesosctl.ansible.connection import BorrowedConnection
 from mesosctl.errors import InventoryError, MesosctlError
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster
@@ -44,8 +45,6 @@ from mesosctl.model.report import Result, Status
 STEP_SECONDS = 900
 RUN_ID = f"{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}-{secrets.token_hex(3)}"
 """Names the playbook's run: Ansible loads this module before it starts a process for each host and task."""
-NOT_ROOT = "mesosctl: not root"
-AS_ROOT = f'[ "$(id -u)" = 0 ] || {{ echo "{NOT_ROOT}"; exit 1; }}\n'
 
 
 class ActionModule(ActionBase):  # type: ignore[misc]
@@ -73,18 +72,20 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         )
         task_vars = task_vars or {}
         host = arguments["host"] or task_vars["inventory_hostname"]
+        connection = BorrowedConnection(self)
+        execute = connection.execute
         try:
             warnings: list[str] = []
             name = variables.host_name(host, task_vars["hostvars"][host])
             read = partial(self._cluster, arguments["inventory"], host, task_vars, warnings)
             if arguments["read_host_key"]:
                 is_known = any(known.name == name and known.host_keys for known in read().hosts)
-                return {**result, "changed": False, "host_key": "" if is_known else host_keys.own_key(self._execute)}
+                return {**result, "changed": False, "host_key": "" if is_known else host_keys.own_key(execute)}
             if arguments["host_keys"]:
                 read = partial(self._with_host_keys, read, arguments["host_keys"], task_vars)
             accepted = self._templar.template(task_vars.get("mesosctl_accept", []))
             accepted = accepted.split(",") if isinstance(accepted, str) else accepted
-            components = HostComponents(read, name, self._execute, self._copy, run_id=RUN_ID, accepted=accepted)
+            components = HostComponents(read, name, execute, connection.copy, run_id=RUN_ID, accepted=accepted)
             done = self._apply(components, arguments)
         except MesosctlError as error:
             raise AnsibleActionFail(str(error)) from None
@@ -122,7 +123,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             variables.host_name(name, own): str(own.get(variable, {}).get("host_key", ""))
             for name, own in played.items()
         }
-        return host_keys.completed(cluster, keys, self._execute)
+        return host_keys.completed(cluster, keys, BorrowedConnection(self).execute)
 
     def _apply(self, components: HostComponents, arguments: dict[str, Any]) -> Done:
         write = not (self._task.check_mode or arguments["look"])
@@ -132,32 +133,6 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             return components.remove_lost_roles(write=write, diff=diff, step_timeout=timeout)
         part = Part(shared=arguments["shared"], start=arguments["start"], wait=arguments["wait"])
         return components.apply(arguments["chapters"], write=write, diff=diff, step_timeout=timeout, part=part)
-
-    def _execute(self, program: str, on_line: Callable[[str], None]) -> None:
-        """Runs a program that is passed on standard input, so that it leaves no file and appears in no list of
-        processes.
-
-        The program reports its own failures. Without any output, it was never run.
-        """
-        done = self._low_level_execute_command("sh -s", in_data=(AS_ROOT + program).encode())
-        if done["stdout"].startswith(NOT_ROOT):
-            raise MesosctlError("Ansible is not root on this host", fix="set `become: true` for the play, or -b")
-        if done["rc"] != 0 and not done["stdout"].strip():
-            raise MesosctlError(f"the host's shell exited with status {done['rc']}: {done['stderr'].strip()[-2000:]}")
-        for line in done["stdout"].split("\n"):
-            on_line(line)
-
-    def _copy(self, source: Path, path: str) -> None:
-        folder = self._make_tmp_path()
-        try:
-            remote = self._transfer_file(str(source), self._connection._shell.join_path(folder, "archive"))
-            done = self._low_level_execute_command(
-                f"mkdir -p {path.rpartition('/')[0]} && install -m 0600 {remote} {path}.part && mv {path}.part {path}"
-            )
-            if done["rc"] != 0:
-                raise MesosctlError(f"{path} could not be written: {done['stderr'].strip()}")
-        finally:
-            self._remove_tmp_path(folder)
 
 
 def _diff(result: Result) -> str:

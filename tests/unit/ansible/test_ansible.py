@@ -9,6 +9,7 @@ import subprocess
 import sys
 from contextlib import nullcontext
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -149,13 +150,12 @@ def test_the_roles_apply_every_component_of_bootstrap_in_its_order() -> None:
     ],
 )
 def test_why_a_program_failed_is_for_it_to_say(done: dict[str, object], lines: list[str], error: str) -> None:
-    from mesosctl.ansible.action import ActionModule
+    from mesosctl.ansible.connection import BorrowedConnection
 
-    action: Any = object.__new__(ActionModule)
-    action._low_level_execute_command = lambda command, in_data: done
+    action = SimpleNamespace(_low_level_execute_command=lambda command, in_data: done)
     seen: list[str] = []
     with pytest.raises(MesosctlError, match=error) if error else nullcontext():
-        action._execute("program", seen.append)
+        BorrowedConnection(action).execute("program", seen.append)
     assert [line for line in seen if line] == lines
 
 

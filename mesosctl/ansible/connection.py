@@ -1,0 +1,85 @@
+"""Ansible's connection to a host, borrowed to run mesosctl's programs and to copy archives.
+
+A program and its answer contain the cluster's passwords and private keys. Ansible logs what passes a connection at
+`-vvv` and with `ANSIBLE_DEBUG`, so every program goes through this module, which keeps both out of the log. `no_log`
+cannot do that: it also hides diffs and refusals, and the debug output ignores it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+from ansible.plugins.action import ActionBase
+from ansible.utils.display import Display
+
+from mesosctl.errors import MesosctlError
+
+NOT_ROOT = "mesosctl: not root"
+AS_ROOT = f'[ "$(id -u)" = 0 ] || {{ echo "{NOT_ROOT}"; exit 1; }}\n'
+
+ABOUT_THE_LOGIN = ("ESTABLISH ", "SSH: ", "Escalation ")
+"""How the messages begin that tell how Ansible logs in. They help to debug a connection, and quote no data."""
+
+
+class BorrowedConnection:
+    """The connection of an action's task."""
+
+    def __init__(self, action: ActionBase) -> None:
+        self._action = action
+
+    def execute(self, program: str, on_line: Callable[[str], None]) -> None:
+        """Run a program that is passed on standard input, so that it leaves no file and appears in no list of
+        processes.
+
+        The program reports its own failures. Without any output, it was never run.
+        """
+        with _data_hidden():
+            done = self._action._low_level_execute_command("sh -s", in_data=(AS_ROOT + program).encode())
+
+        if done["stdout"].startswith(NOT_ROOT):
+            raise MesosctlError("Ansible is not root on this host", fix="set `become: true` for the play, or -b")
+        if done["rc"] != 0 and not done["stdout"].strip():
+            raise MesosctlError(f"the host's shell exited with status {done['rc']}: {done['stderr'].strip()[-2000:]}")
+
+        for line in done["stdout"].split("\n"):
+            on_line(line)
+
+    def copy(self, source: Path, path: str) -> None:
+        """Copy a file to a path of the host, where it belongs to root."""
+        action = self._action
+        folder = action._make_tmp_path()
+        try:
+            remote = action._transfer_file(str(source), action._connection._shell.join_path(folder, "archive"))
+            done = action._low_level_execute_command(
+                f"mkdir -p {path.rpartition('/')[0]} && install -m 0600 {remote} {path}.part && mv {path}.part {path}"
+            )
+            if done["rc"] != 0:
+                raise MesosctlError(f"{path} could not be written: {done['stderr'].strip()}")
+        finally:
+            action._remove_tmp_path(folder)
+
+
+@contextmanager
+def _data_hidden() -> Iterator[None]:
+    """Drop Ansible's verbose and debug messages, except those about the login.
+
+    Each connection plugin has its own way to log data, some in chunks that end in the middle of a secret. So the
+    harmless messages are listed, not the dangerous ones. The display is a singleton, but each task has a process of
+    its own, so other hosts are not affected.
+    """
+    display = Display()
+    verbose, debug = display.verbose, display.debug
+
+    def about_the_login(msg: object, *arguments: Any, **options: Any) -> None:
+        if isinstance(msg, str) and msg.startswith(ABOUT_THE_LOGIN):
+            verbose(msg, *arguments, **options)
+
+    display.verbose = about_the_login
+    display.debug = lambda *arguments, **options: None
+    try:
+        yield
+    finally:
+        display.verbose, display.debug = verbose, debug
