@@ -54,6 +54,7 @@ OF_TESTS = {
     "integration/test_pymesos": ("gcc", f"{sysconfig.get_path('include')}/Python.h"),
     "integration/test_task_processes.py::*its_secrets": (HOSTS,),
     "integration/test_task_user": (HOSTS,),
+    "integration/test_testinfra_backend": (ROOT, "/usr/sbin/sshd", "ssh", "sudo", "ip", "ps", "dpkg-query"),
     "integration/test_tunnel": (ROOT, "/usr/sbin/sshd", "socat"),
     "integration/*_of_another_user": (HOSTS,),
 }
