@@ -9,9 +9,11 @@ own_entries() {
 	_patterns="$2 "
 	while [ -n "$_patterns" ]; do
 		_pattern=${_patterns%% *} _patterns=${_patterns#* }
-		for _entry in "$1"/${_pattern%+*}; do
+		_glob=${_pattern%+*}
+		for _entry in "$1"/${_glob%-}; do
 			case $_pattern in
 			*+*) [ -e "$_entry${_pattern#*+}" ] ;;
+			*/-) [ -d "$_entry" ] && [ -z "$(ls -A "$_entry")" ] ;;
 			*/) [ -d "$_entry" ] ;;
 			*) [ -L "$_entry" ] || [ -f "$_entry" ] ;;
 			esac || continue

@@ -356,7 +356,7 @@ def entry_words(entries: Sequence[str]) -> str:
     """`Directory.entries` for the prelude. A pattern that could match the directory itself, or all that is in it, is an
     error of the caller."""
     for entry in entries:
-        if not re.fullmatch(r"\.?\w[\w.*?-]+(/\.?[\w*][\w.*?-]*)*(/(\+[\w.]+)?)?", entry):
+        if not re.fullmatch(r"\.?\w[\w.*?-]+(/\.?[\w*][\w.*?-]*)*(/(\+[\w.]+|-)?)?", entry):
             raise ValueError(f"unsafe pattern {entry!r}")
     return " ".join(entries)
 

@@ -58,7 +58,7 @@ class Directory(Resource):
     """The key of the inventory that sets the path."""
     entries: tuple[str, ...] = ()
     """What the service writes there, as patterns of the shell: `name` is a file, `name/` a directory with all that is
-    in it, and `name/+marker` such a directory only if it has that entry."""
+    in it, `name/+marker` such a directory only if it has that entry, and `name/-` one only if it is empty."""
 
     @property
     def id(self) -> str:

@@ -15,7 +15,7 @@ DISK_ENTRIES = ("volumes/roles/", "volumes/trash/", "volumes/previous/")
 AGENT_ENTRIES: tuple[str, ...] = (
     *("meta/", "slaves/", "containers/*/+stdout", "executor-tls.*", "volumes/rescued/"),
     *DISK_ENTRIES,
-    "provisioner/containers/",
+    *("provisioner/containers/", "provisioner/-"),
 )
 """What the bundled agent writes, then what only Apache's does. For the patterns see `Directory.entries`."""
 LOG_ENTRIES = (

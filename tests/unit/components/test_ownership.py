@@ -231,6 +231,17 @@ def test_reset_deletes_only_what_our_services_wrote(host: LocalHost, evidence: s
     assert host.files("data") == {f"data/{path}" for path in kept}
 
 
+@pytest.mark.parametrize("theirs", [[], ["data/provisioner/notes"]])
+def test_reset_deletes_the_folder_that_apaches_agent_leaves_empty(host: LocalHost, theirs: list[str]) -> None:
+    host.apply([host.data()])
+    (host.folder / "data/provisioner").mkdir()
+    host.put(*theirs)
+
+    reset_data(host, replace(NEW, mesos=MesosFacts(agent=Configured(flags={"work_dir": host.data().path}))))
+
+    assert ((host.folder / "data/provisioner").exists(), host.files("data")) == (bool(theirs), set(theirs))
+
+
 @pytest.mark.parametrize("pattern", ["", "/", "*", ".*", "../", "db/../", "/etc/", "two words"])
 def test_a_pattern_for_more_than_a_services_entries_never_reaches_a_host(pattern: str) -> None:
     with pytest.raises(ValueError, match="unsafe pattern"):
