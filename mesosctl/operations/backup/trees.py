@@ -207,9 +207,9 @@ def instances(data: Data) -> Iterator[tuple[str, str, Mapping[str, Any]]]:
 
 
 def tasks(data: Data) -> Counter[str]:
-    """The number of running instances of each app."""
+    """The number of running instances of each app and pod."""
     running = (instance for _, _, instance in instances(data) if instance["condition"] == "Running")
-    return Counter(str(instance["app"][0]) for instance in running if not instance.get("pod"))
+    return Counter(str(instance["app"][0]) for instance in running)
 
 
 def instances_of(data: Data) -> InstanceIds:
