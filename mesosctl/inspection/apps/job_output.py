@@ -10,6 +10,7 @@ from mesosctl.clients.jobs import JobClient
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.logs import STREAMS
 from mesosctl.shared.marathon_model.answers.jobs import RunState, RunStatus
+from mesosctl.shared.marathon_model.answers.task_output import without_chatter
 from mesosctl.transport import TransportError
 
 Write = Callable[[str, str], None]
@@ -70,7 +71,7 @@ class RunOutput:
                     self._offsets[task, name] = 0
                     continue
                 self._offsets[task, name] = part.next_offset
-                self._write(name, part.data)
+                self._write(name, without_chatter(part.data) if name == "stderr" else part.data)
                 if not part.data or part.next_offset >= part.size:
                     break
 

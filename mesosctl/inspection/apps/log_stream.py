@@ -7,7 +7,8 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection.apps.logs import FileTail, LogSource, TaskLogs, explained
+from mesosctl.inspection.apps.logs import STREAMS, FileTail, LogSource, TaskLogs, explained
+from mesosctl.shared.marathon_model.answers.task_output import is_chatter
 from mesosctl.support.frozen import frozen
 
 EVERY = 1.0
@@ -111,6 +112,10 @@ class LogStream:
         return self._open[source]
 
     def _lines(self, source: LogSource, file_number: int, lines: Sequence[str]) -> LogLines:
+        is_default_stderr = self._names == STREAMS and STREAMS[file_number] == "stderr"
+        if is_default_stderr:  # a file that the user has named is shown whole
+            lines = [line for line in lines if not is_chatter(line)]
+
         needs_label = self._follows or len(self._present) > 1 or (source.crashed and len(self._first) > 1)
         return LogLines(source=source, file_number=file_number, lines=lines, needs_label=needs_label)
 
