@@ -63,6 +63,7 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     """The first service port that is assigned."""
     local_port_max: int = 20000
     """One more than the last."""
+    apache_mesos: bool = False
     limits: ServerLimits = ServerLimits()
 
     @property
@@ -101,6 +102,7 @@ def options(flags: MarathonFlags) -> Options:
         draining_seconds=flags.draining_seconds,
         local_port_min=flags.local_port_min,
         local_port_max=flags.local_port_max,
+        apache_mesos=flags.apache_mesos,
         limits=flags.limits,
     )
 

@@ -28,7 +28,8 @@ _NOT_LAUNCHED = frozenset({_Reason.REASON_CONTAINER_LAUNCH_FAILED, _Reason.REASO
 
 
 class Crashes:
-    def __init__(self, clock: Clock, instances: Instances, history: Histories) -> None:
+    def __init__(self, clock: Clock, instances: Instances, history: Histories, *, apache_mesos: bool) -> None:
+        self._apache_mesos = apache_mesos
         self._clock = clock
         self._instances = instances
         self._history = history
@@ -83,8 +84,13 @@ class Crashes:
             is_mixed=last is not None and (last.is_mixed or last.kind is not kind),
             is_new_cause=last is not None and (last.kind, last.exit_status) != (kind, exit_status),
         )
+
         event = EventKind.UNHEALTHY if kind is CrashKind.UNHEALTHY else EventKind.CRASHED
-        self._history.incident(instance, event, _describe(series), task, exit_status=series.exit_status)
+        description = _describe(series)
+        if self._apache_mesos and _has_lost_docker(instance.app, task, exit_status):
+            event = EventKind.LOST
+            description = f"instance on {series.task.host} ended with status {exit_status}, as when Docker restarts"
+        self._history.incident(instance, event, description, task, exit_status=exit_status)
 
     def forget(self, instance: Instance) -> None:
         self._series.pop(instance.id, None)
@@ -134,6 +140,12 @@ def _describe(series: CrashSeries) -> str:
     subject = f"container {series.task.container}" if series.task.container else "instance"
     separator = ":" if ending(series) == series.message else ","
     return f"{subject} {verb(series)} on {series.task.host}{separator} {ending(series)}"
+
+
+def _has_lost_docker(app: RunSpec, task: InstanceTask, exit_status: int | None) -> bool:
+    """Before the task has run, the same status means that Docker has refused the container."""
+    is_in_docker = not isinstance(app, Pod) and app.container is not None and app.container.type == "DOCKER"
+    return is_in_docker and task.started_at is not None and exit_status == _DOCKER_FAILED
 
 
 def _exceeded_mem(app: RunSpec, task: InstanceTask) -> float | None:

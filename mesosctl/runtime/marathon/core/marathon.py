@@ -142,7 +142,7 @@ class Marathon:
         self._readiness = ReadinessChecks(clock, effects, self._instances, self._queue.add)
         self.ports = PortChecks(clock, effects, self._instances, lambda: self.has_names)
         self.history = Histories(clock, effects, lambda app_id: app_id in self._specs)
-        self.crashes = Crashes(clock, self._instances, self.history)
+        self.crashes = Crashes(clock, self._instances, self.history, apache_mesos=options.apache_mesos)
         self.routes = RouteTable(self)
         self.serving = Serving(clock, self, self.routes)
         self.agents = AgentWatch(clock, effects, self._instances)
