@@ -55,6 +55,7 @@ def _set_and_unset_a_proxy(cluster: Cluster, agents: Sequence[str]) -> None:
 
     assert f"app restart {APP}" not in cluster.mesosctl("proxy", "set", f"http://{PROXY}", "--yes").stderr
     assert not {_container(cluster, agent) for agent in agents} & {*old}
+    assert "crashed" not in cluster.mesosctl("app", "history", APP).stdout
     replaced = cluster.sh(agents[0], "stat -c %.3Y /run/restarted/turns")
     restarted = cluster.sh(agents[1], "stat -c %.3Y /run/docker.pid")
     assert float(replaced) < float(restarted), "the second agent did not wait for the first one's task"

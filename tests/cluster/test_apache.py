@@ -8,7 +8,7 @@ import pytest
 
 from mesosctl.distribution import bundled
 from mesosctl.lab import ImageKind, Lab
-from tests.cluster import apache_data, apache_docker, apache_secrets, by_hand
+from tests.cluster import apache_data, apache_differences, apache_docker, apache_secrets, by_hand
 from tests.cluster.apache import AGENTS, BY_HAND, SPARE, TARBALL, with_apache_mesos, with_bundled_runtime
 from tests.cluster.conftest import Cluster
 from tests.conftest import LabFactory
@@ -41,6 +41,12 @@ def cluster(hosts: Lab, tmp_path_factory: pytest.TempPathFactory) -> Cluster:
 
 def task_ids(cluster: Cluster) -> set[str]:
     return {task["id"] for task in cluster.report("tasks")["tasks"]}
+
+
+def add_the_spare(cluster: Cluster) -> None:
+    added = {"address": cluster.lab.host(SPARE).address, "roles": ["agent"]}
+    cluster.edit(lambda document: document["hosts"].update({SPARE: added}))
+    cluster.mesosctl("hosts", "trust", "--yes")
 
 
 def test_a_new_cluster_passes_its_checks(cluster: Cluster) -> None:
@@ -78,6 +84,22 @@ def test_secrets_reach_tasks_and_no_log(cluster: Cluster) -> None:
     assert apache_secrets.leaks(cluster) == apache_secrets.LEAKS_OF_COMMANDS
 
 
+def test_the_advice_for_a_graceful_stop_works(cluster: Cluster) -> None:
+    apache_differences.stop_gracefully(cluster)
+
+
+def test_the_advice_for_the_owner_of_a_volume_works(cluster: Cluster) -> None:
+    apache_differences.own_a_volume(cluster, AGENTS)
+
+
+def test_an_app_that_cannot_get_its_secret_is_not_scaled_up(cluster: Cluster) -> None:
+    apache_differences.scale_without_a_secret(cluster)
+
+
+def test_a_job_shows_only_its_own_output(cluster: Cluster) -> None:
+    apache_differences.run_a_job(cluster)
+
+
 def test_a_restart_of_docker_leaves_no_container_behind(cluster: Cluster) -> None:
     apache_docker.restart_docker(cluster, AGENTS, "nginx")
 
@@ -90,13 +112,20 @@ def test_tasks_outlive_a_killed_leader(cluster: Cluster) -> None:
 
 
 def test_an_agent_is_added_and_removed_with_its_data(cluster: Cluster) -> None:
-    added = {"address": cluster.lab.host(SPARE).address, "roles": ["agent"]}
-    cluster.edit(lambda document: document["hosts"].update({SPARE: added}))
-    cluster.mesosctl("hosts", "trust", "--yes")
+    add_the_spare(cluster)
     cluster.mesosctl("bootstrap", "--yes")
     assert cluster.green_status()["masters"]["agents"] == len(AGENTS) + 1
     apache_data.remove_an_agent(cluster, SPARE)
     assert cluster.green_status()["masters"]["agents"] == len(AGENTS)
+
+
+def test_a_removed_agent_could_be_added_again(cluster: Cluster) -> None:
+    without_it = cluster.inventory.read_text()
+    add_the_spare(cluster)
+    try:
+        cluster.mesosctl("plan", expect=2)
+    finally:
+        cluster.inventory.write_text(without_it)
 
 
 def test_tasks_outlive_a_rotation(cluster: Cluster) -> None:

@@ -223,6 +223,7 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
                 "ending_runs": [{"job": job, "run": run} for job, run in plan.ending_runs],
                 "lost_features": list(map(asdict, arrival.lost_features)) if arrival else [],
                 "gained_rights": list(map(asdict, arrival.gained_rights)) if arrival else [],
+                "risks": list(map(asdict, arrival.risks)) if arrival else [],
                 "suspended": list(arrival.suspended) if arrival else [],
                 "disabled_schedules": list(arrival.unscheduled) if arrival else [],
             }
@@ -278,6 +279,8 @@ def _arrival_lines(arrival: Arrival) -> Iterator[str]:
         yield f"{', '.join(arrival.suspended)}: will be scaled to 0 until you apply a corrected definition"
     if arrival.unscheduled:
         yield f"the schedules of {', '.join(arrival.unscheduled)} will be disabled until you apply these jobs again"
+    for risk in arrival.risks:
+        yield click.style(str(risk), fg="yellow")
     yield "the old cluster will not be contacted: whatever still runs there will run twice"
 
 

@@ -20,11 +20,11 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
 from mesosctl.operations.backup import instances, trees
 from mesosctl.operations.backup.contents import Data, SavedVolume
-from mesosctl.operations.dependents.before import Dependent, has_urls, uses_names
 from mesosctl.problems import Problem
 from mesosctl.shared.marathon_model import App, Pod, RunSpec
 from mesosctl.shared.marathon_model.admission import Setup, admit
-from mesosctl.shared.marathon_model.errors import ValidationError
+from mesosctl.shared.marathon_model.apache_mesos import Effect, Site, differences
+from mesosctl.shared.marathon_model.errors import ValidationError, Violation
 from mesosctl.shared.marathon_model.job import JobSpec, job_app
 from mesosctl.shared.marathon_model.output import app_json, pod_json
 from mesosctl.support.text import printable, some
@@ -32,7 +32,6 @@ from mesosctl.tasks.marathon.flags import marathon_flags
 from mesosctl.tasks.mesos.flags import agent_flags
 from mesosctl.tasks.safety_checks.runtime import reads_registry_in_zookeeper
 
-Flags = Mapping[str, str]
 LOST_FEATURES, GAINED_RIGHTS = "lost-features", "gained-rights"
 PROCEDURE = "docs/migrating.md#outgrow-the-bundled-runtime"
 
@@ -63,6 +62,8 @@ class Arrival:
     """The part that is restored."""
     lost_features: Sequence[Difference]
     gained_rights: Sequence[Difference]
+    risks: Sequence[Difference]
+    """These may do no harm, so they need not be accepted."""
     suspended: Sequence[str]
     """The apps and pods that are scaled to 0."""
     unscheduled: Sequence[str]
@@ -70,12 +71,12 @@ class Arrival:
 
     def refusals(self) -> Iterator[Problem]:
         fix = f"change what you can in this inventory, or in the old cluster before another backup ({PROCEDURE})"
-        for id, heading, differences in (
+        for id, heading, listed in (
             (LOST_FEATURES, "these will not work here as they did:", self.lost_features),
             (GAINED_RIGHTS, "these may have more rights here:", self.gained_rights),
         ):
-            if differences:
-                yield Problem(id, (), "\n    ".join([heading, *map(str, differences)]), fix, may_be_accepted=True)
+            if listed:
+                yield Problem(id, (), "\n    ".join([heading, *map(str, listed)]), fix, may_be_accepted=True)
 
 
 class _Definition(NamedTuple):
@@ -112,18 +113,20 @@ def arrival(cluster: Cluster, backup: Data, saved: Collection[SavedVolume], logi
             "the backup has volumes, which this cluster's Marathon cannot create; nothing was changed",
             fix="set mesos_role and mesos_authentication_principal in marathon.flags, and run mesosctl bootstrap",
         )
+
     jobs = [msgspec.convert(records[trees.JOB + id], JobSpec) for id in trees.jobs(backup)]
     definitions = [*_apps_and_pods(records), *(_Definition(f"job {job.id}", job_app(job)) for job in jobs)]
-    agents = [agent_flags(cluster, host) for host in cluster.with_role(Role.AGENT)]
-    rights = [(item.name, what) for item in definitions for what in _rights(item.spec, cluster, agents)]
-    obstacles = [(item.name, what) for item in definitions for what in _obstacles(item, agents, setup)]
-    lacking = [(item.name, what) for item in definitions for what in _shortcomings(item, cluster)]
+    found = _by_effect(definitions, cluster, setup)
+
+    obstacles = [*found[Effect.REFUSED], *found[Effect.FAILS]]
     suspended = sorted({name for name, _ in obstacles} & trees.apps(backup).keys())
     changes = {**_inactive_jobs(records), **_scaled_to_zero(records, suspended), trees.SUBSCRIBERS: None}
+
     return Arrival(
         data=Data(mesos={}, marathon=trees.with_records(backup, changes)),
-        lost_features=[*_grouped([*obstacles, *lacking]), *_left_behind(backup, records, saved, logins)],
-        gained_rights=_grouped(rights),
+        lost_features=[*_grouped([*obstacles, *found[Effect.LOSS]]), *_left_behind(backup, records, saved, logins)],
+        gained_rights=_grouped(found[Effect.MORE_RIGHTS]),
+        risks=_grouped(found[Effect.RISK]),
         suspended=suspended,
         unscheduled=[job.id for job in jobs if job.schedule],
     )
@@ -155,7 +158,7 @@ def _apps_and_pods(records: Mapping[str, Any]) -> Iterator[_Definition]:
 
 def _grouped(findings: Iterable[tuple[str, str]]) -> list[Difference]:
     names = defaultdict(list)
-    for name, what in findings:
+    for name, what in dict.fromkeys(findings):
         names[what].append(name)
     return [Difference(what, concerned) for what, concerned in names.items()]
 
@@ -163,8 +166,44 @@ def _grouped(findings: Iterable[tuple[str, str]]) -> list[Difference]:
 # What differs.
 
 
-def _obstacles(definition: _Definition, agents: Sequence[Flags], setup: Setup) -> Iterator[str]:
-    """Why a definition must not be started, or cannot be."""
+def _by_effect(
+    definitions: Iterable[_Definition], cluster: Cluster, setup: Setup
+) -> Mapping[Effect, list[tuple[str, str]]]:
+    """Pairs of a definition's name and what differs for it."""
+    agents = [agent_flags(cluster, host) for host in cluster.with_role(Role.AGENT)]
+    hostnames, site = [flags["hostname"] for flags in agents], _site(cluster, agents)
+
+    found: dict[Effect, list[tuple[str, str]]] = {effect: [] for effect in Effect}
+    for definition in definitions:
+        explained = set()
+        for field, difference in differences(definition.spec, site):
+            found[difference.effect].append((definition.name, str(difference)))
+            if difference.effect is Effect.REFUSED:
+                explained.add(field)
+
+        for violation in _violations(definition, setup):
+            if violation.path not in explained:
+                found[Effect.REFUSED].append((definition.name, f"{violation.path}: {violation.message}"))
+
+        if not allowed_hostnames(definition.json, hostnames):
+            found[Effect.FAILS].append((definition.name, "the constraints allow none of this cluster's agents"))
+    return found
+
+
+def _site(cluster: Cluster, agents: Sequence[Mapping[str, str]]) -> Site:
+    """`agents` has the flags of each."""
+    isolators = (flags.get("isolation", "") for flags in agents)
+    return Site(
+        runs_docker=any("docker" in flags.get("containerizers", "") for flags in agents),
+        provisions_images=any("image_providers" in flags for flags in agents),
+        limits_memory=all("cgroups/mem" in names or "cgroups/all" in names for names in isolators),
+        has_ingress=bool(cluster.with_role(Role.INGRESS)),
+        has_proxy=cluster.proxy.configured and cluster.proxy.tools.profile,
+    )
+
+
+def _violations(definition: _Definition, setup: Setup) -> Sequence[Violation]:
+    """Why this cluster's Marathon would not take the definition."""
     spec = definition.spec
     try:
         if isinstance(spec, Pod):
@@ -172,29 +211,8 @@ def _obstacles(definition: _Definition, agents: Sequence[Flags], setup: Setup) -
         else:
             admit("app", definition.json, lambda: spec, setup)
     except ValidationError as error:
-        yield from (f"{violation.path}: {violation.message}" for violation in error.violations)
-    if not allowed_hostnames(definition.json, [flags["hostname"] for flags in agents]):
-        yield "the constraints allow none of this cluster's agents"
-    if isinstance(spec, App) and spec.container and spec.container.docker:
-        if _is_in_docker(spec) and not any("docker" in flags.get("containerizers", "") for flags in agents):
-            yield "no agent of this cluster runs Docker tasks"
-        if _is_in_docker(spec) and spec.user and spec.user.partition(":")[0].isdecimal():
-            yield "`user` must be the name of an account on the agents; give the number to Docker's parameter `user`"
-        if not _is_in_docker(spec) and not any("image_providers" in flags for flags in agents):
-            yield "an image of the type MESOS needs the agents' flag image_providers; use the type DOCKER"
-
-
-def _shortcomings(definition: _Definition, cluster: Cluster) -> Iterator[str]:
-    """What a definition that does start has to do without."""
-    dependent = Dependent(definition.spec.id, definition.name, definition.json)
-    if uses_names(dependent):
-        yield "names and VIPs will not resolve; use a service port of the ingress"
-    if has_urls(dependent) and not cluster.with_role(Role.INGRESS):
-        yield "no URL will be served, because no host has the role ingress"
-    if cluster.proxy.configured and cluster.proxy.tools.profile and not _is_in_docker(definition.spec):
-        yield "will not inherit the proxy's variables; if needed, begin the command with `. /etc/profile.d/proxy.sh;`"
-    if _is_in_docker(definition.spec) and definition.spec.resident:
-        yield "each start gives a volume's top directory to root, or to `user`; other users cannot write to it"
+        return error.violations
+    return ()
 
 
 def _left_behind(
@@ -203,35 +221,14 @@ def _left_behind(
     saved_ids = {volume.id for volume in saved}
     unsaved = sorted({volume.app for volume in instances.volumes(backup) if volume.id not in saved_ids})
     subscribers = ["event subscribers"] if records.get(trees.SUBSCRIBERS) else []  # their URLs may hold passwords
-    differences = (
+    left = (
         Difference("volumes will be empty, because the backup lacks their data; back up with --volumes", unsaved),
         Difference("users cannot log in; there is only the administrator's login", logins.users),
         Difference("images will be pulled without a login, unless agents have a docker_config", logins.registries),
         Difference("will not be copied; set this up again", [*sorted(trees.settings(backup)), *subscribers]),
         Difference("other programs' data in ZooKeeper will not be copied", trees.names(backup)),
     )
-    return [difference for difference in differences if difference.names]
-
-
-def _rights(spec: RunSpec, cluster: Cluster, agents: Sequence[Flags]) -> Iterator[str]:
-    """The restrictions that only the bundled agent enforces."""
-    if _is_in_docker(spec):
-        if spec.user not in (None, "root") or (isinstance(spec, App) and spec.is_never_root):
-            yield "will run as the image's user, which may be root; set Docker's parameter `user`"
-        yield "may use any image that an agent has pulled, and start any number of processes"
-        return
-    if spec.user is None:
-        yield f"will run as {cluster.hardening.task_user or 'root'}, like the commands of all other groups"
-    yield "may gain privileges through setuid programs, and read the world-readable files in other apps' volumes"
-    if isinstance(spec, App) and spec.secrets:
-        yield "secrets will show in the process list, to every account on the agent; those of a pod do not"
-    isolators = (flags.get("isolation", "") for flags in agents)
-    if not all("cgroups/mem" in names or "cgroups/all" in names for names in isolators):
-        yield "may exceed `mem`, because the agents' flag isolation lacks cgroups/mem"
-
-
-def _is_in_docker(spec: RunSpec) -> bool:
-    return isinstance(spec, App) and spec.container is not None and spec.container.type == "DOCKER"
+    return [difference for difference in left if difference.names]
 
 
 # Changes to Marathon's records. None removes one.

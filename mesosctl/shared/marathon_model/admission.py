@@ -15,7 +15,7 @@ from typing import NamedTuple, TypeVar
 import msgspec
 
 from mesosctl.shared.limits import ServerLimits
-from mesosctl.shared.marathon_model.apache_mesos import unsupported_secrets
+from mesosctl.shared.marathon_model.apache_mesos import refused_secrets
 from mesosctl.shared.marathon_model.app import App, EnvSecret
 from mesosctl.shared.marathon_model.errors import InvalidJson, ValidationError, Violation
 from mesosctl.shared.marathon_model.field_table import (
@@ -235,8 +235,9 @@ def _empty(value: object, depth: int = 0) -> bool:
 def _impossible(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
     if spec.secrets and not setup.secrets:
         yield Violation("/secrets", SECRETS_OFF)
-    if setup.secrets and setup.apache_mesos:
-        yield from unsupported_secrets(spec)
+    # A move brings such apps suspended. So scaling one up is refused, and a failed release can return to it.
+    if setup.secrets and setup.apache_mesos and spec.instances:
+        yield from refused_secrets(spec)
     yield from secret_violations(spec)
     yield from _unusable_texts(spec)
     yield from _labels(spec.labels, "/labels")

@@ -1,29 +1,325 @@
-"""What a definition cannot have on the agents of Apache Mesos or Clusterd."""
+"""What differs for an app, a pod or a job on the agents of Apache Mesos or Clusterd.
+
+`DIFFERENCES` is the one list. Marathon's refusals, the warnings of `app apply`, the plan of a move from the bundled
+runtime and docs/reference/apache-differences.md all come from it.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import re
+from collections.abc import Callable, Iterable, Iterator
+from enum import Enum, auto
+from typing import NamedTuple
 
+from mesosctl.shared.marathon_model.answers.verdict import Code
 from mesosctl.shared.marathon_model.app import App
 from mesosctl.shared.marathon_model.errors import Violation
 from mesosctl.shared.marathon_model.group import RunSpec
+from mesosctl.shared.marathon_model.ingress import exposure, has_labels
+from mesosctl.shared.marathon_model.names import port_field, uses_names, vip_labels
 from mesosctl.shared.marathon_model.secrets import secret_uses
 
-_NO_FILES = "a secret can be a file only with the bundled runtime; pass it to a command or a pod as a variable"
-_NOT_IN_DOCKER = (
-    "would be empty, because Apache Mesos and Clusterd give no secrets to containers of the type DOCKER; run this as "
-    "a command or a pod, or mount a file of the host"
+
+class Effect(Enum):
+    REFUSED = auto()
+    """Marathon starts no instance, because it would run without its secret, or show it."""
+    FAILS = auto()
+    """Its instances cannot be launched."""
+    LOSS = auto()
+    """It runs, but without something that it has used."""
+    MORE_RIGHTS = auto()
+    RISK = auto()
+    """Whether it suffers depends on the program or the image, which a definition does not show."""
+
+
+class Site(NamedTuple):
+    """What a cluster's inventory says. Marathon does not know it, and assumes the best."""
+
+    runs_docker: bool = True
+    provisions_images: bool = True
+    limits_memory: bool = True
+    has_ingress: bool = True
+    has_proxy: bool = False
+
+
+class Difference(NamedTuple):
+    concerns: str
+    """The definitions that it is about, for the manual."""
+    fields: Callable[[RunSpec, Site], Iterable[str]]
+    """The places in a definition that it is about."""
+    effect: Effect
+    what: str
+    fix: str = ""
+    code: Code | None = None
+    """Of the finding in `app apply`. It has none for what concerns nearly every app, or depends on the `Site`."""
+
+    def __str__(self) -> str:
+        return f"{self.what}; {self.fix}" if self.fix else self.what
+
+
+_BEST_SITE = Site()
+_WHOLE = ("/",)
+
+
+def differences(spec: RunSpec, site: Site = _BEST_SITE) -> Iterator[tuple[str, Difference]]:
+    """Those that concern a definition, each with the field that it is about."""
+    for difference in DIFFERENCES:
+        for field in difference.fields(spec, site):
+            yield field, difference
+
+
+def refused_secrets(spec: RunSpec) -> Iterator[Violation]:
+    for field, difference in differences(spec) if spec.secrets else ():
+        if difference.effect is Effect.REFUSED:
+            yield Violation(field, f"with Apache Mesos or Clusterd, {difference}")
+
+
+# Secrets.
+
+
+def _secret_files(spec: RunSpec, site: Site) -> Iterable[str]:
+    return (use.path for use in secret_uses(spec) if not use.is_variable)
+
+
+def _secret_variables(spec: RunSpec) -> list[str]:
+    return [use.path for use in secret_uses(spec) if use.is_variable]
+
+
+def _secrets_in_docker(spec: RunSpec, site: Site) -> Iterable[str]:
+    return _secret_variables(spec) if _is_in_docker(spec) else ()
+
+
+def _secrets_of_executor(spec: RunSpec, site: Site) -> Iterable[str]:
+    has_own_executor = isinstance(spec, App) and spec.executor not in ("", "//cmd")
+    return _secret_variables(spec) if has_own_executor and not _is_in_docker(spec) else ()
+
+
+def _secrets_of_command(spec: RunSpec, site: Site) -> Iterable[str]:
+    """An agent passes a command's secrets to its executor as an argument. Pods have another executor."""
+    is_command = isinstance(spec, App) and not _is_in_docker(spec)
+    return ("/secrets",) if is_command and _secret_variables(spec) else ()
+
+
+# Users.
+
+
+def _numeric_users(spec: RunSpec, site: Site) -> Iterable[str]:
+    users = {"/user": spec.user}
+    if not isinstance(spec, App):
+        users |= {f"/containers({index})/user": container.user for index, container in enumerate(spec.containers)}
+    return (field for field, user in users.items() if user and user.partition(":")[0].isdecimal())
+
+
+def _user_not_in_docker(spec: RunSpec, site: Site) -> Iterable[str]:
+    """Apache's Docker containerizer gives the sandbox to `user`, but does not pass it to Docker."""
+    if not isinstance(spec, App) or not _is_in_docker(spec) or _has_docker_user(spec):
+        return ()
+    avoids_root = spec.user not in (None, "root") or spec.is_never_root
+    return ("/user",) if avoids_root else ()
+
+
+def _volume_of_root(spec: RunSpec, site: Site) -> Iterable[str]:
+    return ("/container/volumes",) if _is_in_docker(spec) and spec.resident and not spec.user else ()
+
+
+def _has_docker_user(app: App) -> bool:
+    docker = app.container.docker if app.container else None
+    return docker is not None and any(parameter.key == "user" for parameter in docker.parameters)
+
+
+# Stopping.
+
+_PASSES_SIGNALS = re.compile(r"(?:^|[;&|(){\n]|\b(?:then|else|do)\s)\s*(?:trap\s|exec\s+(?![0-9]*[<>]))")
+"""`trap`, or `exec` with a program. With only a redirection, `exec` keeps the shell."""
+
+
+def _shell_commands(spec: RunSpec, site: Site) -> Iterable[str]:
+    if isinstance(spec, App):
+        commands = {"/cmd": spec.cmd}
+    else:
+        commands = {
+            f"/containers({index})/exec/command/shell": container.exec.command.shell
+            for index, container in enumerate(spec.containers)
+            if container.exec
+        }
+    return (field for field, command in commands.items() if command and not _PASSES_SIGNALS.search(command))
+
+
+# Containers, and what the cluster provides.
+
+
+def _is_in_docker(spec: RunSpec) -> bool:
+    return isinstance(spec, App) and spec.container is not None and spec.container.type == "DOCKER"
+
+
+def _docker_app(spec: RunSpec, site: Site) -> Iterable[str]:
+    return _WHOLE if _is_in_docker(spec) else ()
+
+
+def _command(spec: RunSpec, site: Site) -> Iterable[str]:
+    return () if _is_in_docker(spec) else _WHOLE
+
+
+def _command_without_user(spec: RunSpec, site: Site) -> Iterable[str]:
+    return _command(spec, site) if spec.user is None else ()
+
+
+def _unlimited_command(spec: RunSpec, site: Site) -> Iterable[str]:
+    return () if site.limits_memory else _command(spec, site)
+
+
+def _command_behind_proxy(spec: RunSpec, site: Site) -> Iterable[str]:
+    return _command(spec, site) if site.has_proxy else ()
+
+
+def _docker_app_without_docker(spec: RunSpec, site: Site) -> Iterable[str]:
+    return () if site.runs_docker else _docker_app(spec, site)
+
+
+def _unprovisioned_image(spec: RunSpec, site: Site) -> Iterable[str]:
+    has_image = isinstance(spec, App) and spec.container is not None and spec.container.docker is not None
+    return ("/container/type",) if has_image and not _is_in_docker(spec) and not site.provisions_images else ()
+
+
+def _names(spec: RunSpec, site: Site) -> Iterable[str]:
+    vips, _ = vip_labels(spec)
+    if vips:
+        return dict.fromkeys(f"{port_field(spec, vip.port_index)}/labels" for vip in vips)
+    return _WHOLE if uses_names(spec) else ()
+
+
+def _urls_without_ingress(spec: RunSpec, site: Site) -> Iterable[str]:
+    if site.has_ingress or not isinstance(spec, App) or not has_labels(spec):
+        return ()
+    exposed = exposure(spec)
+    return ("/labels",) if exposed.routes or exposed.refused else ()
+
+
+DIFFERENCES = (
+    Difference(
+        concerns="a secret in a container of the type `DOCKER`",
+        fields=_secrets_in_docker,
+        effect=Effect.REFUSED,
+        what="the secret would be empty, because containers of the type DOCKER get none",
+        fix="run this as a command or a pod, or mount a file of the host",
+        code=Code.NO_EFFECT,
+    ),
+    Difference(
+        concerns="a secret as a file",
+        fields=_secret_files,
+        effect=Effect.REFUSED,
+        what="a secret cannot be a file",
+        fix="pass it to a command or a pod as a variable",
+        code=Code.NO_EFFECT,
+    ),
+    Difference(
+        concerns="a secret with your own `executor`",
+        fields=_secrets_of_executor,
+        effect=Effect.REFUSED,
+        what="the secret would show in the masters' state",
+        fix="remove `executor`",
+        code=Code.NO_EFFECT,
+    ),
+    Difference(
+        concerns="a number as `user`",
+        fields=_numeric_users,
+        effect=Effect.FAILS,
+        what="`user` must be the name of an account on the agents",
+        fix="name an account that has this id; in a Docker app, also give the number to Docker's parameter `user`",
+        code=Code.UNKNOWN_REFERENCE,
+    ),
+    Difference(
+        concerns="a Docker app, if no agent has the containerizer `docker`",
+        fields=_docker_app_without_docker,
+        effect=Effect.FAILS,
+        what="no agent of this cluster runs Docker tasks",
+    ),
+    Difference(
+        concerns="an image of the type `MESOS`",
+        fields=_unprovisioned_image,
+        effect=Effect.FAILS,
+        what="an image of the type MESOS needs the agents' flag image_providers",
+        fix="use the type DOCKER",
+    ),
+    Difference(
+        concerns="a VIP, or the name of an app",
+        fields=_names,
+        effect=Effect.LOSS,
+        what="names and VIPs will not resolve",
+        fix="use a service port of the ingress",
+        code=Code.NO_EFFECT,
+    ),
+    Difference(
+        concerns="labels for the ingress, which is not a default there",
+        fields=_urls_without_ingress,
+        effect=Effect.LOSS,
+        what="no URL will be served",
+        fix="give a host the role ingress",
+    ),
+    Difference(
+        concerns="a command or a pod behind a proxy",
+        fields=_command_behind_proxy,
+        effect=Effect.LOSS,
+        what="the task will not inherit the proxy's variables",
+        fix="if it needs them, begin the command with `. /etc/profile.d/proxy.sh;`",
+    ),
+    Difference(
+        concerns="a shell command without `exec` or `trap`",
+        fields=_shell_commands,
+        effect=Effect.RISK,
+        what="a program that the shell has started is killed before it can clean up, whatever its grace period",
+        fix="put `exec` before it",
+        code=Code.ABRUPT_STOP,
+    ),
+    Difference(
+        concerns="a Docker app with a persistent volume and no `user`",
+        fields=_volume_of_root,
+        effect=Effect.RISK,
+        what="each start gives the volume to root, so an image with another USER cannot write to it",
+        fix="for such an image, make an account with that id on the agents, name it in `user`, and give the id to "
+        "Docker's parameter `user`",
+        code=Code.VOLUME_OWNER,
+    ),
+    Difference(
+        concerns="a Docker app with `user`, or of a login that may not use root",
+        fields=_user_not_in_docker,
+        effect=Effect.MORE_RIGHTS,
+        what="the container will run as its image's user, which may be root",
+        fix="set Docker's parameter `user`",
+        code=Code.NO_EFFECT,
+    ),
+    Difference(
+        concerns="every Docker app",
+        fields=_docker_app,
+        effect=Effect.MORE_RIGHTS,
+        what="the task may use any image that an agent has pulled, and start any number of processes",
+    ),
+    Difference(
+        concerns="a secret of a command",
+        fields=_secrets_of_command,
+        effect=Effect.MORE_RIGHTS,
+        what="every account on the agent can read the secrets in the process list",
+        fix="those of a pod do not show there",
+        code=Code.EXPOSED_SECRET,
+    ),
+    Difference(
+        concerns="a command or a pod without `user`",
+        fields=_command_without_user,
+        effect=Effect.MORE_RIGHTS,
+        what="the task will run as hardening.task_user, or else as root, like the commands of all other groups",
+    ),
+    Difference(
+        concerns="every command and pod",
+        fields=_command,
+        effect=Effect.MORE_RIGHTS,
+        what="the task may gain privileges through setuid programs, and read the world-readable files in other apps' "
+        "volumes",
+    ),
+    Difference(
+        concerns="a command or a pod, with the agents' default `isolation`",
+        fields=_unlimited_command,
+        effect=Effect.MORE_RIGHTS,
+        what="the task may exceed `mem`",
+        fix="add cgroups/mem to the agents' flag isolation",
+    ),
 )
-_SHOWN = "would show in the state of the masters of Apache Mesos or Clusterd; remove `executor`"
-
-
-def unsupported_secrets(spec: RunSpec) -> Iterator[Violation]:
-    """The secrets that a task would start without, or that Mesos would show as it shows plain values."""
-    is_in_docker = isinstance(spec, App) and spec.container is not None and spec.container.type == "DOCKER"
-    for use in secret_uses(spec):
-        if not use.is_variable:
-            yield Violation(use.path, _NO_FILES)
-        elif is_in_docker:
-            yield Violation(use.path, _NOT_IN_DOCKER)
-        elif isinstance(spec, App) and spec.executor not in ("", "//cmd"):
-            yield Violation(use.path, _SHOWN)

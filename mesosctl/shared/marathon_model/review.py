@@ -15,6 +15,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from mesosctl.shared.marathon_model.answers.verdict import Action, Code, Consequences, Finding, Verdict
+from mesosctl.shared.marathon_model.apache_mesos import differences
 from mesosctl.shared.marathon_model.consequences import ClusterServices, action_of, consequences
 from mesosctl.shared.marathon_model.edits import Edit, TreeDraft
 from mesosctl.shared.marathon_model.errors import ModelError
@@ -30,8 +31,7 @@ from mesosctl.shared.marathon_model.mistakes.labels import (
     unshared_tasks,
     vips,
 )
-from mesosctl.shared.marathon_model.mistakes.notice import Notice
-from mesosctl.shared.marathon_model.mistakes.on_apache_mesos import apache_warnings
+from mesosctl.shared.marathon_model.mistakes.notice import RISKS, Notice
 from mesosctl.shared.marathon_model.mistakes.references import dangling
 from mesosctl.shared.marathon_model.type_errors import explain
 
@@ -96,7 +96,8 @@ class ChangeReview:
                 self._file(id, lost_fields(kind, raw, after), is_introduced=action_of(before, after) != "none")
                 self._stored(id, self._notices(before, old), self._notices(after, new), outcome)
                 findings = (*self._mistakes[first_mistake:], *self.warnings[first_warning:])
-                outcome = replace(outcome, without_effect=tuple(dict.fromkeys(finding.field for finding in findings)))
+                fields = dict.fromkeys(finding.field for finding in findings if finding.code not in RISKS)
+                outcome = replace(outcome, without_effect=tuple(fields))
                 if outcome.action != "none":
                     self._file(id, chain(data.empty_volumes(before, after), host_paths(after)), is_introduced=True)
             self._consequences.append(outcome)
@@ -134,8 +135,11 @@ class ChangeReview:
             )
             yield from chain.from_iterable(islice(check, MOST_FINDINGS) for check in checks)
 
-    def _of_distribution(self, spec: RunSpec) -> Iterable[Notice]:
-        return apache_warnings(spec) if self._services.apache_mesos else ()
+    def _of_distribution(self, spec: RunSpec) -> Iterator[Notice]:
+        for field, difference in differences(spec) if self._services.apache_mesos else ():
+            if difference.code:
+                message = f"with Apache Mesos or Clusterd, {difference.what}"
+                yield Notice(difference.code, field, message, difference.fix)
 
     def _file(self, id: str, notices: Iterable[Notice], *, is_introduced: bool) -> None:
         """File notices that cannot be compared with those about the stored definition."""

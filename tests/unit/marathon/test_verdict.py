@@ -473,14 +473,14 @@ def test_a_vip_gets_a_warning_where_none_can_be_served(apache_mesos: bool, warni
 
 @pytest.mark.parametrize("name", ["db.marathon.mesos", "db.marathon.l4lb.thisdcos.directory"])
 def test_a_name_of_an_app_gets_a_warning_where_none_resolves(name: str) -> None:
-    definition = {"id": "/client", "cmd": "x", "env": {"DATABASE": f"{name}:5432"}}
+    definition = {"id": "/client", "args": ["x"], "env": {"DATABASE": f"{name}:5432"}}
     assert not previewed(definition, services=ClusterServices()).warnings
     (warning,) = previewed(definition, services=ClusterServices(apache_mesos=True)).warnings
     assert warning.code == "no-effect"
 
 
 def test_a_secret_of_a_command_gets_a_warning_on_apache_mesos() -> None:
-    definition = {"id": "/client", "cmd": "x", "secrets": {"pw": {"source": "pw"}}, "env": {"PW": {"secret": "pw"}}}
+    definition = {"id": "/client", "args": ["x"], "secrets": {"pw": {"source": "pw"}}, "env": {"PW": {"secret": "pw"}}}
     assert not previewed(definition, services=ClusterServices()).warnings
     verdict = previewed(definition, services=ClusterServices(apache_mesos=True))
     assert ([warning.code for warning in verdict.warnings], verdict.mistakes) == (["exposed-secret"], ())

@@ -128,3 +128,19 @@ def test_the_cluster_must_be_empty(cluster):
 def test_a_running_task_stays_although_apaches_masters_list_no_agents():
     assert trees.stays(INSTANCE, set(), trees.OnAgents(tasks=frozenset({"db.1"})))
     assert not trees.stays(INSTANCE, set(), trees.OnAgents(tasks=frozenset({"db.2"})))
+
+
+def test_a_risk_is_listed_but_need_not_be_accepted(cluster):
+    arrived = arrival(cluster, app(container=DOCKER))
+    assert [(risk.names, "`exec`" in risk.what) for risk in arrived.risks] == [(["/db"], True)]
+    assert [refusal.id for refusal in arrived.refusals()] == ["gained-rights"]
+
+
+def test_each_obstacle_is_listed_once(cluster):
+    arrived = arrival(cluster, app(container=DOCKER, user="1001", **SECRET))
+    assert len([difference for difference in arrived.lost_features if "would be empty" in difference.what]) == 1
+    assert any("name of an account" in difference.what for difference in arrived.lost_features)
+
+
+def test_the_instances_of_pods_count_among_the_tasks():
+    assert trees.tasks(Data({}, nodes({"instance:p": INSTANCE | {"app": ["/p", "v1"], "pod": True}}))) == {"/p": 1}

@@ -25,7 +25,7 @@ from mesosctl.shared.marathon_model import (
     secret_sources,
     secret_uses,
 )
-from mesosctl.shared.marathon_model.apache_mesos import unsupported_secrets
+from mesosctl.shared.marathon_model.apache_mesos import refused_secrets
 
 SecretValues = Mapping[str, Secret]
 """The values for one definition, by the local names of its `secrets`."""
@@ -107,7 +107,8 @@ class SecretStore:
 
     def violations(self, spec: RunSpec) -> Iterator[Violation]:
         """Why a task of this definition could not be launched now."""
-        yield from self._unsupported(spec)
+        if spec.instances:
+            yield from self._unsupported(spec)
         for path, name in secret_sources(spec):
             try:
                 self._value(spec, name)
@@ -116,7 +117,7 @@ class SecretStore:
 
     def _unsupported(self, spec: RunSpec) -> list[Violation]:
         """Admission refuses these, but a restore can bring them from a cluster with the bundled runtime."""
-        uses = unsupported_secrets(spec) if self._apache_mesos else ()
+        uses = refused_secrets(spec) if self._apache_mesos else ()
         return [Violation("/secrets", f"{use.path}: {use.message}") for use in uses]
 
     def problem(self, name: str) -> str | None:

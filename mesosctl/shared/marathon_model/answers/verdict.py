@@ -73,7 +73,7 @@ class Code(StrEnum):
     UNKNOWN_VOLUME = "unknown-volume"
     """A writable relative `hostPath` that names nothing. What is written there is lost at the next restart."""
     UNKNOWN_REFERENCE = "unknown-reference"
-    """A dependency, or a variable such as `$PORT1`, that names nothing."""
+    """A dependency, a user, or a variable such as `$PORT1`, that names nothing."""
     SPLIT_DATA = "split-data"
     """A new, empty volume behind a VIP that serves the data of another app."""
 
@@ -91,6 +91,10 @@ class Code(StrEnum):
     AMBIGUOUS_SCHEDULE = "ambiguous-schedule"
     EXPOSED_SECRET = "exposed-secret"
     """A secret that other accounts of the agent's host can read."""
+    ABRUPT_STOP = "abrupt-stop"
+    """A program that would be killed without its grace period."""
+    VOLUME_OWNER = "volume-owner"
+    """A volume that the image's user may be unable to write to."""
 
 
 class Finding(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):

@@ -6,6 +6,9 @@ from typing import NamedTuple
 
 from mesosctl.shared.marathon_model.answers.verdict import Code, Finding
 
+RISKS = (Code.EMPTY_VOLUME, Code.UNPINNED_HOST_PATH, Code.EXPOSED_SECRET, Code.ABRUPT_STOP, Code.VOLUME_OWNER)
+"""Warnings about fields that do take effect."""
+
 
 class Notice(NamedTuple):
     """A finding in one definition, before it is known whether a change introduces it."""
@@ -20,7 +23,7 @@ class Notice(NamedTuple):
 
     @property
     def is_mistake(self) -> bool:
-        return self.code not in (Code.NO_EFFECT, Code.EMPTY_VOLUME, Code.UNPINNED_HOST_PATH, Code.EXPOSED_SECRET)
+        return self.code is not Code.NO_EFFECT and self.code not in RISKS
 
     def about(self, id: str) -> Finding:
         return Finding(self.code, id, self.field, self.message, self.fix, self.suggestion)
