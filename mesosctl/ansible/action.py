@@ -31,13 +31,14 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 
 from mesosctl.ansible import host_keys, variables
 from mesosctl.ansible.components import Done, HostComponents, Part
+from mesosctl.ansible.configured import login_options
 from mesosctl.ansible.connection import BorrowedConnection
-from mesosctl.errors import InventoryError, MesosctlError
+from mesosctl.ansible.failures import as_task_failure
+from mesosctl.errors import InventoryError
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster
 from mesosctl.model.report import Result, Status
@@ -74,7 +75,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         host = arguments["host"] or task_vars["inventory_hostname"]
         connection = BorrowedConnection(self)
         execute = connection.execute
-        try:
+        with as_task_failure():
             warnings: list[str] = []
             name = variables.host_name(host, task_vars["hostvars"][host])
             read = partial(self._cluster, arguments["inventory"], host, task_vars, warnings)
@@ -87,8 +88,6 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             accepted = accepted.split(",") if isinstance(accepted, str) else accepted
             components = HostComponents(read, name, execute, connection.copy, run_id=RUN_ID, accepted=accepted)
             done = self._apply(components, arguments)
-        except MesosctlError as error:
-            raise AnsibleActionFail(str(error)) from None
         changed = [step for step in done.results if step.status in (Status.CHANGED, Status.PENDING)]
         if arguments["look"]:
             return {**result, "changed": False, "host": host, "member": asdict(done.member), "pending": bool(changed)}
@@ -110,7 +109,9 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             )
         settings = self._templar.template(task_vars[variables.SETTINGS])
         folder = Path(task_vars.get("inventory_dir") or Path.cwd())
-        declaration = variables.declared(settings, task_vars["groups"], task_vars["hostvars"], host, folder)
+        declaration = variables.declared(
+            settings, task_vars["groups"], task_vars["hostvars"], host, folder, configured=login_options(self._task)
+        )
         warnings[:] = declaration.warnings
         return declaration.cluster
 

@@ -12,10 +12,11 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 
-from mesosctl.ansible import variables
+from mesosctl.ansible import portable, variables
+from mesosctl.ansible.configured import login_options
+from mesosctl.ansible.failures import as_task_failure
 from mesosctl.errors import MesosctlError
 
 HEAD = "# Written from Ansible's variables by the playbook mesosctl.cluster.inventory, which brings it up to date.\n"
@@ -29,10 +30,29 @@ class ActionModule(ActionBase):  # type: ignore[misc]
     def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         result: dict[str, Any] = super().run(tmp, task_vars)
         _, arguments = self.validate_argument_spec(argument_spec={"path": {"type": "path", "required": True}})
-        path, given = Path(arguments["path"]), task_vars or {}
-        settings = self._templar.template(given.get(variables.SETTINGS, {}))
+        path = Path(arguments["path"])
+        with as_task_failure():
+            exported = self._exported(task_vars or {}, path)
+            changed = self._write(path, HEAD + exported.text)
+
+        warnings = list(exported.warnings)
+        if changed and (names := portable.variables_in(exported.text)):
+            warnings.append(f"{path} contains no secrets. Before you use it, export {', '.join(names)}")
+        return {**result, "changed": changed, "path": str(path), "warnings": warnings}
+
+    def _exported(self, task_vars: dict[str, Any], path: Path) -> variables.Exported:
+        return variables.as_inventory(
+            self._templar.template(task_vars.get(variables.SETTINGS, {})),
+            task_vars["groups"],
+            task_vars["hostvars"],
+            Path(task_vars.get("inventory_dir") or Path.cwd()),
+            target=path.absolute().parent,
+            configured=login_options(self._task),
+        )
+
+    def _write(self, path: Path, text: str) -> bool:
+        """Returns whether the file had another content."""
         try:
-            text = HEAD + variables.as_inventory(settings, given["groups"], given["hostvars"], path.absolute().parent)
             present = path.read_text() if path.exists() else ""
             if present and not present.startswith(HEAD):
                 raise MesosctlError(
@@ -41,7 +61,5 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             if text != present and not self._task.check_mode:
                 path.write_text(text)
         except OSError as error:
-            raise AnsibleActionFail(f"{path} cannot be written: {error.strerror}") from None
-        except MesosctlError as error:
-            raise AnsibleActionFail(str(error)) from None
-        return {**result, "changed": text != present, "path": str(path)}
+            raise MesosctlError(f"{path} cannot be written: {error.strerror}") from None
+        return text != present

@@ -10,7 +10,6 @@ The hosts come from the groups that are named like the roles. Each problem names
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -18,15 +17,17 @@ from typing import Any
 
 import yaml
 
+from mesosctl.ansible import portable
+from mesosctl.ansible.logins import Login
 from mesosctl.errors import InventoryError
 from mesosctl.inventory import spec_lists
 from mesosctl.inventory.load import Loaded, read_bytes
-from mesosctl.model import GIVEN_ROLES, Cluster
+from mesosctl.model import GIVEN_ROLES, NOTHING, Cluster
 from mesosctl.settings import nodes
 from mesosctl.settings.problem import InventoryProblem
 from mesosctl.settings.reader import KeyPath
 from mesosctl.settings.references import PLAIN_TEXT
-from mesosctl.support.text import plural, printable_line
+from mesosctl.support.text import plural, printable_line, some
 from mesosctl.tasks.components import COMPONENTS
 
 SETTINGS = "mesosctl_cluster"
@@ -49,6 +50,14 @@ class Declared:
     warnings: tuple[str, ...]
 
 
+@dataclass(frozen=True, slots=True)
+class Exported:
+    """The text of an inventory, and what keeps mesosctl from logging in with it."""
+
+    text: str
+    warnings: tuple[str, ...]
+
+
 def host_name(inventory_name: str, variables: Variables) -> str:
     """The name in the cluster of one of Ansible's hosts: `mesosctl_host.name`, or the same."""
     own = variables.get(HOST)
@@ -56,51 +65,78 @@ def host_name(inventory_name: str, variables: Variables) -> str:
 
 
 def declared(
-    settings: object, groups: Mapping[str, Sequence[str]], variables: Mapping[str, Variables], host: str, folder: Path
+    settings: object,
+    groups: Mapping[str, Sequence[str]],
+    variables: Mapping[str, Variables],
+    host: str,
+    folder: Path,
+    *,
+    configured: Mapping[str, str] = NOTHING,
 ) -> Declared:
     """The cluster of `mesosctl_cluster`, seen from a host.
 
     `groups` and `variables` are Ansible's `groups` and `hostvars`. The host belongs to the cluster even if it is in
-    none of the groups: then it has no role. Relative paths start at `folder`. Raises InventoryError with all problems.
+    none of the groups: then it has no role. Relative paths start at `folder`. For `configured` see `Login`. Raises
+    InventoryError with all problems.
     """
-    document = _document(settings, groups, variables)
+    document = _document(settings, groups, variables, configured)
     members = {name for component in _GROUPED for name in groups.get(component.group, ())}
     alone = {} if host in members else {host_name(host, variables[host]): _address(host, variables[host])}
     loaded, places = _read(document, folder, alone)
     if loaded.cluster is None:
-        problems = "\n".join(_described(problem, places) for problem in loaded.errors)
-        raise InventoryError(f"{plural(len(loaded.errors), 'error')} in Ansible's variables\n{problems}")
+        raise _invalid(loaded, places)
     # a secret comes from Ansible's vault, and is in plain text only here
     warnings = tuple(_described(warning, places) for warning in loaded.warnings if warning.message != PLAIN_TEXT)
     return Declared(loaded.cluster, warnings)
 
 
 def as_inventory(
-    settings: object, groups: Mapping[str, Sequence[str]], variables: Mapping[str, Variables], folder: Path
-) -> str:
-    """The same cluster as an inventory of mesosctl, for its other commands.
+    settings: object,
+    groups: Mapping[str, Sequence[str]],
+    variables: Mapping[str, Variables],
+    folder: Path,
+    *,
+    target: Path,
+    configured: Mapping[str, str] = NOTHING,
+) -> Exported:
+    """The same cluster as an inventory of mesosctl in the folder `target`, for its other commands.
 
     Secrets become references to variables of the environment, `MESOSCTL_` and the path of the key. Raises
-    InventoryError.
+    InventoryError: the secrets of invalid settings cannot be told from other values.
     """
-    document = _document(settings, groups, variables)
-    for component in _GROUPED:
-        for name in groups.get(component.group, ()):
-            if key := variables[name].get("ansible_ssh_private_key_file"):
-                document["hosts"][host_name(name, variables[name])]["ssh"]["key"] = _plain(key)
-    loaded, places = _read(document, folder, {})
-    for problem in loaded.warnings:
-        if problem.message == PLAIN_TEXT:
-            path = _path(problem, places)
-            section = document
-            for key in path[:-1]:
-                section = section[key]
-            section[path[-1]] = f"env:MESOSCTL_{re.sub('[^A-Z0-9]', '_', '_'.join(path).upper())}"
-    return _text(document)
+    document = _document(settings, groups, variables, configured)
+    loaded, places = _read(document, folder, {}, require_secrets=False)
+    if loaded.cluster is None:
+        raise _invalid(loaded, places)
+
+    secrets = [_path(warning, places) for warning in loaded.warnings if warning.message == PLAIN_TEXT]
+    portable.refer_to_secrets(document, secrets, loaded.cluster.proxy)
+    document = portable.moved(document, loaded.files, folder.absolute(), target)
+
+    members = dict.fromkeys(name for component in _GROUPED for name in groups.get(component.group, ()))
+    logins = {host_name(name, variables[name]): Login(name, variables[name], configured) for name in members}
+    portable.add_logins(document, logins)
+    return Exported(_text(document), _obstacles(document, logins))
+
+
+def _obstacles(document: dict[str, Any], logins: Mapping[str, Login]) -> tuple[str, ...]:
+    hosts_by_obstacle: dict[str, list[str]] = {}
+    for name, login in logins.items():
+        if obstacle := login.obstacle((document.get("ssh") or {}) | document["hosts"][name]["ssh"]):
+            hosts_by_obstacle.setdefault(obstacle, []).append(name)
+    return tuple(f"{some(names, 'hosts')}: {obstacle}" for obstacle, names in hosts_by_obstacle.items())
+
+
+def _invalid(loaded: Loaded, places: Places) -> InventoryError:
+    problems = "\n".join(_described(problem, places) for problem in loaded.errors)
+    return InventoryError(f"{plural(len(loaded.errors), 'error')} in Ansible's variables\n{problems}")
 
 
 def _document(
-    settings: object, groups: Mapping[str, Sequence[str]], variables: Mapping[str, Variables]
+    settings: object,
+    groups: Mapping[str, Sequence[str]],
+    variables: Mapping[str, Variables],
+    configured: Mapping[str, str],
 ) -> dict[str, Any]:
     """The document that an inventory file would contain."""
     if not isinstance(settings, Mapping):
@@ -121,7 +157,7 @@ def _document(
             raise InventoryError(
                 f"{own} is already the name of another host", where=f"{HOST}.name of {name}", fix="give it another name"
             )
-        hosts[own] = _host(name, variables[name], roles[name])
+        hosts[own] = _host(name, variables[name], roles[name], configured, settings.get("ssh"))
     document: dict[str, Any] = _plain({"name": NAME, **settings, "hosts": hosts})
     return document
 
@@ -130,22 +166,32 @@ def _text(document: dict[str, Any]) -> str:
     return yaml.safe_dump(document, allow_unicode=True, sort_keys=False, default_flow_style=False, width=1_000_000)
 
 
-def _read(document: dict[str, Any], folder: Path, alone: Mapping[str, str]) -> tuple[Loaded, Places]:
+def _read(
+    document: dict[str, Any], folder: Path, alone: Mapping[str, str], *, require_secrets: bool = True
+) -> tuple[Loaded, Places]:
     """Read a document as mesosctl reads an inventory, and locate its values in the text."""
     text = _text(document)
-    return read_bytes(text.encode(), folder / SETTINGS, alone=alone), _places(text)
+    return read_bytes(text.encode(), folder / SETTINGS, alone=alone, require_secrets=require_secrets), _places(text)
 
 
-def _host(name: str, variables: Variables, roles: Sequence[str]) -> dict[str, Any]:
+def _host(
+    name: str, variables: Variables, roles: Sequence[str], configured: Mapping[str, str], shared_ssh: object
+) -> dict[str, Any]:
     own = variables.get(HOST) or {}
     if not isinstance(own, Mapping):
         raise InventoryError("this is not a mapping", where=f"{HOST} of {name}", fix=f"{HOST}: {{zookeeper_id: 1}}")
     if "roles" in own:
         raise InventoryError("the roles come from Ansible's groups", where=f"{HOST}.roles of {name}", fix=_groups())
-    user = variables.get("ansible_user") or "root"
-    ssh = {"user": user, "sudo": user != "root", "port": variables.get("ansible_port") or 22}
+
     given = {key: value for key, value in own.items() if key != "name"}
-    return {"address": _address(name, variables), "roles": list(roles), "ssh": ssh, **given}
+    host = {"address": _address(name, variables), "roles": list(roles), **given}
+
+    own_ssh = given.get("ssh") or {}
+    if isinstance(own_ssh, Mapping):  # otherwise reading the document reports it
+        login = Login(name, variables, configured)
+        route = login.route(str(host["address"]), shared_ssh if isinstance(shared_ssh, Mapping) else {})
+        host["ssh"] = {**route, "sudo": own_ssh.get("user", route["user"]) != "root", **own_ssh}
+    return host
 
 
 def _address(name: str, variables: Variables) -> str:

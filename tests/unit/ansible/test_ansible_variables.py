@@ -70,7 +70,7 @@ def test_messages_name_the_variable(settings: object, changes: dict[str, dict[st
 
 def test_the_same_cluster_as_an_inventory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     settings = {"proxy": {"http": "http://192.0.2.9:3128", "username": "me", "password": "s3cret"}}
-    text = as_inventory(settings, GROUPS, HOSTS, tmp_path)
+    text = as_inventory(settings, GROUPS, HOSTS, tmp_path, target=tmp_path).text
     assert "s3cret" not in text
     (tmp_path / "mesosctl.yaml").write_text(text)
     monkeypatch.setenv("MESOSCTL_PROXY_PASSWORD", "s3cret")
@@ -82,7 +82,9 @@ def test_the_same_cluster_as_an_inventory(tmp_path: Path, monkeypatch: pytest.Mo
 
 def test_the_edition_of_the_defaults_applies_and_is_exported(tmp_path: Path) -> None:
     assert read({}).cluster.vault is None
-    (tmp_path / "mesosctl.yaml").write_text(as_inventory({"defaults": 1}, GROUPS, HOSTS, tmp_path))
+    (tmp_path / "mesosctl.yaml").write_text(
+        as_inventory({"defaults": 1}, GROUPS, HOSTS, tmp_path, target=tmp_path).text
+    )
     for cluster in (read({"defaults": 1}).cluster, load_inventory(tmp_path / "mesosctl.yaml")):
         assert cluster.vault
         assert cluster.volume_retention

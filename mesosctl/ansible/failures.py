@@ -1,0 +1,42 @@
+"""Turns what goes wrong in an action into a failed task whose message contains no secret."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from ansible.errors import AnsibleActionFail, AnsibleError, AnsibleTemplateError
+
+from mesosctl.errors import InventoryError, MesosctlError
+
+UNDEFINED = re.compile(r"'\w+' is undefined|'[\w. ]+' has no attribute '\w+'")
+
+
+@contextmanager
+def as_task_failure() -> Iterator[None]:
+    """For the body of an action that evaluates variables or uses mesosctl."""
+    try:
+        # Two steps, because before version 2.19 a failed task shows the exception that was being handled.
+        with _values_hidden():
+            yield
+    except MesosctlError as error:
+        raise AnsibleActionFail(str(error)) from None
+
+
+@contextmanager
+def _values_hidden() -> Iterator[None]:
+    """Ansible quotes a value that it cannot evaluate, and the mapping or the lines around it, even from a vault."""
+    try:
+        yield
+    except AnsibleError as error:
+        # Before version 2.19, most errors in templates have no class of their own.
+        if not isinstance(error, AnsibleTemplateError) and "while templating" not in str(error):
+            raise
+
+        undefined = UNDEFINED.findall(error.message)
+        reason = undefined[-1] if undefined else "a template or a lookup fails (a password with {{ needs !unsafe)"
+        raise InventoryError(
+            f"mesosctl_cluster, mesosctl_host or a connection variable cannot be evaluated: {reason}",
+            fix="Ansible's own message may contain secrets. To see it, run: ansible HOST -m debug -a var=VARIABLE",
+        ) from None

@@ -1,0 +1,168 @@
+"""How Ansible logs in to a host, as the host's `ssh` settings in an inventory of mesosctl.
+
+Ansible takes each setting from a variable with several names, or else from its configuration and command line
+(`mesosctl.ansible.configured`). The roles and the exported inventory must agree on the user, port, address and bastion,
+because the cluster's record has them.
+"""
+
+from __future__ import annotations
+
+import functools
+import getopt
+import getpass
+import re
+import shlex
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from mesosctl.errors import MesosctlError
+from mesosctl.settings import formats
+from mesosctl.settings.kinds import Wrong
+from mesosctl.transport.ssh_config import SshConfiguration
+
+VARIABLES = {
+    "connection": ("ansible_connection",),
+    "host": ("ansible_ssh_host", "ansible_host"),
+    "remote_user": ("ansible_ssh_user", "ansible_user"),
+    "port": ("ansible_ssh_port", "ansible_port"),
+    "private_key_file": ("ansible_ssh_private_key_file", "ansible_private_key_file"),
+    "password": ("ansible_ssh_password", "ansible_ssh_pass", "ansible_password"),
+    "ssh_args": ("ansible_ssh_args",),
+    "ssh_common_args": ("ansible_ssh_common_args",),
+    "ssh_extra_args": ("ansible_ssh_extra_args",),
+    "become_method": ("ansible_become_method",),
+    "become_pass": ("ansible_sudo_pass", "ansible_become_pass", "ansible_become_password"),
+}
+"""The variables of each of Ansible's options, the strongest first."""
+ARGUMENTS = ("ssh_args", "ssh_common_args", "ssh_extra_args")
+OVER_SSH = ("ssh", "smart", "paramiko", "paramiko_ssh")
+
+SSH_FLAGS = "46AaCfGgKkMNnqsTtVvXxYyB:b:c:D:E:e:F:I:i:J:L:l:m:O:o:P:p:Q:R:S:W:w:"
+"""Those of ssh(1), for getopt."""
+KEYWORDS = {"-l": "user", "-p": "port", "-i": "identityfile", "-J": "proxyjump"}
+"""The keywords of ssh_config(5) that flags stand for."""
+
+
+class Login:
+    """Ansible's login at one host. `configured` has the options that apply where no variable sets them."""
+
+    def __init__(self, name: str, variables: Mapping[str, Any], configured: Mapping[str, str]) -> None:
+        self._variables = variables
+        self._configured = configured
+        self.destination = self.option("host") or name
+        self._arguments = _parsed(" ".join(self.option(option) for option in ARGUMENTS))
+
+    def option(self, name: str) -> str:
+        """The value of one of Ansible's options, "" if it has none."""
+        values = (self._variable(variable) for variable in VARIABLES[name])
+        return str(next(filter(None, values), self._configured.get(name, "")))
+
+    @property
+    def is_over_ssh(self) -> bool:
+        return (self.option("connection") or "ssh").rpartition(".")[2] in OVER_SSH
+
+    def route(self, address: str, shared: Mapping[str, Any]) -> dict[str, Any]:
+        """The keys of `ssh` that every operator has in common.
+
+        `address` is the host's address in the cluster, and `shared` is `mesosctl_cluster.ssh`.
+        """
+        if not self.is_over_ssh:
+            user = self._variables.get("ansible_user") or shared.get("user", "root")
+            return {"user": user, "port": self._variables.get("ansible_port") or shared.get("port", 22)}
+
+        port = self.option("port") or self._arguments.get("port") or str(shared.get("port", 22))
+        user = self.option("remote_user") or self._arguments.get("user") or shared.get("user") or self._default_user()
+        route = {"user": user, "port": int(port) if port.isdecimal() else port}
+        if self.destination != address:
+            route["address"] = self.destination
+        if self.jump and "jump" not in shared:
+            route["jump"] = self.jump
+        return route
+
+    def files(self) -> dict[str, str]:
+        """The keys of `ssh` that name files of this control machine."""
+        key = self.option("private_key_file") or self._arguments.get("identityfile")
+        files = {"key": key, "config": self._arguments.get("-F")}
+        return {name: _absolute(path) for name, path in files.items() if path and path != "none"}
+
+    @property
+    def jump(self) -> str:
+        """The bastions, "" if there are none or `ssh.jump` cannot express the way."""
+        jump = self._arguments.get("proxyjump") or _bastion_of(self._arguments.get("proxycommand", ""))
+        try:
+            return "" if jump == "none" else formats.jump(jump)
+        except Wrong:
+            return ""
+
+    def obstacle(self, ssh: Mapping[str, Any]) -> str:
+        """What a user has to add before mesosctl can log in with the settings `ssh`, or ""."""
+        if not self.is_over_ssh:
+            return "Ansible does not use SSH, but mesosctl does: describe the login in mesosctl_cluster.ssh"
+
+        is_indirect = any(self._arguments.get(keyword, "none") != "none" for keyword in ("proxyjump", "proxycommand"))
+        if is_indirect and not (ssh.get("jump") or ssh.get("config")):
+            return (
+                "the ProxyCommand or ProxyJump in Ansible's arguments was not exported: set mesosctl_cluster.ssh.jump, "
+                "or move it to ~/.ssh/config"
+            )
+
+        method = self.option("become_method").rpartition(".")[2] or "sudo"
+        if ssh.get("sudo") and method != "sudo":
+            return f"Ansible becomes root with {method}, but mesosctl needs sudo or a login as root"
+        return ""
+
+    def _variable(self, name: str) -> object:
+        try:
+            return self._variables.get(name)
+        except Exception:  # it may need the variables of a play, which Ansible has only for the task's own host
+            return None
+
+    def _default_user(self) -> str:
+        """The user that ssh chooses if it is given none."""
+        configuration = _configuration(self._arguments.get("-F", "~/.ssh/config"))
+        return (configuration and configuration.settings(self.destination).user) or getpass.getuser()
+
+
+@functools.cache  # most hosts have the same
+def _parsed(arguments: str) -> dict[str, str]:
+    """Arguments of ssh by keyword, or else by flag, and its operands under "". As in ssh, the first value counts."""
+    try:
+        flags, operands = getopt.gnu_getopt(shlex.split(arguments), SSH_FLAGS)
+    except (ValueError, getopt.GetoptError):
+        return {}  # ssh reports it
+
+    parsed = {"": " ".join(operands)}
+    for flag, value in flags:
+        if flag == "-o" and (option := re.fullmatch(r"\s*(\w+)[\s=]+(.*)", value)):
+            parsed.setdefault(option[1].lower(), option[2].strip().removeprefix('"').removesuffix('"'))
+        else:
+            parsed.setdefault(KEYWORDS.get(flag, flag), value)
+    return parsed
+
+
+def _bastion_of(proxy_command: str) -> str:
+    """The bastion in `ssh -W %h:%p BASTION`, which Ansible's manual recommends; "" for any other command."""
+    program, _, arguments = proxy_command.partition(" ")
+    parsed = _parsed(arguments)
+    is_forwarding = Path(program).name == "ssh" and parsed.get("-W") in ("%h:%p", "[%h]:%p")
+    needs_more = any(keyword in parsed for keyword in ("identityfile", "proxyjump", "proxycommand", "-F"))
+    if not is_forwarding or needs_more:
+        return ""
+
+    user = f"{parsed['user']}@" if "user" in parsed else ""
+    port = f":{parsed['port']}" if "port" in parsed else ""
+    return f"{user}{parsed['']}{port}"
+
+
+@functools.cache
+def _configuration(path: str) -> SshConfiguration | None:
+    try:
+        return SshConfiguration(Path(path).expanduser())
+    except MesosctlError:
+        return None  # ssh does without the user's file, and reports any other problem
+
+
+def _absolute(path: str) -> str:
+    """Ansible's relative paths start at the working directory, those of an inventory at its folder."""
+    return path if path.startswith("~") else str(Path(path).absolute())
