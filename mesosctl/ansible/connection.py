@@ -36,9 +36,7 @@ class BorrowedConnection:
 
         The program reports its own failures. Without any output, it was never run.
         """
-        with _data_hidden():
-            done = self._action._low_level_execute_command("sh -s", in_data=(AS_ROOT + program).encode())
-
+        done = self._piped(AS_ROOT + program)
         if done["stdout"].startswith(NOT_ROOT):
             raise MesosctlError("Ansible is not root on this host", fix="set `become: true` for the play, or -b")
         if done["rc"] != 0 and not done["stdout"].strip():
@@ -60,6 +58,23 @@ class BorrowedConnection:
                 raise MesosctlError(f"{path} could not be written: {done['stderr'].strip()}")
         finally:
             action._remove_tmp_path(folder)
+
+    def _piped(self, program: str) -> dict[str, Any]:
+        """The status and the output of a shell that reads a program from its standard input."""
+        connection = self._action._connection
+        plugin = connection.transport.rpartition(".")[2]
+        if plugin == "paramiko":
+            raise MesosctlError(
+                "the connection plugin paramiko cannot pass a program on standard input",
+                fix="set ansible_connection to ssh",
+            )
+        if plugin == "local":
+            # Otherwise it gives sudo a terminal for the password, and the shell would wait for its program forever.
+            connection.set_option("pipelining", True)
+
+        with _data_hidden():
+            done: dict[str, Any] = self._action._low_level_execute_command("sh -s", in_data=program.encode())
+        return done
 
 
 @contextmanager

@@ -152,7 +152,9 @@ def test_the_roles_apply_every_component_of_bootstrap_in_its_order() -> None:
 def test_why_a_program_failed_is_for_it_to_say(done: dict[str, object], lines: list[str], error: str) -> None:
     from mesosctl.ansible.connection import BorrowedConnection
 
-    action = SimpleNamespace(_low_level_execute_command=lambda command, in_data: done)
+    action = SimpleNamespace(
+        _connection=SimpleNamespace(transport="ssh"), _low_level_execute_command=lambda command, in_data: done
+    )
     seen: list[str] = []
     with pytest.raises(MesosctlError, match=error) if error else nullcontext():
         BorrowedConnection(action).execute("program", seen.append)
