@@ -79,7 +79,7 @@ test-hosts: system compiled  ## What can lose data or quorum, on real hosts; the
 
 # It continues where a run of the same commit stopped. AGAIN=1, as in CI, also runs what has passed.
 test-slow: system compiled  ## Everything else; PART=feature, PART=matrix or a subject of tests/slow_parts.py for some of it
-	sh tests/install-system-packages.sh $(FOR_HOSTS) createrepo-c dnf docker-registry golang-go musl-tools rpm user-mode-linux
+	sh tests/install-system-packages.sh $(FOR_HOSTS) btrfs-progs createrepo-c dnf docker-registry golang-go musl-tools rpm user-mode-linux xfsprogs
 	PYTHONHASHSEED=0 $(BIN)/python -m tests.slow_run $(if $(AGAIN),--again) $(if $(COMPLETE),--complete) $(PART)
 
 # Programs that tests start as another user cannot write bytecode, so each of them would compile its modules.
@@ -110,6 +110,7 @@ bench: system $(VENV)/.ready bench-runtime  ## Speed beside ansible-core, pyinfr
 	$(BIN)/python -m tests.bench --peers $(VENV)/peers/bin --json bench.json
 	$(BIN)/python -m tests.bench.growth
 	$(BIN)/python -m tests.bench.volume_export
+	$(BIN)/python -m tests.bench.backup_pause
 
 NOMAD ?= $(or $(shell command -v nomad),$(VENV)/nomad/bin/nomad)
 

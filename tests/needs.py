@@ -42,6 +42,7 @@ OF_TESTS = {
     "integration/test_group_users": (HOSTS,),
     "integration/test_ingress": (ROOT, "haproxy", "curl"),
     "integration/test_isolation": (HOSTS,),
+    "integration/test_local_copy": (HOSTS, "/usr/sbin/sshd", "mkfs.xfs", "mkfs.btrfs"),
     "integration/test_marathon_health": ("socat", "openssl"),
     "integration/test_marathon_https": ("keytool",),
     "integration/test_name_lookups": (HOSTS, "busybox", "unbound"),

@@ -114,6 +114,9 @@ needless_yes_option = click.option("-y", "--yes", is_flag=True, expose_value=Fal
 no_stop_option = click.option(
     "--no-stop", is_flag=True, help="Read volumes while their tasks run. The copy may be inconsistent."
 )
+no_local_copy_option = click.option(
+    "--no-local-copy", is_flag=True, help="Copy nothing on the host: keep each instance stopped for its whole transfer."
+)
 
 
 @frozen(kw_only=True)

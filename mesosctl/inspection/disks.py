@@ -53,10 +53,10 @@ def warnings(cluster: Cluster, hosts: Iterable[HostStatus]) -> list[Problem]:
     problems = []
     for status in hosts:
         host = cluster.host(status.host)
-        headroom = max(_headroom(cluster, host), DEFAULT_HEADROOM)
+        headroom = max(agent_headroom(cluster, host), DEFAULT_HEADROOM)
         for mount_point, space in status.disks.items():
             if space.pressure(headroom) in (Pressure.FILLING, Pressure.SHORT):
-                problems.append(_filling(host, mount_point, space, _headroom(cluster, host)))
+                problems.append(_filling(host, mount_point, space, agent_headroom(cluster, host)))
     return merged(problems)
 
 
@@ -72,7 +72,7 @@ def _filling(host: Host, mount_point: str, space: DiskSpace, headroom: float) ->
     return Problem(FILLING, (host.name,), text, fix, title="a disk is filling up", severity=Severity.WARNING)
 
 
-def _headroom(cluster: Cluster, host: Host) -> float:
+def agent_headroom(cluster: Cluster, host: Host) -> float:
     """The part of its disks that the host's agent keeps free; 0 if it has no agent."""
     if not host.has(Role.AGENT):
         return 0.0

@@ -8,8 +8,10 @@ from typing import NamedTuple
 
 DEFAULT_HEADROOM = 0.1
 """The agent's `gc_disk_headroom`: the part of each disk that it tries to keep free."""
-_MARGIN = 0.1
+MARGIN = 0.1
 """A disk is filling if no more than this part is left above its headroom."""
+COPY_PREFIX = "mesosctl-copy-"
+"""How the folder in DISK/volumes is named that holds the copy of a volume during a backup or an export."""
 
 TOO_FULL = "may be deleted at once: the disk is too full to keep a trash"
 """What every plan says instead of promising the trash. Cheaper things go first, but may not be enough."""
@@ -69,7 +71,7 @@ class DiskSpace(NamedTuple):
             return Pressure.FULL
         if self.free_part < headroom:
             return Pressure.SHORT
-        if headroom and self.free_part < headroom + _MARGIN:
+        if headroom and self.free_part < headroom + MARGIN:
             return Pressure.FILLING
         return Pressure.NONE
 
@@ -81,7 +83,7 @@ class DiskSpace(NamedTuple):
 
     def room_until_filling(self, headroom: float) -> int:
         """Return how many bytes can be written before the disk is filling."""
-        return self.room(headroom + _MARGIN)
+        return self.room(headroom + MARGIN)
 
     def after_freeing(self, amount: Amount) -> DiskSpace:
         return self._replace(free_bytes=self.free_bytes + amount.bytes, free_inodes=self.free_inodes + amount.inodes)

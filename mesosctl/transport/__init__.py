@@ -17,7 +17,7 @@ commands that need no connection start quickly.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Iterable
+from collections.abc import Callable, Generator, Iterable, Iterator
 from typing import TYPE_CHECKING, BinaryIO, Protocol
 
 from mesosctl.errors import MesosctlError
@@ -34,6 +34,23 @@ class Completed:
     exit_status: int
     errors: str
     """The last 4 KiB of its standard error."""
+
+
+class Dialogue(Protocol):
+    """The streams of a running script; see `pipe.Pipe`."""
+
+    @property
+    def errors(self) -> str: ...
+
+    def read(self) -> bytes: ...
+
+    def rest(self) -> Iterator[bytes]: ...
+
+    def write(self, data: bytes) -> None: ...
+
+    def end_input(self) -> None: ...
+
+    def finish(self) -> int: ...
 
 
 class Connection(Protocol):
@@ -61,6 +78,9 @@ class Connection(Protocol):
 
     def upload(self, script: str, chunks: Iterable[bytes]) -> Completed:
         """Run a sh script as root with this standard input, as far as it reads it. There is no time limit."""
+
+    def pipe(self, script: str) -> Dialogue:
+        """Start a sh script as root, for a dialogue. It has no time limit, and lasts until the next call."""
 
     def close(self) -> None: ...
 

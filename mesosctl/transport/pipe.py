@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import time
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
 
 from mesosctl.transport.session import CommandSession
+
+BATCH, BATCH_SECONDS = 2**19, 0.002
+"""A download waits briefly for this many bytes, because waking its thread for each packet costs more than the data."""
 
 
 class Pipe:
@@ -34,6 +38,28 @@ class Pipe:
             if not self._arrived:
                 self._session.finish()
         return self._arrived.popleft() if self._arrived else b""
+
+    def rest(self) -> Iterator[bytes]:
+        """Yield all further output, in constant memory."""
+        session, arrived = self._session, self._arrived
+        with self._watched():
+            session.excuse_silence()
+            while session.wait():
+                if sum(map(len, arrived)) < BATCH:
+                    time.sleep(BATCH_SECONDS)
+                    session.pump()
+                while arrived:
+                    yield arrived.popleft()
+                session.excuse_silence()
+
+            session.finish()
+            while arrived:
+                yield arrived.popleft()
+
+    def finish(self) -> int:
+        """Wait for the script's end. Returns its exit status, or -1 if it was killed."""
+        with self._watched():
+            return self._session.finish()
 
     def write(self, data: bytes) -> None:
         """Data are dropped once the script has ended."""

@@ -17,7 +17,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator
 from concurrent.futures import Future
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, BinaryIO
@@ -53,8 +53,6 @@ HostKeyCheck = Callable[[SshEndpoint, Stored, HostKey], None]
 
 PATIENCE = (0.01, 0.03, 0.1, 0.3)
 """Waits between attempts to open a session, before another connection is used."""
-BATCH, BATCH_SECONDS = 2**19, 0.002
-"""A download waits briefly for this many bytes, because waking its thread for each packet costs more than the data."""
 NO_ALIASES = SSHConfig()
 """Replaces ~/.ssh/config for Fabric, because `Endpoints` has already applied it."""
 
@@ -333,16 +331,8 @@ class SshConnection:
         with self._watched(math.inf):
             session = self._start(f"{greeting.command}; {script}", greeting.feed, math.inf, is_bulk=True)
             session.end_input()
-            while session.wait():
-                if sum(map(len, arrived)) < BATCH:
-                    time.sleep(BATCH_SECONDS)
-                    session.pump()
-                while arrived:
-                    yield arrived.popleft()
-                session.excuse_silence()
-            status = session.finish()
-            yield from arrived
-            return self._ended(greeting, session, status)
+            yield from Pipe(session, arrived, nullcontext).rest()
+            return self._ended(greeting, session, session.finish())
 
     def upload(self, script: str, chunks: Iterable[bytes]) -> Completed:
         """Feed a script; see `transport.Connection`."""

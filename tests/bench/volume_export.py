@@ -75,7 +75,7 @@ def _commands(cluster: Cluster, volume: str, file: Path) -> dict[str, list[str]]
     return {
         BASELINE: ["sh", "-c", f"{ssh} >{file} && sync {file}"],
         "volume export --no-stop": [*export, "--no-stop"],
-        "volume export": export,
+        "volume export --no-local-copy": [*export, "--no-local-copy"],
     }
 
 

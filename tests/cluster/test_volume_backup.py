@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import subprocess
+import sys
 
 import pytest
 
@@ -52,7 +54,9 @@ def test_a_backup_names_the_volumes_that_it_leaves_out(cluster):
     on_volumes(cluster, "echo saved >rows")
     assert "not the volumes of /pair, /pinned" in with_file(cluster, "backup")
     assert "not the volumes of /pair:" in with_file(cluster, "backup", "--volume", "pinned", "--no-stop")
-    assert "not the volumes" not in with_file(cluster, "backup", "--volumes")
+    said = with_file(cluster, "backup", "--volumes")
+    assert "not the volumes" not in said
+    assert said.count("Copied the data of") == 3
     assert {starts for _, starts in on_volumes(cluster, "wc -l <starts")} == {"2\n"}
 
 
@@ -72,6 +76,34 @@ def test_a_restore_brings_back_no_drain(cluster):
     with_file(cluster, "restore", file="drained.backup")
     assert "drained" not in cluster.status_text()
     eventually(lambda: any(volume["used_by"] for volume in cluster.report("volume", "list", "/pinned")["volumes"]))
+
+
+def test_a_power_cut_during_a_transfer_leaves_no_copy_and_the_app_starts_again(cluster):
+    def traces():
+        return cluster.sh("h2", "find /var/lib/mesos /etc/tmpfiles.d -name 'mesosctl-copy-*'").split()
+
+    def starts():
+        return int(cluster.sh("h2", f"wc -l <'{path}/starts'"))
+
+    (path,) = (
+        volume["path"] for volume in cluster.report("volume", "list", "/pinned")["volumes"] if not volume["entry"]
+    )
+    cluster.sh("h2", f"head -c 50M /dev/urandom >'{path}/table'")
+    before = starts()
+
+    command = [sys.executable, "-m", "mesosctl", "volume", "export", "/pinned", "-", "--yes"]
+    with subprocess.Popen(command, env=cluster.environment(), stdout=subprocess.PIPE) as export:
+        try:
+            eventually(lambda: starts() == before + 1)  # nobody reads the export, so it cannot end
+            assert len(traces()) == 2
+            cluster.lab.stop("h2")
+        finally:
+            export.kill()
+
+    cluster.lab.start("h2")
+    eventually(lambda: starts() == before + 2)
+    assert not traces()
+    cluster.sh("h2", f"rm '{path}/table'")
 
 
 def test_volumes_of_a_lost_host_are_filled_elsewhere_once_their_app_may_run_there(cluster):

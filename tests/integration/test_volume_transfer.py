@@ -9,124 +9,35 @@ import os
 import signal
 import stat
 import subprocess
-import sys
 import tarfile
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import pytest
-import yaml
 
-from mesosctl.clients.trash import StoredVolume
-from mesosctl.engine.limit import Limit
 from mesosctl.errors import ExitCode, MesosctlError
 from mesosctl.facts import assumed
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.inspection import orphaned_volumes
 from mesosctl.inspection.status import ClusterStatus
-from mesosctl.inventory.load import load_inventory
-from mesosctl.operations.context import Context, Ledger
 from mesosctl.operations.storage import volume_file
 from mesosctl.operations.storage.volume_data import copy_volume, fill_volume
-from tests.integration.marathon import Marathon, alone, site
-from tests.integration.resident_app import DATABASE, FLAGS
-from tests.integration.sshd import SSHD, Sshd, make_key
+from tests.integration.resident_app import FLAGS
+from tests.integration.sshd import SSHD
+from tests.integration.volume_store import Store, described, plant, store_in
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or SSHD is None, reason="needs root and openssh-server")
 
 
-@dataclass
-class Store:
-    """A cluster of one host, whose app /idle has two volumes and no task."""
-
-    marathon: Marathon
-    inventory: Path
-    context: Context
-
-    def volumes(self, app: str) -> list[StoredVolume]:
-        with self.context.apis() as apis:
-            return [volume for volume in apis.trash().holdings()[0].volumes if volume.app == app]
-
-    def start(self, line: str, **streams: Any) -> subprocess.Popen[bytes]:
-        command = [sys.executable, "-m", "mesosctl", "volume", *line.split(), "-i", str(self.inventory)]
-        return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **streams)
-
-    def run(self, line: str, code: ExitCode = ExitCode.OK, stdin: bytes = b"") -> Any:
-        process = self.start(f"{line} -o json", stdin=subprocess.PIPE)
-        output, errors = process.communicate(stdin, timeout=120)
-        assert process.returncode == code, errors.decode()
-        return json.loads(output)
-
-    def deploy(self, app: str, **fields: Any) -> None:
-        self.marathon.change("POST", "/v2/apps", {**DATABASE, "id": app, **fields})
-        self.marathon.until_deployed()
-
-    def task(self, app: str) -> str:
-        """Wait until the app runs."""
-        return str(self.marathon.until(lambda: self.marathon.running(app))[0]["id"])
-
-    def trash(self) -> list[Path]:
-        with self.context.apis() as apis:
-            return [Path(entry.path) for entry in apis.trash().holdings()[0].trash]
-
-
 @pytest.fixture(scope="module")
 def store(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Store]:
-    folder = tmp_path_factory.mktemp("store")
-    key = make_key(folder / "key")
-    sshd = Sshd(folder / "sshd", key)
-    try:
-        with site(folder, "--volume_retention=7days") as programs, alone(folder, programs, *FLAGS) as marathon:
-            host = {"address": "127.0.0.1", "roles": ["zookeeper", "master", "marathon", "agent"]}
-            document = {
-                "name": "store",
-                "ssh": {"port": sshd.port, "key": str(key)},
-                "hosts": {"h1": {**host, "host_keys": [sshd.public_key]}},
-                "mesos": {"master": {"port": programs.master_port}, "agent": {"port": programs.agent_port}},
-                "marathon": {"port": marathon.port},
-            }
-            inventory = folder / "inventory.yaml"
-            inventory.write_text(yaml.safe_dump(document))
-            cluster = load_inventory(inventory)
-            limit = Limit(hosts=cluster.hosts, stages=None)
-            store = Store(marathon, inventory, Context(cluster=cluster, limit=limit, ledger=Ledger(writable=True)))
-            store.deploy("/idle", instances=2)
-            marathon.change("PUT", "/v2/apps/idle", {"instances": 0})
-            marathon.until(lambda: not any(volume.used_by for volume in store.volumes("/idle")))
-            yield store
-    finally:
-        sshd.stop()
-
-
-def plant(volume: Path) -> None:
-    """Files of every kind that a copy can get wrong."""
-    (volume / "rows").write_bytes(os.urandom(300_000))
-    os.chown(volume / "rows", 70, 71)
-    os.setxattr(volume / "rows", "user.kind", b"table")
-    os.link(volume / "rows", volume / "same rows")
-    (volume / "outside").symlink_to("/etc/passwd")
-    (volume / os.fsdecode(b"\xff\n" + b"long" * 50)).mkdir(mode=0o700)
-    with (volume / "sparse").open("wb") as sparse:
-        sparse.seek(2**32)
-        sparse.write(b"end")
-    os.chown(volume, 70, 71)
-    volume.chmod(0o2750)
-
-
-def described(volume: Path) -> dict[str, tuple[object, ...]]:
-    files = {}
-    for path in (volume, *volume.iterdir()):
-        status = path.lstat()
-        facts: tuple[object, ...] = (status.st_mode, status.st_uid, status.st_gid, status.st_nlink, status.st_mtime_ns)
-        if path.is_symlink():
-            facts += (path.readlink(),)
-        elif path.is_file():
-            with path.open("rb") as file:
-                facts += (status.st_size, status.st_blocks < 2048, file.read(2**19), os.listxattr(path))
-        files[str(path.relative_to(volume))] = facts
-    return files
+    """Its app /idle has two volumes and no task."""
+    with store_in(tmp_path_factory.mktemp("store")) as store:
+        store.deploy("/idle", instances=2)
+        store.marathon.change("PUT", "/v2/apps/idle", {"instances": 0})
+        store.marathon.until(lambda: not any(volume.used_by for volume in store.volumes("/idle")))
+        yield store
 
 
 def member(name: str, kind: bytes = tarfile.REGTYPE, *, target: str = "", mode: int = 0o644) -> tarfile.TarInfo:
@@ -196,6 +107,7 @@ def test_an_export_fills_an_app_that_has_never_run(store: Store, tmp_path: Path)
     plant(Path(volume.path))
     before = described(Path(volume.path))
     exported = store.run(f"export /db {file} -y")
+    assert [pause["local_copy"] for pause in exported["pauses"]] == [True]
     assert exported["sha256"] == hashlib.sha256(file.read_bytes()).hexdigest()
     assert store.task("/db") != task
     listing = subprocess.run(["tar", "-tf", file], capture_output=True, check=True)
@@ -228,7 +140,8 @@ def test_the_app_runs_again_however_an_export_ends(store: Store, end: str, code:
     store.deploy(app)
     task = store.task(app)
     Path(store.volumes(app)[0].path, "rows").write_bytes(bytes(2**21))  # more than a pipe holds
-    with store.start(f"export {app} - -y", preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)) as export:
+    line = f"export {app} - -y --no-local-copy"
+    with store.start(line, preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)) as export:
         assert export.stdout.read(len(volume_file.HEADER)) == volume_file.HEADER
         assert not store.marathon.running(app)
         if end == "pipe":

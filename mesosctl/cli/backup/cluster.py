@@ -16,6 +16,7 @@ from mesosctl.cli.common import (
     ask_login_option,
     ask_sudo_option,
     inventory_only_option,
+    no_local_copy_option,
     no_stop_option,
     run_options_without,
     treat_termination_as_interrupt,
@@ -24,7 +25,7 @@ from mesosctl.cli.envelope import documented, reporting_errors
 from mesosctl.cli.layout import show_list
 from mesosctl.cli.output.orphaned_workloads import loss_lines, losses_document
 from mesosctl.cli.output.tasks_and_volumes import byte_size
-from mesosctl.cli.output.transfer import meter
+from mesosctl.cli.output.transfer import meter, pause_length
 from mesosctl.cli.present import perform_locally
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
@@ -49,6 +50,7 @@ AFTER_BACKUP = "Next: keep a copy on another machine, and store the passphrase s
 @click.option("--volumes", "all_volumes", is_flag=True, help="Include the data of all persistent volumes.")
 @click.option("--volume", "apps", multiple=True, metavar="APP", help="Include the volumes of an app, pod or group.")
 @no_stop_option
+@no_local_copy_option
 @file_options
 @ask_login_option
 @ask_sudo_option
@@ -58,6 +60,7 @@ def backup(
     all_volumes: bool,
     apps: tuple[str, ...],
     no_stop: bool,
+    no_local_copy: bool,
     passphrase: str | None,
     dry_run: bool,
     yes: bool,
@@ -70,11 +73,12 @@ def backup(
     everything that `mesosctl state export` saves. That changes nothing on the hosts.
 
     Persistent volumes are included only with --volumes or --volume. Their instances are then stopped one at a time,
-    each while its volumes are read.
+    each while its volumes are copied on its host, or for their whole transfer if the disk lacks ample room.
     """
     selection = ("/", *apps) if all_volumes else apps
-    if no_stop and not selection:
-        raise UsageError("--no-stop applies only to volumes", fix="add --volumes or --volume APP")
+    if (no_stop or no_local_copy) and not selection:
+        option = "--no-stop" if no_stop else "--no-local-copy"
+        raise UsageError(f"{option} applies only to volumes", fix="add --volumes or --volume APP")
     session = Session(inventory, RunOptions(ask_login=ask_login, ask_sudo=ask_sudo), uses_proxy=False)
     replaces = saving.check_target(file)  # before the hosts are asked
     session.catch_up()
@@ -94,6 +98,7 @@ def backup(
         ask_passphrase=ask_passphrase,
         selection=selection,
         stops=not no_stop,
+        copies_locally=not no_local_copy,
         replaces=replaces,
         meter=meter,
     )
@@ -109,7 +114,7 @@ def _volumes_to_save(plan: BackupPlan) -> Iterator[str]:
     for unowned in plan.unowned:
         yield f"not the volume {unowned.id} on {unowned.host}, which no app has: use mesosctl volume export"
     if plan.interrupted:
-        yield f"{some(plan.interrupted, 'in all')}: each instance will be stopped while its volumes are read"
+        yield f"{some(plan.interrupted, 'in all')}: each instance will be stopped {pause_length(plan.copies_locally)}"
 
 
 def _omissions(archive: Contents) -> Iterator[str]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -120,6 +120,7 @@ class SaveView(PlanView[S, BackupWritten]):
             "replaces": plan.replaces,
             "bytes": outcome.size if outcome else None,
             "kept": str(outcome.kept.path) if outcome and outcome.kept else None,
+            **({"pauses": list(map(asdict, outcome.pauses if outcome else ()))} if plan.contents.data else {}),
         }
 
 

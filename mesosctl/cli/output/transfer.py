@@ -40,6 +40,13 @@ def meter(title: str, expected: int | None) -> Iterator[Callable[[int], None]]:
             _write(START_OVER)
 
 
+def pause_length(copies_locally: bool) -> str:
+    """For how long a plan says that an instance will be stopped. The room is measured when its turn has come."""
+    if copies_locally:
+        return "for a copy on its host, or without ample room there for the whole transfer"
+    return "for the whole transfer"
+
+
 def _write(text: str) -> None:
     with suppress(OSError):  # the transfer continues even if nobody is watching
         echo(text, nl=False, err=True)

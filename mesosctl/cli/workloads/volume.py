@@ -12,6 +12,7 @@ from mesosctl.cli.common import (
     RunOptions,
     dry_run_option,
     limit_option,
+    no_local_copy_option,
     no_stop_option,
     run_options_without,
     table,
@@ -126,6 +127,7 @@ def _row(volume: StoredVolume, spare: Spare | None) -> tuple[str, ...]:
 @click.argument("file", type=click.Path(dir_okay=False, allow_dash=True, readable=False))
 @volume_option
 @no_stop_option
+@no_local_copy_option
 @dry_run_option
 @yes_option
 @host_options
@@ -135,6 +137,7 @@ def export(
     file: str,
     name: str,
     no_stop: bool,
+    no_local_copy: bool,
     dry_run: bool,
     yes: bool,
     options: RunOptions,
@@ -142,14 +145,21 @@ def export(
 ) -> ExitCode:
     """Save a volume as a tar FILE with a checksum; `-` is standard output.
 
-    Name it by its app or pod, its persistence id, or its ID in the trash. Its instance is stopped during the export,
-    and then returns to its previous state, whatever happens. Needs SSH to the volume's host.
+    Name it by its app or pod, its persistence id, or its ID in the trash. Its instance is stopped while the volume is
+    copied on its host, or for the whole export if the disk lacks ample room. It then returns to its previous state,
+    whatever happens. Needs SSH to the volume's host.
     """
     target = TarTarget("standard output", _binary_output()) if file == "-" else TarTarget(file)
     with text_aside() if target.stream else nullcontext():
         treat_termination_as_interrupt()
         session = host_session(connection, options, uses_proxy=False)
-        operation = ExportVolume(choice=VolumeChoice(owner, name), target=target, stops=not no_stop, meter=meter)
+        operation = ExportVolume(
+            choice=VolumeChoice(owner, name),
+            target=target,
+            stops=not no_stop,
+            copies_locally=not no_local_copy,
+            meter=meter,
+        )
         return session.perform(operation, VolumeExportView(session, file, target.name), yes=yes, dry_run=dry_run)
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 
 from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.output.tasks_and_volumes import (
@@ -14,6 +14,7 @@ from mesosctl.cli.output.tasks_and_volumes import (
     volume_document,
     volume_line,
 )
+from mesosctl.cli.output.transfer import pause_length
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.operations.base import Outcome
@@ -39,7 +40,7 @@ class VolumeExportView(ClusterView[ExportPlan, Transferred]):
         if plan.replaces:
             echo("  the existing file will be replaced")
         if plan.instance and not plan.instance.stopped:
-            echo("  its instance will be stopped until that is done")
+            echo(f"  its instance will be stopped {pause_length(plan.copies_locally)}")
         if plan.is_live:
             echo("  its task will keep running, so the copy may be inconsistent")
 
@@ -53,6 +54,7 @@ class VolumeExportView(ClusterView[ExportPlan, Transferred]):
             "volumes": [volume_document(outcome.volume if outcome else plan.volume)],
             "file": self.file,
             "consistent": not plan.is_live,
+            "pauses": list(map(asdict, outcome.pauses)) if outcome else [],
             **_file_document(outcome),
         }
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -18,6 +18,7 @@ from mesosctl.operations.context import Context
 from mesosctl.operations.known_users import current_users
 from mesosctl.operations.local import LocalOperation
 from mesosctl.operations.refusals import refuse
+from mesosctl.operations.storage.volume_reading import Pause
 from mesosctl.security import users
 from mesosctl.settings.problem import InvalidInventory
 
@@ -33,6 +34,7 @@ class SavePlan(Plan):
 class BackupWritten(Outcome):
     size: int
     kept: previous.KeptBackup | None
+    pauses: Sequence[Pause] = ()
 
 
 @dataclass
@@ -51,9 +53,11 @@ class SaveFile(LocalOperation[SavePlan, BackupWritten]):
         )
 
 
-def record_written(file: Path, contents: Contents, kept: previous.KeptBackup | None) -> BackupWritten:
+def record_written(
+    file: Path, contents: Contents, kept: previous.KeptBackup | None, pauses: Sequence[Pause] = ()
+) -> BackupWritten:
     control_machine.remember(contents)
-    return BackupWritten(size=file.stat().st_size, kept=kept)
+    return BackupWritten(size=file.stat().st_size, kept=kept, pauses=pauses)
 
 
 def collect(inventory: Path, cluster: Cluster | None = None, data: Data | None = None) -> tuple[Contents, list[str]]:

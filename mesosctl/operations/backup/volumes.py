@@ -28,10 +28,10 @@ from mesosctl.operations.storage.volume_data import (
     await_volume,
     counted,
     fill_volume,
-    read_volume,
     unmetered,
 )
-from mesosctl.operations.storage.volume_users import NO_STOP, WAIT_SECONDS, Pauses, VolumeUsers
+from mesosctl.operations.storage.volume_reading import VolumeReader
+from mesosctl.operations.storage.volume_users import NO_STOP, WAIT_SECONDS, VolumeUsers
 from mesosctl.operations.storage.volumes import measured_holdings
 from mesosctl.shared.marathon_model.answers.residents import Resident
 from mesosctl.support.polling import retry
@@ -70,6 +70,7 @@ class BackupPlan(SavePlan):
     """Their volumes are those of the contents, in the same order."""
     unowned: Sequence[StoredVolume]
     """Volumes that no instance of Marathon has, so that a restore could not put them anywhere."""
+    copies_locally: bool
 
     @property
     def interrupted(self) -> list[str]:
@@ -87,6 +88,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
     selection: Collection[str]
     """Apps, pods and groups."""
     stops: bool = True
+    copies_locally: bool = True
     replaces: bool = False
     meter: Meter = unmetered
     action = "backup"
@@ -118,6 +120,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
             replaces=self.replaces,
             instances=to_save,
             unowned=[volume for volume in on_agents.values() if volume.id not in owned_ids],
+            copies_locally=self.copies_locally,
         )
 
     def _instance(self, volumes: Sequence[StoredVolume], users: VolumeUsers) -> InstanceToSave:
@@ -126,22 +129,19 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         return InstanceToSave(volumes, None, is_live=any(map(users.is_in_use, volumes)))
 
     def apply(self, plan: BackupPlan, context: Context) -> BackupWritten:
-        pauses = Pauses(context)
+        reader, passphrase = VolumeReader(context, copies_locally=plan.copies_locally), self.ask_passphrase()
 
         def add_volumes(writer: Writer) -> None:
             for instance in plan.instances:
-                with pauses.stopped(instance.stopped, instance.volumes):
-                    for volume in instance.volumes:
+                with reader.streams(instance.stopped, instance.volumes, is_live=instance.is_live) as streams:
+                    for volume, chunks in zip(instance.volumes, streams, strict=True):
                         context.events.say(f"Saving {volume.app}: volume {volume.container_path} on {volume.host}")
-                        with (
-                            closing(read_volume(context, volume, is_live=instance.is_live)) as chunks,
-                            self.meter(volume.app, volume.used_bytes) as on_progress,
-                        ):
+                        with self.meter(volume.app, volume.used_bytes) as on_progress:
                             writer.add_stream(counted(chunks, on_progress))
 
-        kept = previous.write_over(self.file, plan.contents, self.ask_passphrase(), add_volumes)
-        pauses.await_return(done=f"{self.file} is complete")
-        return record_written(self.file, self.contents, kept)
+        kept = reader.until_complete(lambda: previous.write_over(self.file, plan.contents, passphrase, add_volumes))
+        reader.await_return(done=f"{self.file} is complete")
+        return record_written(self.file, self.contents, kept, reader.pauses)
 
 
 def _by_instance(volumes: Sequence[OwnedVolume]) -> list[list[OwnedVolume]]:

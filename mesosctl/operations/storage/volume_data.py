@@ -109,7 +109,7 @@ def read_volume(context: Context, volume: Volume, *, is_live: bool = False) -> G
 
     Raises MesosctlError instead of ending if the stream is incomplete, or if files changed and it is not `is_live`.
     """
-    with _connected(context, volume.host) as connection:
+    with connected(context, volume.host) as connection:
         ended = yield from connection.download(PRELUDE + PACK.format(path=shlex.quote(volume.path)))
     if ended.exit_status == FILES_CHANGED and not is_live:
         raise _failure(volume, "changed while it was read", ended, "stop whatever else writes to it, and try again")
@@ -131,7 +131,7 @@ def fill_volume(
     `is_trusted` may create devices and privileged programs. `size` is the room that it needs, if that is known.
     """
     receiving = _through_trash if context.cluster.can(Capability.TRASH) else _through_swap
-    with receiving(context, volume) as inbox, _connected(context, volume.host) as connection:
+    with receiving(context, volume) as inbox, connected(context, volume.host) as connection:
         unpack = UNPACK.format(path=shlex.quote(inbox), size=size, capabilities=CAPABILITIES if is_trusted else "")
         ended = connection.upload("".join((PRELUDE, unpack, "" if is_trusted else DISARM, FLUSH)), chunks)
         if ended.exit_status == NO_ROOM:
@@ -163,7 +163,7 @@ def copy_volume(
 
 
 @contextmanager
-def _connected(context: Context, host: str) -> Iterator[Connection]:
+def connected(context: Context, host: str) -> Iterator[Connection]:
     with closing(context.connect(context.cluster)) as transport:
         yield transport.connect(context.cluster.host(host))
 
@@ -193,7 +193,7 @@ def _through_swap(context: Context, volume: Volume) -> Iterator[str]:
     swap, accounts = Swap.of(volume), _accounts(context, volume)
 
     def run(script: str, fix: str = "the volume is unchanged") -> Completed:
-        with _connected(context, volume.host) as connection:
+        with connected(context, volume.host) as connection:
             ended = connection.upload(PRELUDE + script, ())
         if ended.exit_status != 0:
             raise _failure(volume, "cannot be filled", ended, fix)

@@ -62,6 +62,12 @@ class TarTarget:
             raise RefusedError("exists and is not a tar file", where=self.name, fix="choose another file")
         return True
 
+    @property
+    def is_file(self) -> bool:
+        """Whether it can be written again from its beginning, unlike a pipe or a device."""
+        path = Path(self.name)
+        return not self.stream and (path.is_file() or not path.exists())
+
     @contextmanager
     def opened(self) -> Iterator[BinaryIO]:
         """A file appears only if the block succeeds. Raises MesosctlError, also for a reader that has gone away."""
@@ -70,7 +76,7 @@ class TarTarget:
             if self.stream:
                 yield self.stream
                 self.stream.flush()
-            elif path.exists() and not path.is_file():  # a named pipe, or a device
+            elif not self.is_file:
                 with path.open("wb") as stream:
                     yield stream
             else:

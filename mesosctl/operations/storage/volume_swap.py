@@ -111,7 +111,7 @@ class Swap:
 
     @classmethod
     def of(cls, volume: Volume) -> Swap:
-        moment = "" if _is_whole_disk(volume) else time.strftime("%Y%m%dT%H%M%SZ-", time.gmtime())
+        moment = "" if is_whole_disk(volume) else time.strftime("%Y%m%dT%H%M%SZ-", time.gmtime())
         return cls(volume, _folder_prefix(volume) + moment + secrets.token_hex(4))
 
     @property
@@ -130,7 +130,7 @@ class Swap:
         return self._script(_ENTER, f"set -- {shlex.join(accounts)}\n", _HAND_OVER)
 
     def commit(self) -> str:
-        swap = _SWAP_ENTRIES if _is_whole_disk(self.volume) else _SWAP_DIRECTORY
+        swap = _SWAP_ENTRIES if is_whole_disk(self.volume) else _SWAP_DIRECTORY
         return self._script(_ENTER, _UNINTERRUPTED, swap, _REPORT, _CLEAN_UP)
 
     def discard(self) -> str:
@@ -138,17 +138,17 @@ class Swap:
         return self._script(_ENTER, _CLEAN_UP)
 
     def _script(self, *parts: str) -> str:
-        siblings = ON_WHOLE_DISK if _is_whole_disk(self.volume) else "*"
+        siblings = ON_WHOLE_DISK if is_whole_disk(self.volume) else "*"
         variables = {"volume": self.volume.path, "folder": self.folder, "siblings": siblings}
         return "".join([*(f"{name}={shlex.quote(value)}\n" for name, value in variables.items()), *parts])
 
 
-def _is_whole_disk(volume: Volume) -> bool:
+def is_whole_disk(volume: Volume) -> bool:
     """Any other volume is at DISK/volumes/roles/ROLE/ID."""
     return PurePosixPath(volume.path).name != volume.id
 
 
 def _folder_prefix(volume: Volume) -> str:
-    if _is_whole_disk(volume):
+    if is_whole_disk(volume):
         return f"{volume.path}/.trash-"
     return f"{PurePosixPath(volume.path).parents[2]}/previous/{volume.id}/"

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Sequence
-from contextlib import closing
 from dataclasses import dataclass, replace
 
 from mesosctl.clients.marathon import absolute
@@ -23,10 +22,10 @@ from mesosctl.operations.storage.volume_data import (
     counted,
     fill_volume,
     previous_place,
-    read_volume,
     unmetered,
 )
 from mesosctl.operations.storage.volume_file import FileSummary, TarSource, TarTarget
+from mesosctl.operations.storage.volume_reading import Pause, VolumeReader
 from mesosctl.operations.storage.volume_users import NO_STOP, WAIT_SECONDS, Pauses, VolumeUsers
 from mesosctl.operations.storage.volumes import measured_holdings, require_reports, volume_name
 from mesosctl.shared.marathon_model.answers.residents import Resident
@@ -72,6 +71,7 @@ class ExportPlan(Plan):
     """A task may write to the volume while it is read."""
     replaces: bool
     """The file exists."""
+    copies_locally: bool
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -79,6 +79,7 @@ class Transferred(Outcome):
     volume: StoredVolume
     file: FileSummary
     disarmed: int = 0
+    pauses: Sequence[Pause] = ()
 
 
 @dataclass(kw_only=True)
@@ -86,6 +87,7 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
     choice: VolumeChoice
     target: TarTarget
     stops: bool = True
+    copies_locally: bool = True
     meter: Meter = unmetered
     action = "volume export"
 
@@ -105,19 +107,23 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
             instance=instance,
             is_live=not self.stops and not volume.entry and users.is_in_use(volume),
             replaces=replaces,
+            copies_locally=self.copies_locally,
         )
 
     def apply(self, plan: ExportPlan, context: Context) -> Transferred:
-        volume, pauses = plan.volume, Pauses(context)
-        with (
-            self.target.opened() as stream,
-            pauses.stopped(plan.instance, [volume]),
-            closing(read_volume(context, volume, is_live=plan.is_live)) as chunks,
-            self.meter(volume.app or volume.id, volume.used_bytes) as on_progress,
-        ):
-            file = volume_file.write(stream, counted(chunks, on_progress))
-        pauses.await_return(done=f"{self.target.name} is complete")
-        return Transferred(volume=volume, file=file)
+        volume, reader = plan.volume, VolumeReader(context, copies_locally=plan.copies_locally)
+
+        def write() -> FileSummary:
+            with (
+                self.target.opened() as stream,
+                reader.streams(plan.instance, [volume], is_live=plan.is_live) as (chunks,),
+                self.meter(volume.app or volume.id, volume.used_bytes) as on_progress,
+            ):
+                return volume_file.write(stream, counted(chunks, on_progress))
+
+        file = reader.until_complete(write) if self.target.is_file else write()
+        reader.await_return(done=f"{self.target.name} is complete")
+        return Transferred(volume=volume, file=file, pauses=reader.pauses)
 
     def _volume(self, users: VolumeUsers) -> StoredVolume:
         trash = (entry for agent in users.holdings for entry in agent.trash)

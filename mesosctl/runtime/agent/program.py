@@ -25,6 +25,7 @@ from mesosctl.runtime.agent.environment import write_tls
 from mesosctl.runtime.agent.executor_api import ExecutorApi, ExecutorStreams
 from mesosctl.runtime.agent.group_accounts import is_host_user
 from mesosctl.runtime.agent.journal import Journal, WriteAheadEffects
+from mesosctl.runtime.agent.local_copies import LocalCopies
 from mesosctl.runtime.agent.log_rotation import equal_limits, keep_bounded, limits
 from mesosctl.runtime.agent.master_link import AgentRefusedError, MasterLink
 from mesosctl.runtime.agent.nested import NestedContainers
@@ -129,7 +130,7 @@ async def run(flags: AgentFlags) -> None:
     agent, nested = containers.agent, containers.nested
     api = ExecutorApi(agent, streams)
     sandboxes = SandboxGc(flags.work_dir, flags.gc_delay, clock, agent.registry, journal)
-    collector.watch(sandboxes, volumes)
+    collector.watch(sandboxes, volumes, LocalCopies(flags.work_dir, lambda: agent.checkpointed))
     reserve = Reserve(flags.work_dir)
     recovered: dict[str, float] = {}
 

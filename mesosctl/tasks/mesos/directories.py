@@ -7,11 +7,12 @@ from typing import NamedTuple
 
 from mesosctl.model import Cluster, DiskType, Host, Role
 from mesosctl.resources.types import Directory
+from mesosctl.shared.disk_space import COPY_PREFIX
 from mesosctl.tasks.common import configuration_directory as configuration_directory
 from mesosctl.tasks.common import runtime_programs
 
 MASTER_ENTRIES: tuple[str, ...] = ("registry", "registry.lock", "registry.new", "replicated_log/")
-DISK_ENTRIES = ("volumes/roles/", "volumes/trash/", "volumes/previous/")
+DISK_ENTRIES = ("volumes/roles/", "volumes/trash/", "volumes/previous/", f"volumes/{COPY_PREFIX}*/")
 AGENT_ENTRIES: tuple[str, ...] = (
     *("meta/", "slaves/", "containers/*/+stdout", "executor-tls.*", "volumes/rescued/"),
     *DISK_ENTRIES,

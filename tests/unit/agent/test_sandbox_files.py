@@ -24,7 +24,7 @@ OUTSIDE_SANDBOXES = {
     "agent/containerizer/cgroup_isolators docker/cpu_weight docker/first_process process/control_groups",
     "the agent's own files": "agent/evictions agent/image_pruning agent/journal agent/nested/checkpoint "
     "agent/private_images agent/recovery/checkpoint_reader agent/reserve agent/secret_files agent/trash "
-    "agent/volume_keeper",
+    "agent/volume_keeper agent/local_copies",
     "files that an admin names": "agent/container_proxy agent/docker_garbage docker/open_files docker/parameters",
 }
 """Modules that never open a file of a task."""

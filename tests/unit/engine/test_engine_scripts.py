@@ -33,6 +33,13 @@ def test_shellcheck_finds_nothing(path: Path) -> None:
     assert done.stdout == ""
 
 
+@pytest.mark.needs("shellcheck")
+def test_shellcheck_finds_nothing_in_the_scripts_for_bash() -> None:
+    scripts = [path for package in PACKAGES for path in Path(package.__path__[0]).rglob("*.bash")]
+    done = subprocess.run(["shellcheck", *scripts], capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stdout) == (0, "")
+
+
 def test_the_path_of_the_masters_is_read_without_the_login(tmp_path: Path) -> None:
     (tmp_path / "zk").write_text("zk://me:secret@a:2181,b:2181/deep/mesos\n")
     script = (Path(facts.__path__[0]) / "mesos.sh").read_text().partition("# Running programs")[0]
