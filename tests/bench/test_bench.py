@@ -13,6 +13,7 @@ import pytest
 from tests.bench import (
     allocator,
     app,
+    backup_pause,
     beside_nomad,
     controllers,
     failover,
@@ -189,6 +190,13 @@ def test_programs_until_they_listen(tmp_path: Path) -> None:
 def test_export_of_a_volume_beside_tar(tmp_path: Path) -> None:
     taken = volume_export.samples(tmp_path, 10**7, rounds=1)
     assert volume_export.table(10**7, taken).count("volume export") == 2
+
+
+@needs_root
+def test_pause_of_a_backup_with_and_without_the_local_copy(tmp_path: Path) -> None:
+    taken = backup_pause.samples(tmp_path, 10**8, megabits=100)
+    print(backup_pause.table(taken, 100))
+    assert [round(sample.size / 10**8) for sample in taken.values()] == [1, 1]
 
 
 @needs_root
