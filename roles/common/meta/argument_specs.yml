@@ -3,7 +3,10 @@ argument_specs:
   main:
     short_description: Host names and limits, as mesosctl bootstrap sets them
     description:
-      - Applies the components of mesosctl that tasks/main.yml lists.
+      - >-
+        Writes every host of the cluster to C(/etc/hosts), opens a managed firewall, and sets the limits of open files
+        and processes. The last play of C(site.yml) removes obsolete firewall rules.
+      - The entry point C(settings) lists the settings that it reads.
     options:
       common_inventory:
         type: str
@@ -37,3 +40,58 @@ argument_specs:
       common_shared:
         type: bool
         description: True restarts only services that belong to another program (Docker), false only all others.
+  # Generated from the inventory's spec: GOLDEN=update pytest tests/unit/ansible/test_role_settings.py
+  settings:
+    short_description: The settings that the role reads (a reference, not a file of tasks)
+    description:
+      - All roles share C(mesosctl_cluster), so it may have more keys. With C(mesosctl_inventory), the same
+        keys are read from that file instead.
+      - A role that installs software also follows the settings of the roles C(common) and C(proxy).
+    options:
+      mesosctl_cluster:
+        type: dict
+        description: The settings of the cluster.
+        options:
+          name:
+            type: str
+            description: Name of the cluster.
+            default: mesos
+          firewall:
+            type: str
+            description: 'C(managed) opens the cluster''s ports where firewalld or ufw is active. It never
+              enables a firewall. Default from edition 1 on: C(managed).'
+            choices:
+              - managed
+              - unmanaged
+            default: unmanaged
+          hosts_file:
+            type: bool
+            description: Write the names of all hosts into /etc/hosts.
+            default: true
+          lost_hosts:
+            type: list
+            description: 'IP addresses of permanently lost hosts. The other hosts ignore them, so they cannot
+              rejoin. Example: C([10.0.0.13]).'
+          limits:
+            type: dict
+            description: Limits of the services.
+            options:
+              nofile:
+                type: int
+                description: 'Open files; on Docker 29 and later also of the bundled runtime''s containers.
+                  Range: 1-1000000000.'
+                default: 65536
+              nproc:
+                type: int
+                description: 'Processes. Range: 1-1000000000.'
+                default: 32768
+      mesosctl_host:
+        type: dict
+        description: The settings of one host.
+        options:
+          name:
+            type: str
+            description: 'The host''s name in the cluster. Default: its name in Ansible.'
+          address:
+            type: str
+            description: 'Where the other hosts reach it. Default: C(ansible_host), or its name in Ansible.'

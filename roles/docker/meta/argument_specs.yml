@@ -3,7 +3,9 @@ argument_specs:
   main:
     short_description: The Docker engine of Mesos agents, as mesosctl bootstrap sets it up
     description:
-      - Applies the components of mesosctl that tasks/main.yml lists.
+      - >-
+        Sets up Docker's repository if the inventory selects it, and a running engine.
+      - The entry point C(settings) lists the settings that it reads.
     options:
       docker_inventory:
         type: str
@@ -13,3 +15,78 @@ argument_specs:
         type: int
         default: 900
         description: Time limit in seconds for one step.
+  # Generated from the inventory's spec: GOLDEN=update pytest tests/unit/ansible/test_role_settings.py
+  settings:
+    short_description: The settings that the role reads (a reference, not a file of tasks)
+    description:
+      - All roles share C(mesosctl_cluster), so it may have more keys. With C(mesosctl_inventory), the same
+        keys are read from that file instead.
+      - A role that installs software also follows the settings of the roles C(common) and C(proxy).
+    options:
+      mesosctl_cluster:
+        type: dict
+        description: The settings of the cluster.
+        options:
+          name:
+            type: str
+            description: Name of the cluster.
+            default: mesos
+          defaults:
+            type: int
+            description: Edition of the defaults. Set it to 2 for a new cluster.
+          docker:
+            type: dict
+            description: The Docker engine of the agents.
+            options:
+              source:
+                type: str
+                description: 'Source of the engine. auto: the OS on Debian, Docker''s repository on RHEL.
+                  none: you install it.'
+                choices:
+                  - auto
+                  - os
+                  - docker
+                  - none
+                default: auto
+              repository:
+                type: str
+                description: Docker's repository, or a mirror of it.
+                default: https://download.docker.com
+              channel:
+                type: str
+                description: Channel of the repository.
+                default: stable
+              gpg_key:
+                type: str
+                description: 'Address of the repository''s signing key. Default: the key under C(repository).
+                  Example: C(https://mirror.example.com/docker/gpg).'
+              logins:
+                type: dict
+                description: 'Logins with which agents pull images, by registry; Docker Hub is docker.io.
+                  Needs the bundled runtime. Example: C({registry.example.com: {username: deploy, password:
+                  env:REGISTRY_PASSWORD}}).'
+              mirrors:
+                type: list
+                description: 'Registries that are asked for the images of Docker Hub first. Example: C([https://mirror.example.com:5000]).'
+              authorities:
+                type: dict
+                description: 'For a registry or mirror with a private certificate authority, the file with
+                  that authority. Example: C({registry.example.com: registry-ca.pem}).'
+              live_restore:
+                type: bool
+                description: 'Leave Docker''s C(live-restore) on, so that containers survive its restarts.
+                  Needs the bundled runtime. Default from edition 2 on: C(true).'
+          bundle:
+            type: str
+            description: 'A bundle from C(mesosctl bundle create), for hosts without internet. All commands
+              use it. Example: C(fleet.tar).'
+      mesosctl_host:
+        type: dict
+        description: The settings of one host.
+        options:
+          name:
+            type: str
+            description: 'The host''s name in the cluster. Default: its name in Ansible.'
+          address:
+            type: str
+            description: 'Where the other hosts reach it. Default: C(ansible_host), or its name in Ansible.'

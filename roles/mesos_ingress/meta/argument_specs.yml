@@ -3,7 +3,10 @@ argument_specs:
   main:
     short_description: The ingress, as mesosctl bootstrap sets it up
     description:
-      - Applies the components of mesosctl that tasks/main.yml lists.
+      - >-
+        Runs the ingress on hosts with the role C(ingress), and restarts one at a time. Does nothing on other hosts.
+        With C(ingress.acme) it also installs C(dehydrated).
+      - The entry point C(settings) lists the settings that it reads.
     options:
       mesos_ingress_inventory:
         type: str
@@ -13,3 +16,181 @@ argument_specs:
         type: int
         default: 900
         description: Time limit in seconds for one step.
+  # Generated from the inventory's spec: GOLDEN=update pytest tests/unit/ansible/test_role_settings.py
+  settings:
+    short_description: The settings that the role reads (a reference, not a file of tasks)
+    description:
+      - All roles share C(mesosctl_cluster), so it may have more keys. With C(mesosctl_inventory), the same
+        keys are read from that file instead.
+      - A role that installs software also follows the settings of the roles C(common) and C(proxy).
+    options:
+      mesosctl_cluster:
+        type: dict
+        description: The settings of the cluster.
+        options:
+          name:
+            type: str
+            description: Name of the cluster.
+            default: mesos
+          defaults:
+            type: int
+            description: Edition of the defaults. Set it to 2 for a new cluster.
+          secure:
+            type: raw
+            description: 'Passwords and TLS for all services, made by mesosctl; C(mesosctl secure) turns
+              them on in a running cluster. Default from edition 1 on: C(true).'
+            default: false
+          ssh:
+            type: dict
+            description: How to reach the hosts and become root on them. A host's own C(ssh) wins, key by
+              key.
+            options:
+              port:
+                type: int
+                description: 'Port at which the control machine reaches sshd. The hosts reach each other
+                  at the port that sshd listens on. Range: 1-65535.'
+                default: 22
+          optional_roles:
+            type: list
+            description: 'Roles that are left out with a note, instead of refused, where a host or the distribution
+              cannot have them. Example: C([ingress]).'
+          distribution:
+            type: raw
+            description: 'Source of Mesos: bundled with mesosctl, clusterd, preinstalled, or your own build
+              or packages. Example: C({tarball: mesos-1.11.0-el9.tar.gz, sha256: e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855}).'
+            default: bundled
+          bundle:
+            type: str
+            description: 'A bundle from C(mesosctl bundle create), for hosts without internet. All commands
+              use it. Example: C(fleet.tar).'
+          mesos:
+            type: dict
+            description: Masters and agents.
+            options:
+              prefix:
+                type: str
+                description: Where Mesos is installed.
+                default: /usr/local
+          marathon:
+            type: dict
+            description: 'Marathon: the hosts with the role marathon.'
+            options:
+              port:
+                type: int
+                description: 'Port of the web interface and the API. Range: 1-65535.'
+                default: 8080
+          monitoring:
+            type: dict
+            description: Prometheus on the hosts with the role monitoring, and what it reads on all hosts.
+            options:
+              node_port:
+                type: int
+                description: 'Port of the node exporter on every host. Range: 1-65535.'
+                default: 9100
+          ingress:
+            type: dict
+            description: HAProxy on the hosts with the role ingress, which serves apps at their service
+              ports and host names.
+            options:
+              http_port:
+                type: int
+                description: 'Port of HTTP. Range: 1-65535.'
+                default: 80
+              https_port:
+                type: int
+                description: 'Port of HTTPS. Range: 1-65535.'
+                default: 443
+              service_ports:
+                type: list
+                description: The ports at which apps may be served.
+                default:
+                  - 10000-19999
+              groups:
+                type: list
+                description: Values of HAPROXY_GROUP whose apps everybody may reach.
+                default:
+                  - external
+              internal_networks:
+                type: list
+                description: The clients that may reach apps without HAPROXY_GROUP, and those of the group
+                  internal.
+                default:
+                  - 127.0.0.0/8
+                  - 10.0.0.0/8
+                  - 172.16.0.0/12
+                  - 192.168.0.0/16
+                  - ::1/128
+                  - fc00::/7
+              certificates:
+                type: list
+                description: 'Your certificates for HTTPS: each is PEM with the chain and its key. A secret:
+                  take it from a vault, or write C(env:NAME) or C(file:PATH).'
+              domains:
+                type: list
+                description: 'Host names for which a secured cluster''s own authority issues a certificate.
+                  Example: C(["*.apps.example.com"]).'
+              acme:
+                type: dict
+                description: Certificates for the host names of apps from Let's Encrypt or another ACME
+                  server, renewed by the ingress hosts.
+                options:
+                  accept_terms:
+                    type: bool
+                    description: You agree to the server's terms of service. Must be true.
+                    required: true
+                  email:
+                    type: str
+                    description: 'The contact address of the accounts. Example: C(ops@example.com).'
+                  directory:
+                    type: str
+                    description: The server's directory.
+                    default: https://acme-v02.api.letsencrypt.org/directory
+                  ca:
+                    type: str
+                    description: 'The authority that verifies a private server''s HTTPS. Example: C(acme-ca.pem).'
+                  domains:
+                    type: list
+                    description: 'The only names to order certificates for; C(*.) stands for every name
+                      below a domain. Default: all. Example: C(["*.example.com"]).'
+              data_dir:
+                type: str
+                description: Directory of the last routes, and of the certificates from ACME.
+                default: /var/lib/mesos-ingress
+              timeout:
+                type: int
+                description: 'Seconds that a client or a task may be silent during an HTTP request. Range:
+                  1-86400.'
+                default: 30
+              trusted_proxies:
+                type: list
+                description: 'Load balancers in front of the ingress, whose X-Forwarded- headers are believed.
+                  Implies C(strict_headers). Example: C([192.0.2.0/28]).'
+              private_ports:
+                type: bool
+                description: 'A service port is public only if that port''s own labels ask for it. Default
+                  from edition 1 on: C(true).'
+                default: false
+              strict_headers:
+                type: bool
+                description: 'Remove Forwarded, X-Real-IP and all X-Forwarded- headers that clients send.
+                  Default from edition 1 on: C(true).'
+                default: false
+              strict_paths:
+                type: bool
+                description: 'A path prefix ends at a slash, and C(..) cannot lead out of it. Default from
+                  edition 1 on: C(true).'
+                default: false
+              cookie_per_app:
+                type: bool
+                description: 'Each sticky app has a cookie of its own. Default from edition 1 on: C(true).'
+                default: false
+      mesosctl_host:
+        type: dict
+        description: The settings of one host.
+        options:
+          name:
+            type: str
+            description: 'The host''s name in the cluster. Default: its name in Ansible.'
+          address:
+            type: str
+            description: 'Where the other hosts reach it. Default: C(ansible_host), or its name in Ansible.'

@@ -3,7 +3,10 @@ argument_specs:
   main:
     short_description: Mesos masters, as mesosctl bootstrap sets them up
     description:
-      - Applies the components of mesosctl that tasks/main.yml lists.
+      - >-
+        Installs the inventory's distribution, C(mesos-master-env.sh), the lists of nodes and the unit, then starts one
+        master after the other.
+      - The entry point C(settings) lists the settings that it reads.
     options:
       mesos_master_inventory:
         type: str
@@ -18,3 +21,242 @@ argument_specs:
         choices: [started, enabled]
         default: started
         description: Make sure that the service runs, or leave it as it is.
+  # Generated from the inventory's spec: GOLDEN=update pytest tests/unit/ansible/test_role_settings.py
+  settings:
+    short_description: The settings that the role reads (a reference, not a file of tasks)
+    description:
+      - All roles share C(mesosctl_cluster), so it may have more keys. With C(mesosctl_inventory), the same
+        keys are read from that file instead.
+      - A role that installs software also follows the settings of the roles C(common) and C(proxy).
+    options:
+      mesosctl_cluster:
+        type: dict
+        description: The settings of the cluster.
+        options:
+          name:
+            type: str
+            description: Name of the cluster.
+            default: mesos
+          defaults:
+            type: int
+            description: Edition of the defaults. Set it to 2 for a new cluster.
+          secure:
+            type: raw
+            description: 'Passwords and TLS for all services, made by mesosctl; C(mesosctl secure) turns
+              them on in a running cluster. Default from edition 1 on: C(true).'
+            default: false
+          hardening:
+            type: dict
+            description: Restrictions that could affect existing apps, scripts or dashboards; C(mesosctl
+              check) lists those that are off.
+            options:
+              admin_credentials:
+                type: list
+                description: 'Which of mesos.authentication.credentials are administrators; the others only
+                  register and run tasks. Default from edition 1 on: C([]). Example: C([alice]).'
+              protect_zookeeper_root:
+                type: bool
+                description: 'Only Mesos and Marathon can create top-level znodes in a secured cluster.
+                  Default from edition 1 on: C(true).'
+                default: false
+              restrict_node_key:
+                type: bool
+                description: 'The masters'' SSH key can only start and stop masters and agents. Default
+                  from edition 1 on: C(true).'
+                default: false
+              task_user:
+                type: str
+                description: 'The account, created on the agents, of commands and pods that set no C(user);
+                  without one, root. Default from edition 1 on: C(mesos-task). Example: C(mesos-task).'
+              group_users:
+                type: bool
+                description: 'Each top-level group of apps gets an account of its own, TASK_USER-GROUP.
+                  Default from edition 1 on: C(true).'
+                default: false
+              protect_monitoring:
+                type: bool
+                description: 'Prometheus and the node exporters of a secured cluster need TLS and a login.
+                  Default from edition 1 on: C(true).'
+                default: false
+              no_new_privileges:
+                type: bool
+                description: 'Tasks of C(task_user) and of the groups'' accounts cannot use setuid programs,
+                  such as sudo, crontab and at. Default from edition 1 on: C(true).'
+              private_directories:
+                type: bool
+                description: 'Close volumes and the services'' logs to other accounts. Default from edition
+                  1 on: C(true).'
+              private_images:
+                type: bool
+                description: 'An image that an app pulled with a login of its own must be pulled again by
+                  apps of other groups. Default from edition 1 on: C(true).'
+          hosts_file:
+            type: bool
+            description: Write the names of all hosts into /etc/hosts.
+            default: true
+          browser_hosts:
+            type: list
+            description: 'Other names under which browsers reach the bundled programs, with their port unless
+              it is 80 or 443. Example: C([marathon.example.com, "tools.example.com:8443"]).'
+          limits:
+            type: dict
+            description: Limits of the services.
+            options:
+              nofile:
+                type: int
+                description: 'Open files; on Docker 29 and later also of the bundled runtime''s containers.
+                  Range: 1-1000000000.'
+                default: 65536
+          zookeeper:
+            type: dict
+            description: 'The ZooKeeper ensemble: the hosts with the role zookeeper.'
+            options:
+              client_port:
+                type: int
+                description: 'Port for clients. Range: 1-65535.'
+                default: 2181
+              credentials:
+                type: dict
+                description: Credentials of ZooKeeper's digest scheme, for Mesos and Marathon.
+                options:
+                  username:
+                    type: str
+                    description: 'User name, without C(@), C(/) or C(:). Example: C(mesos).'
+                    required: true
+                  password:
+                    type: str
+                    description: 'Password, without C(@), C(/) or C(:). A secret: take it from a vault,
+                      or write C(env:NAME) or C(file:PATH).'
+                    required: true
+              tls:
+                type: bool
+                description: 'With C(secure: true), encrypt the connections to and among the servers.'
+                default: true
+          distribution:
+            type: raw
+            description: 'Source of Mesos: bundled with mesosctl, clusterd, preinstalled, or your own build
+              or packages. Example: C({tarball: mesos-1.11.0-el9.tar.gz, sha256: e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855}).'
+            default: bundled
+          bundle:
+            type: str
+            description: 'A bundle from C(mesosctl bundle create), for hosts without internet. All commands
+              use it. Example: C(fleet.tar).'
+          mesos:
+            type: dict
+            description: Masters and agents.
+            options:
+              prefix:
+                type: str
+                description: Where Mesos is installed.
+                default: /usr/local
+              cluster:
+                type: str
+                description: 'Name that the master shows. Default: the cluster''s name.'
+              log_dir:
+                type: str
+                description: Directory of the logs.
+                default: /var/log/mesos
+              zk_path:
+                type: str
+                description: Path of the masters in ZooKeeper.
+                default: /mesos
+              quorum:
+                type: raw
+                description: 'Masters that must agree: more than half of them. auto: the smallest such number.'
+                default: auto
+              quick_detection:
+                type: bool
+                description: 'Replace the tasks of a lost host within seconds. Timers in C(master.flags)
+                  win. Needs the bundled runtime. Default from edition 2 on: C(true).'
+              master:
+                type: dict
+                description: The program of the masters, mesos-master.
+                options:
+                  port:
+                    type: int
+                    description: 'Port of the masters. Range: 1-65535.'
+                    default: 5050
+                  work_dir:
+                    type: str
+                    description: Directory of the replicated log.
+                    default: /var/lib/mesos
+                  flags:
+                    type: dict
+                    description: 'Further flags of mesos-master, without dashes. Example: C({agent_ping_timeout:
+                      15secs}).'
+                  limits:
+                    type: dict
+                    description: 'Other values for the limits on calls of frameworks. Example: C({tasks:
+                      5000}).'
+              agent:
+                type: dict
+                description: The program of the agents, mesos-agent.
+                options:
+                  port:
+                    type: int
+                    description: 'Port of the agents. Range: 1-65535.'
+                    default: 5051
+              authentication:
+                type: dict
+                description: Who must authenticate with Mesos. Without this, anyone may do anything.
+                options:
+                  credentials:
+                    type: dict
+                    description: 'Secrets by principal: of operators, frameworks, agents. Example: C({operator:
+                      env:OPERATOR_SECRET, agent: env:AGENT_SECRET, marathon: env:MARATHON_SECRET}).'
+                    required: true
+                  agents:
+                    type: str
+                    description: 'The principal with which agents authenticate. Default: they need none.'
+                  marathon:
+                    type: str
+                    description: The principal that Marathon registers with.
+                  frameworks:
+                    type: bool
+                    description: Frameworks need a credential.
+                    default: true
+                  operators:
+                    type: str
+                    description: 'What people and tools need a credential for: changes, or all requests.'
+                    choices:
+                      - none
+                      - changes
+                      - all
+                    default: changes
+                  acls:
+                    type: str
+                    description: 'File with Mesos'' access control lists, as JSON. Example: C(acls.json).'
+              tls:
+                type: dict
+                description: TLS for masters and agents, which then refuse plain HTTP.
+                options:
+                  certificate:
+                    type: str
+                    description: 'Certificate of a host, as PEM. Example: C("tls/{host}.pem").'
+                    required: true
+                  key:
+                    type: str
+                    description: 'Its private key, as PEM, without a passphrase. Example: C("tls/{host}.key").'
+                    required: true
+                  ca:
+                    type: str
+                    description: 'CA certificates for verifying servers. Without them, servers are not verified.
+                      Example: C(tls/ca.pem).'
+          marathon:
+            type: dict
+            description: 'Marathon: the hosts with the role marathon.'
+            options:
+              port:
+                type: int
+                description: 'Port of the web interface and the API. Range: 1-65535.'
+                default: 8080
+      mesosctl_host:
+        type: dict
+        description: The settings of one host.
+        options:
+          name:
+            type: str
+            description: 'The host''s name in the cluster. Default: its name in Ansible.'
+          address:
+            type: str
+            description: 'Where the other hosts reach it. Default: C(ansible_host), or its name in Ansible.'

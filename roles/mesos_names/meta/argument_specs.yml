@@ -3,7 +3,9 @@ argument_specs:
   main:
     short_description: Names and VIPs, as mesosctl bootstrap sets them up
     description:
-      - Applies the components of mesosctl that tasks/main.yml lists.
+      - >-
+        Runs names and VIPs on every agent if C(names.enabled) is set. It has no group of its own.
+      - The entry point C(settings) lists the settings that it reads.
     options:
       mesos_names_inventory:
         type: str
@@ -13,3 +15,87 @@ argument_specs:
         type: int
         default: 900
         description: Time limit in seconds for one step.
+  # Generated from the inventory's spec: GOLDEN=update pytest tests/unit/ansible/test_role_settings.py
+  settings:
+    short_description: The settings that the role reads (a reference, not a file of tasks)
+    description:
+      - All roles share C(mesosctl_cluster), so it may have more keys. With C(mesosctl_inventory), the same
+        keys are read from that file instead.
+      - A role that installs software also follows the settings of the roles C(common) and C(proxy).
+    options:
+      mesosctl_cluster:
+        type: dict
+        description: The settings of the cluster.
+        options:
+          name:
+            type: str
+            description: Name of the cluster.
+            default: mesos
+          defaults:
+            type: int
+            description: Edition of the defaults. Set it to 2 for a new cluster.
+          secure:
+            type: raw
+            description: 'Passwords and TLS for all services, made by mesosctl; C(mesosctl secure) turns
+              them on in a running cluster. Default from edition 1 on: C(true).'
+            default: false
+          names:
+            type: dict
+            description: DNS names such as web-shop.marathon.mesos, and VIPs, for the tasks on every agent.
+            options:
+              enabled:
+                type: bool
+                description: 'Run unbound and HAProxy on every agent. Default from edition 1 on: C(true).'
+                default: false
+              network:
+                type: str
+                description: Addresses for the resolver and the VIPs. They never leave a host, and hide
+                  others in this network.
+                default: 198.19.240.0/20
+              data_dir:
+                type: str
+                description: Directory of the last names, which are served until Marathon answers.
+                default: /var/lib/mesos-names
+          distribution:
+            type: raw
+            description: 'Source of Mesos: bundled with mesosctl, clusterd, preinstalled, or your own build
+              or packages. Example: C({tarball: mesos-1.11.0-el9.tar.gz, sha256: e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855}).'
+            default: bundled
+          bundle:
+            type: str
+            description: 'A bundle from C(mesosctl bundle create), for hosts without internet. All commands
+              use it. Example: C(fleet.tar).'
+          mesos:
+            type: dict
+            description: Masters and agents.
+            options:
+              prefix:
+                type: str
+                description: Where Mesos is installed.
+                default: /usr/local
+              agent:
+                type: dict
+                description: The program of the agents, mesos-agent.
+                options:
+                  port:
+                    type: int
+                    description: 'Port of the agents. Range: 1-65535.'
+                    default: 5051
+          marathon:
+            type: dict
+            description: 'Marathon: the hosts with the role marathon.'
+            options:
+              port:
+                type: int
+                description: 'Port of the web interface and the API. Range: 1-65535.'
+                default: 8080
+      mesosctl_host:
+        type: dict
+        description: The settings of one host.
+        options:
+          name:
+            type: str
+            description: 'The host''s name in the cluster. Default: its name in Ansible.'
+          address:
+            type: str
+            description: 'Where the other hosts reach it. Default: C(ansible_host), or its name in Ansible.'

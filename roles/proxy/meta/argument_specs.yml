@@ -3,7 +3,12 @@ argument_specs:
   main:
     short_description: The proxy settings of every tool, as mesosctl bootstrap sets them
     description:
-      - Applies the components of mesosctl that tasks/main.yml lists.
+      - >-
+        Sets the proxy for login shells, wget, Docker, Maven, git (with socat for C(git://)), the package manager and
+        sudo. Adds the authority of a proxy that intercepts TLS (C(mesosctl_cluster.proxy.ca)) to the trust store.
+        Restores the former settings of tools that are switched off in the inventory.
+        Running agents, the ingress and Alertmanager get a new proxy from their own roles.
+      - The entry point C(settings) lists the settings that it reads.
     options:
       proxy_inventory:
         type: str
@@ -13,3 +18,134 @@ argument_specs:
         type: int
         default: 900
         description: Time limit in seconds for one step.
+  # Generated from the inventory's spec: GOLDEN=update pytest tests/unit/ansible/test_role_settings.py
+  settings:
+    short_description: The settings that the role reads (a reference, not a file of tasks)
+    description:
+      - All roles share C(mesosctl_cluster), so it may have more keys. With C(mesosctl_inventory), the same
+        keys are read from that file instead.
+      - A role that installs software also follows the settings of the roles C(common) and C(proxy).
+    options:
+      mesosctl_cluster:
+        type: dict
+        description: The settings of the cluster.
+        options:
+          name:
+            type: str
+            description: Name of the cluster.
+            default: mesos
+          proxy:
+            type: dict
+            description: The HTTP proxy.
+            options:
+              http:
+                type: str
+                description: 'Proxy for http. Example: C(http://proxy.example.com:8080/).'
+              https:
+                type: str
+                description: 'Proxy for https. Example: C(http://proxy.example.com:8080/).'
+              ftp:
+                type: str
+                description: 'Proxy for ftp. Example: C(http://proxy.example.com:8080/).'
+              username:
+                type: str
+                description: 'User name at the proxy. Example: C(alice).'
+              password:
+                type: str
+                description: 'Password at the proxy. A secret: take it from a vault, or write C(env:NAME)
+                  or C(file:PATH).'
+              ca:
+                type: str
+                description: 'Authority of a proxy that intercepts TLS; the hosts trust it. Example: C(proxy-ca.pem).'
+              no_proxy:
+                type: dict
+                description: What is reached directly, translated into what each tool can express.
+                options:
+                  hosts:
+                    type: list
+                    description: Exact names and addresses.
+                    default:
+                      - localhost
+                      - 127.0.0.1
+                  domains:
+                    type: list
+                    description: 'Domains with all names below them. Example: C([corp.example.com]).'
+                  cidrs:
+                    type: list
+                    description: 'Networks. Example: C([10.0.0.0/8]).'
+                  nodes:
+                    type: bool
+                    description: Add the name and address of every host of the cluster.
+                    default: true
+              tools:
+                type: dict
+                description: Tools whose proxy is set. Switching one off restores its previous settings.
+                options:
+                  profile:
+                    type: bool
+                    description: 'The environment of login shells, the fetcher and command tasks: /etc/profile.d/proxy.sh.'
+                    default: true
+                  wget:
+                    type: bool
+                    description: wgetrc, of the system and of C(users).
+                    default: true
+                  docker:
+                    type: bool
+                    description: The Docker engine.
+                    default: true
+                  maven:
+                    type: bool
+                    description: Maven's settings.xml.
+                    default: true
+                  git:
+                    type: bool
+                    description: git's http.proxy and core.gitProxy.
+                    default: true
+                  packages:
+                    type: bool
+                    description: apt, dnf or yum.
+                    default: true
+                  sudo:
+                    type: bool
+                    description: Keep the proxy's variables through sudo.
+                    default: true
+                  containers:
+                    type: bool
+                    description: The environment of Docker tasks; an app's own C(env) wins. Needs the bundled
+                      runtime.
+                    default: false
+              users:
+                type: list
+                description: Users whose own files (~/.wgetrc, ~/.m2/settings.xml) are written.
+                default:
+                  - root
+          no_proxy:
+            type: dict
+            description: The same as C(proxy.no_proxy), for a proxy that is one address.
+            options:
+              hosts:
+                type: list
+                description: Exact names and addresses.
+                default:
+                  - localhost
+                  - 127.0.0.1
+              domains:
+                type: list
+                description: 'Domains with all names below them. Example: C([corp.example.com]).'
+              cidrs:
+                type: list
+                description: 'Networks. Example: C([10.0.0.0/8]).'
+              nodes:
+                type: bool
+                description: Add the name and address of every host of the cluster.
+                default: true
+      mesosctl_host:
+        type: dict
+        description: The settings of one host.
+        options:
+          name:
+            type: str
+            description: 'The host''s name in the cluster. Default: its name in Ansible.'
+          address:
+            type: str
+            description: 'Where the other hosts reach it. Default: C(ansible_host), or its name in Ansible.'

@@ -13,3 +13,67 @@ argument_specs:
         type: int
         default: 900
         description: Time limit in seconds for one step.
+  # Generated from the inventory's spec: GOLDEN=update pytest tests/unit/ansible/test_role_settings.py
+  settings:
+    short_description: The settings that the role reads (a reference, not a file of tasks)
+    description:
+      - All roles share C(mesosctl_cluster), so it may have more keys. With C(mesosctl_inventory), the same
+        keys are read from that file instead.
+      - A role that installs software also follows the settings of the roles C(common) and C(proxy).
+    options:
+      mesosctl_cluster:
+        type: dict
+        description: The settings of the cluster.
+        options:
+          name:
+            type: str
+            description: Name of the cluster.
+            default: mesos
+          defaults:
+            type: int
+            description: Edition of the defaults. Set it to 2 for a new cluster.
+          hardening:
+            type: dict
+            description: Restrictions that could affect existing apps, scripts or dashboards; C(mesosctl
+              check) lists those that are off.
+            options:
+              restrict_node_key:
+                type: bool
+                description: 'The masters'' SSH key can only start and stop masters and agents. Default
+                  from edition 1 on: C(true).'
+                default: false
+          ssh:
+            type: dict
+            description: How to reach the hosts and become root on them. A host's own C(ssh) wins, key by
+              key.
+            options:
+              user:
+                type: str
+                description: Login name.
+                default: root
+              port:
+                type: int
+                description: 'Port at which the control machine reaches sshd. The hosts reach each other
+                  at the port that sshd listens on. Range: 1-65535.'
+                default: 22
+          mesos:
+            type: dict
+            description: Masters and agents.
+            options:
+              prefix:
+                type: str
+                description: Where Mesos is installed.
+                default: /usr/local
+      mesosctl_host:
+        type: dict
+        description: The settings of one host.
+        options:
+          name:
+            type: str
+            description: 'The host''s name in the cluster. Default: its name in Ansible.'
+          address:
+            type: str
+            description: 'Where the other hosts reach it. Default: C(ansible_host), or its name in Ansible.'
+          host_keys:
+            type: list
+            description: 'Pinned SSH host keys. Default: those that C(mesosctl hosts trust) stored.'
