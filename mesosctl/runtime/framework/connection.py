@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 from collections.abc import AsyncGenerator, Mapping
 from typing import Self
 
@@ -16,8 +17,10 @@ from mesosctl.runtime.protocol.basics import Credential
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 from mesosctl.runtime.protocol.recordio import RecordDecoder
 from mesosctl.runtime.protocol.scheduler import Call, Event
-from mesosctl.runtime.tls import Client
-from mesosctl.runtime.tls_choice import TlsChoice
+from mesosctl.runtime.tls import Client, unverified
+from mesosctl.runtime.tls_choice import TlsChoice, accepts_plain, offers_tls
+
+log = logging.getLogger(__name__)
 
 PATH = "/api/v1/scheduler"
 STREAM_ID = "Mesos-Stream-Id"
@@ -39,6 +42,8 @@ class MasterConnection:
 
     def __init__(self, credential: Credential | None, tls: Client | None, media_type: MediaType) -> None:
         self._tls = TlsChoice(tls)
+        self._has_unprotected_secret = credential is not None and tls is None
+        self._has_warned = False
         self._media_type = media_type
         self._stream: tuple[URL, Client | None, str] | None = None
         """The master of the subscription, and its stream id."""
@@ -73,7 +78,7 @@ class MasterConnection:
         url = URL(f"http://{master}{PATH}")
         body = encode(call, self._media_type)
         for _ in range(MAX_REDIRECTS + 1):
-            tls = await self._tls.settings(url.host or "", url.port or 0)
+            tls = await self._tls_for(url.host or "", url.port or 0)
             url = url.with_scheme("https" if tls else "http")
             async with await self._post(url, tls, body) as answer:
                 if answer.status == 307 and not is_elected:
@@ -107,6 +112,26 @@ class MasterConnection:
             raise LostError(f"{url.authority} is not responding") from error
         finally:
             self._waiting.discard(limit)
+
+    async def _tls_for(self, host: str, port: int) -> Client | None:
+        """Without TLS settings, a secret is sent in the clear only to a master that accepts nothing else."""
+        if not self._has_unprotected_secret:
+            return await self._tls.settings(host, port)
+
+        if not await offers_tls(host, port):
+            if await accepts_plain(host, port):
+                return None
+            raise LostError(f"{host}:{port} answers neither HTTPS nor HTTP")
+
+        if not self._has_warned:
+            self._has_warned = True
+            log.warning(
+                "The certificate of the master at %s:%d is not verified, so an impostor could obtain the framework's "
+                "secret. Give the scheduler the cluster's authority: tls=ssl.create_default_context(cafile='ca.pem')",
+                host,
+                port,
+            )
+        return unverified()
 
     async def _post(
         self, url: URL, tls: Client | None, body: bytes, headers: Mapping[str, str] | None = None

@@ -18,4 +18,5 @@ class RefusedError(FrameworkError):
     def __init__(self, status: int, text: str) -> None:
         self.status = status
         self.text = text
-        super().__init__(f"{status}: {text}")
+        advice = " The master wants a valid credential, which is sent by HTTP basic authentication."
+        super().__init__(f"{status}: {text}{advice if status == 401 else ''}")

@@ -59,9 +59,10 @@ class Scheduler:
 
     `master`: host:port, zk://… or file://…. Set `info.id` to continue as an existing framework. `credential` is used
     for HTTP basic authentication (its principal becomes that of `info`). With `tls`, masters are reached by HTTPS (a
-    `Client` of `mesosctl.runtime.tls` has more settings). With `acknowledge`, an update is acknowledged when the next
-    event is requested. `guard` is awaited before every subscription and call: a scheduler that is elected among several
-    waits there unless it is certain to lead, because its subscription would displace its successor's.
+    `Client` of `mesosctl.runtime.tls` has more settings). Without it, a credential still goes by HTTPS if the master
+    offers that, but nothing verifies the master, and a warning is logged. With `acknowledge`, an update is acknowledged
+    when the next event is requested. `guard` is awaited before every subscription and call: a scheduler that is elected
+    among several waits there unless it is certain to lead, because its subscription would displace its successor's.
     """
 
     def __init__(

@@ -14,14 +14,18 @@ import pytest
 from aiohttp import web
 
 from mesosctl.runtime.coordination.election import Election
+from mesosctl.runtime.framework.connection import MasterConnection
+from mesosctl.runtime.framework.errors import RefusedError
 from mesosctl.runtime.http.connections import ConnectionLimits, Connections
 from mesosctl.runtime.http.server import serve
 from mesosctl.runtime.marathon.api.proxy import Proxy
 from mesosctl.runtime.master.core import Master
 from mesosctl.runtime.master.leadership import Leadership
 from mesosctl.runtime.master.options import MasterOptions
-from mesosctl.runtime.protocol.basics import Address
+from mesosctl.runtime.protocol.basics import Address, Credential
 from mesosctl.runtime.protocol.cluster import MasterInfo
+from mesosctl.runtime.protocol.codec import MediaType
+from mesosctl.runtime.protocol.scheduler import Call
 from mesosctl.runtime.tls import Client, Tls, tls
 from mesosctl.runtime.tls_choice import TlsChoice
 from tests.authority import Authority
@@ -136,6 +140,30 @@ def test_a_client_speaks_what_the_server_understands(variables: dict[str, str], 
 
     expected = {(OPEN, OPEN): "http", (OPEN, DUAL): "http", (DUAL, OPEN): "http", (STRICT, OPEN): "nothing"}
     assert asyncio.run(scenario()) == expected.get((own, other), "https")
+
+
+@pytest.mark.parametrize(
+    ("master", "scheme", "warnings"), [(OPEN, "http", 0), (DUAL, "https", 1), (STRICT, "https", 1)]
+)
+def test_a_scheduler_without_settings_sends_its_secret_by_tls_if_it_can(variables, caplog, master, scheme, warnings):
+    schemes_with_secret = []
+
+    async def refuse(request: web.Request) -> web.Response:
+        schemes_with_secret.append(request.scheme)
+        return web.Response(status=401)
+
+    async def scenario() -> None:
+        app = web.Application()
+        app.router.add_post("/api/v1/scheduler", refuse)
+        connection = MasterConnection(Credential(principal="mine", secret="hidden"), None, MediaType.JSON)
+        async with served(app, settings(variables, master)) as port, connection:
+            for _ in range(2):
+                with pytest.raises(RefusedError, match="HTTP basic authentication"):
+                    await anext(connection.subscribe(f"127.0.0.1:{port}", Call(), is_elected=True))
+
+    asyncio.run(scenario())
+    assert schemes_with_secret == [scheme, scheme]
+    assert [record.name for record in caplog.records] == ["mesosctl.runtime.framework.connection"] * warnings
 
 
 @pytest.mark.parametrize(
