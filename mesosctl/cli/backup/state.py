@@ -19,6 +19,7 @@ from mesosctl.errors import ExitCode
 from mesosctl.inventory.find import DEFAULT, VARIABLE
 from mesosctl.operations.backup import saving
 from mesosctl.operations.backup.contents import Contents
+from mesosctl.operations.backup.control_machine import PERSONAL_KEY
 from mesosctl.operations.backup.state_import import ImportState, StateImported, StateImportPlan
 from mesosctl.support.text import plural
 
@@ -41,7 +42,8 @@ def export(file: Path, inventory: Path, passphrase: str | None, dry_run: bool, y
     """Write the inventory and the cluster's keys into one encrypted FILE.
 
     It holds the inventory, the files in its folder that it names, and the keys, known hosts and audit log that mesosctl
-    keeps on this machine. Works without the hosts; `mesosctl backup` also saves the cluster's data.
+    keeps on this machine, but nothing from ~/.ssh. Works without the hosts; `mesosctl backup` also saves the cluster's
+    data.
     """
     archive, held = saving.collect(inventory)
     after = f"On the other machine: mesosctl state import {file.name}"
@@ -85,6 +87,13 @@ class StateImportView(PlanView[StateImportPlan, StateImported]):
         return f"{self.file}, made on {self.archive.when} by {self.archive.by}"
 
     def show_plan(self, plan: StateImportPlan, *, dry_run: bool) -> None:
+        for name in plan.withheld:
+            echo(
+                f"warning: {name} is not imported, because SSH files are personal. If it is a key of "
+                f"{self.archive.by}, they should replace it: whoever can open {self.file} has it. "
+                f"To import a key of your own, add --accept {PERSONAL_KEY}",
+                err=True,
+            )
         for path in plan.kept:
             why = "is tracked by git" if path in plan.tracked else "was changed after this export"
             echo(f"{path} {why}, so it will be kept. To get the exported one, delete it first.")

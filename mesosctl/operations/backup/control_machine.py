@@ -16,6 +16,7 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
+from typing import NamedTuple
 
 import yaml
 from msgspec.structs import replace
@@ -31,7 +32,7 @@ from mesosctl.model.secret_keys import format_keys, merge_keys, parse_keys
 from mesosctl.model.state import ClusterState, namesakes
 from mesosctl.model.users import Users, format_users, merge_users, parse_users
 from mesosctl.model.vault import Vault
-from mesosctl.operations.backup import revisions
+from mesosctl.operations.backup import personal_files, revisions
 from mesosctl.operations.backup.contents import BackupFile, Contents, Data
 from mesosctl.operations.backup.revisions import Revision
 from mesosctl.security import users, vault, vault_merge
@@ -44,6 +45,7 @@ KEPT = ".before-import"
 """Suffix of the copy of a replaced file."""
 REVISIONS = ClusterState(Path()).revisions.name
 OPERATOR_KEY = "operator's key"
+PERSONAL_KEY = "personal-key"
 INVENTORY = "inventory"
 """Its name among the revisions: each machine may call the file differently."""
 
@@ -59,18 +61,28 @@ class ImportedFile:
     """Whether the present content is kept beside it."""
 
 
+class NamedFiles(NamedTuple):
+    """The files that an inventory names."""
+
+    exported: list[Path]
+    """Those in its folder."""
+    personal: list[Path]
+    """Those from ~/.ssh, wherever they are."""
+    others: list[Path]
+
+
 def collect(inventory: Path, loaded: Loaded, cluster: Cluster, data: Data | None = None) -> Contents:
     """Collect the files of this machine. Raises OSError."""
     folder = inventory.absolute().parent
-    state = cluster.state_dir
-    paths = [path for path in sorted(state.iterdir()) if _is_kept(path)] if state.is_dir() else []
     contents = Contents(
         cluster=cluster.name,
         made=time.time(),
         by=owner(),
         inventory=_file(inventory),
-        files={str(path.relative_to(folder)): _file(path) for path in named(inventory, loaded)[0]},
-        state={path.name: _file(path) for path in paths},
+        files={str(path.relative_to(folder)): _file(path) for path in named(inventory, loaded).exported},
+        state={
+            path.name: _file(path) for path in _state_files(cluster) if not personal_files.is_borrowed_identity(path)
+        },
         data=data,
     )
     notes = BackupFile(revisions.text(_revisions(contents)), contents.made)
@@ -121,13 +133,34 @@ def locked(contents: Contents, inventory: Path) -> Iterator[None]:
         lock.release()
 
 
-def named(inventory: Path, loaded: Loaded) -> tuple[list[Path], list[Path]]:
-    """The files that the inventory names: those in its folder, which are exported with it, and others, which may be
-    personal."""
+def named(inventory: Path, loaded: Loaded) -> NamedFiles:
     folder = inventory.absolute().parent
     paths = sorted({Path(os.path.normpath(path)) for path in loaded.files if path.is_file()})
-    inside = [path for path in paths if path.is_relative_to(folder) and path.stat().st_size <= MAX_FILE]
-    return inside, [path for path in paths if path not in inside]
+
+    files = NamedFiles(exported=[], personal=[], others=[])
+    for path in paths:
+        if personal_files.is_personal(path):
+            files.personal.append(path)
+        elif path.is_relative_to(folder) and path.stat().st_size <= MAX_FILE:
+            files.exported.append(path)
+        else:
+            files.others.append(path)
+    return files
+
+
+def withheld(contents: Contents, inventory: Path, accepted: Collection[str]) -> dict[str, Path]:
+    """The files of an export that an import does not write, by their name in it.
+
+    Releases up to 0.5.0 exported personal keys. Even if they are accepted, nothing in the user's ~/.ssh is replaced.
+    """
+    files = {}
+    for name, file in contents.files.items():
+        path = Path(os.path.normpath(inventory.absolute().parent / name))
+        is_own = personal_files.is_in_own_folder(path)
+        is_foreign = is_own or personal_files.is_exported_key(name, file.content)
+        if (is_own and path.exists()) or (is_foreign and PERSONAL_KEY not in accepted):
+            files[name] = path
+    return files
 
 
 def absent(inventory: Path) -> list[Path]:
@@ -151,8 +184,13 @@ def summary(contents: Contents, inventory: Path, loaded: Loaded) -> Iterator[str
         )
     if names := user_names(contents):
         yield f"{plural(len(names), 'user')}: {some(names, 'in all')}"
-    if others := named(inventory, loaded)[1]:
-        yield f"not {', '.join(map(str, others))}: copy it yourself if it is needed elsewhere"
+
+    files = named(inventory, loaded)
+    state_files = _state_files(loaded.cluster) if loaded.cluster else []
+    if personal := [*files.personal, *filter(personal_files.is_borrowed_identity, state_files)]:
+        yield f"not {', '.join(map(str, personal))}: files from ~/.ssh are personal"
+    if files.others:
+        yield f"not {', '.join(map(str, files.others))}: copy it yourself if it is needed elsewhere"
 
 
 def registry_names(contents: Contents) -> list[str]:
@@ -193,10 +231,10 @@ def changes(contents: Contents, inventory: Path, accepted: Collection[str] = ())
     # An inventory is not valid either while the secrets that it needs are damaged.
     is_damaged = bool(loaded and not loaded.cluster and not _is_damaged(state))
     yield from _edited(inventory, contents.inventory, "inventory", is_news=INVENTORY in news, is_damaged=is_damaged)
-    folder = inventory.absolute().parent
+    folder, left_out = inventory.absolute().parent, withheld(contents, inventory, accepted)
     for name, file in contents.files.items():
         path = Path(os.path.normpath(folder / name))
-        if path.is_relative_to(folder):
+        if path.is_relative_to(folder) and name not in left_out:
             yield from _edited(path, file, "file of the inventory", is_news=f"./{name}" in news)
     yield from _vault_files(state, contents, may_replace=vault_merge.OTHER_AUTHORITY in accepted)
     yield from _state(state, contents, has_newer_hosts=state.known_hosts.name in news)
@@ -236,6 +274,11 @@ def is_in_git(path: Path) -> bool:
     with suppress(OSError):
         return subprocess.run(command, cwd=real.parent, capture_output=True, check=False).returncode == 0
     return False
+
+
+def _state_files(cluster: Cluster) -> list[Path]:
+    state = cluster.state_dir
+    return [path for path in sorted(state.iterdir()) if _is_kept(path)] if state.is_dir() else []
 
 
 def _is_kept(path: Path) -> bool:

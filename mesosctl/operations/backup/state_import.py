@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass
 from pathlib import Path
@@ -21,6 +21,8 @@ class StateImportPlan(Plan):
     """Files that differ from the export's, and stay."""
     tracked: Collection[Path]
     """Those of them that stay because git tracks them. The others are newer here."""
+    withheld: Mapping[str, Path]
+    """Files from a `.ssh` folder that are not written, by their name in the export."""
 
     @property
     def takes_operator_key(self) -> bool:
@@ -50,10 +52,16 @@ class ImportState(LocalOperation[StateImportPlan, StateImported]):
 
     def plan(self) -> StateImportPlan:
         files = list(control_machine.changes(self.contents, self.inventory, self.accepted))
-        kept = control_machine.kept(self.contents, self.inventory, [file.path for file in files])
+        withheld = control_machine.withheld(self.contents, self.inventory, self.accepted)
+        kept = control_machine.kept(self.contents, self.inventory, [*(file.path for file in files), *withheld.values()])
         tracked = [path for path in kept if control_machine.is_in_git(path)]
         return StateImportPlan(
-            pending=bool(files), question="Write these files?", files=files, kept=kept, tracked=tracked
+            pending=bool(files),
+            question="Write these files?",
+            files=files,
+            kept=kept,
+            tracked=tracked,
+            withheld=withheld,
         )
 
     def apply(self, plan: StateImportPlan) -> StateImported:

@@ -90,6 +90,12 @@ IDS = (
     ),
     declare(
         IdKind.REFUSAL,
+        "personal-key",
+        meaning="`state import` leaves out a key from a `.ssh` folder, which an earlier release has exported.",
+        advice="Accept it if the key is your own. No file in your `~/.ssh` is ever replaced.",
+    ),
+    declare(
+        IdKind.REFUSAL,
         "other-cluster",
         meaning="A host [belongs to another cluster](../hosts.md#hosts-know-their-cluster).",
         advice="Check the inventory, or `remove` the host from its cluster first.",

@@ -246,3 +246,78 @@ def test_an_import_does_not_run_beside_an_operation(anna: Machine) -> None:
     ):
         pass
     lock.release()
+
+
+PERSONAL_KEY = "-----BEGIN OPENSSH PRIVATE KEY-----\nanna\n-----END OPENSSH PRIVATE KEY-----\n"
+
+
+def live_beside_the_inventory(machine: Machine, patch: pytest.MonkeyPatch, key: str = PERSONAL_KEY) -> Path:
+    """Make the inventory's folder the home directory. Returns the key in its .ssh."""
+    patch.setenv("HOME", str(machine.inventory.parent))
+    path = machine.inventory.parent / ".ssh" / "id_ed25519"
+    path.parent.mkdir(parents=True)
+    path.write_text(key)
+    return path
+
+
+@pytest.mark.parametrize(
+    "named",
+    ["~/.ssh/id_ed25519", ".ssh/id_ed25519", "secrets/../.ssh/id_ed25519", "soft", "hard", "copy", "keys/id_ed25519"],
+)
+def test_a_personal_key_is_not_exported_under_any_name(anna, monkeypatch, named):
+    key, folder = live_beside_the_inventory(anna, monkeypatch), anna.inventory.parent
+    (folder / "soft").symlink_to(key)
+    (folder / "hard").hardlink_to(key)
+    (folder / "copy").write_text(PERSONAL_KEY.replace("\n", "\r\n"))
+    (folder / "keys").symlink_to(key.parent)
+    anna.inventory.write_text(INVENTORY.replace("KEY", named))
+
+    contents = anna.export()
+    assert list(contents.files) == ["secrets/proxy"]
+    assert list(control_machine.summary(contents, anna.inventory, read(anna.inventory)))[-1].endswith("are personal")
+
+
+def test_a_key_that_a_link_in_the_ssh_folder_leads_to_is_personal(anna, monkeypatch):
+    key, dotfile = live_beside_the_inventory(anna, monkeypatch), anna.inventory.with_name("dotfile")
+    key.rename(dotfile)
+    key.symlink_to(dotfile)
+    anna.inventory.write_text(INVENTORY.replace("KEY", "dotfile"))
+    assert "dotfile" not in anna.export().files
+
+
+def test_the_clusters_own_keys_are_exported_although_the_ssh_folder_has_them(anna, monkeypatch):
+    folder = live_beside_the_inventory(anna, monkeypatch).parent
+    (folder / "id_ed25519_mesosctl").write_bytes(anna.state.node_key.read_bytes())  # as on a master
+    (folder / "id_cluster").symlink_to(anna.state.operator_key)
+    anna.inventory.with_name("deploy").write_text(PERSONAL_KEY.replace("anna", "team"))
+    anna.inventory.write_text(INVENTORY.replace("KEY", "deploy"))
+
+    contents = anna.export()
+    assert {"deploy", anna.state.node_key.name, anna.state.operator_key.name} <= {*contents.files, *contents.state}
+
+
+def test_a_personal_key_in_place_of_the_operators_is_not_exported(anna, monkeypatch):
+    anna.state.operator_key.unlink()
+    anna.state.operator_key.symlink_to(live_beside_the_inventory(anna, monkeypatch))
+    assert anna.state.operator_key.name not in anna.export().state
+
+
+def test_the_personal_key_in_an_earlier_export_is_imported_only_on_request(anna, bea):
+    exported = anna.export()
+    files = {**exported.files, ".ssh/id_ed25519": BackupFile(PERSONAL_KEY.encode(), 0)}
+    earlier, path = msgspec.structs.replace(exported, files=files), bea.inventory.parent / ".ssh" / "id_ed25519"
+
+    assert "proxy" in bea.take(earlier)
+    assert not path.exists()
+    bea.take(earlier, control_machine.PERSONAL_KEY)
+    assert path.read_text() == PERSONAL_KEY
+
+
+def test_an_import_never_replaces_a_file_in_the_users_ssh_folder(anna, bea, monkeypatch):
+    exported, theirs = anna.export(), BackupFile(PERSONAL_KEY.encode(), 0)
+    earlier = msgspec.structs.replace(exported, files={**exported.files, ".ssh/id_ed25519": theirs, "link": theirs})
+    own = live_beside_the_inventory(bea, monkeypatch, "her own key")
+    bea.inventory.with_name("link").symlink_to(own)
+
+    bea.take(earlier, control_machine.PERSONAL_KEY)
+    assert (own.read_text(), list(own.parent.iterdir())) == ("her own key", [own])
