@@ -34,6 +34,7 @@ OF_TESTS = {
     "integration/": (LINUX,),
     "integration/test_access.py::*through_a_container": (HOSTS,),
     "integration/test_access_matrix": (ROOT,),  # some rights depend on the user that a task runs as
+    "integration/test_accounts_keys": (HOSTS, "/usr/sbin/sshd", "setpriv"),
     "integration/test_agent_recovery.py::*_disk": (HOSTS,),
     "integration/test_cli_app.py::test_over_ssh": (ROOT, "/usr/sbin/sshd"),
     "integration/test_cli_release": (ROOT, "haproxy"),

@@ -50,8 +50,10 @@ FEATURES = {
     ),
     "security": (
         "cluster/test_absence",
+        "cluster/test_framework_page",
         "cluster/test_team*",
         "cluster/test_upgrades_secured",
+        "integration/test_accounts_keys",
         "integration/test_secure*",
     ),
     "ensemble": ("cluster/test_zookeeper_*",),

@@ -8,14 +8,15 @@ from pathlib import Path
 import click
 
 from mesosctl.cli.cluster_view import ReportView
-from mesosctl.cli.common import RunOptions, dry_run_option, inventory_option, output_option, run_options, yes_option
-from mesosctl.cli.screen import echo, render
+from mesosctl.cli.common import RunOptions, dry_run_option, inventory_option, run_options, yes_option
+from mesosctl.cli.output import key_list
+from mesosctl.cli.screen import render
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
+from mesosctl.inspection.ssh_keys import list_keys
 from mesosctl.inventory.load import load_inventory
-from mesosctl.model import Cluster
-from mesosctl.model.state import ClusterState
 from mesosctl.operations.access.keys import PushKeys, RevokeKeys, RevokeOperator, RotatedKeys, RotateKeys
+from mesosctl.operations.access.revocation import KEY_ACCEPTED
 from mesosctl.operations.base import Plan
 from mesosctl.operations.runner import Performed
 from mesosctl.support.text import host_list
@@ -75,9 +76,11 @@ class KeyRotationView(ReportView[Plan, RotatedKeys]):
             return
         failed = host_list(done.report.failures, NAMES_SHOWN)
         if done.outcome.adopted:
+            is_only_outside = all(failure.cause == KEY_ACCEPTED for failure in done.report.failures.values())
+            last_step = "delete those lines, and check with" if is_only_outside else "run"
             self.session.warn(
-                f"\nThe new keys are in use. {failed} still accept the old ones too. To finish, run\n"
-                f"    mesosctl keys push {self.inventory}"
+                f"\nThe new keys are in use. {failed} may still accept old ones too. To finish, {last_step}\n"
+                f"    mesosctl keys {'show' if is_only_outside else 'push'} {self.inventory}"
             )
         else:
             why = "it was interrupted" if done.report.interrupted else f"{failed} did not accept the new keys"
@@ -92,7 +95,7 @@ class KeyRotationView(ReportView[Plan, RotatedKeys]):
 @click.option(
     "--operator",
     metavar="KEY",
-    help="Remove only the key of another operator: its line in authorized_keys, or its .pub file.",
+    help="Remove only the key of another operator: its line from `keys show`, or its .pub file.",
 )
 @dry_run_option
 @yes_option
@@ -101,7 +104,7 @@ def revoke(inventory: Path, operator: str | None, dry_run: bool, yes: bool, opti
     """Remove both keys from the hosts, then delete them here. Other operators' keys stay.
 
     Refused if the operator has no other way to log in to a host. The keys are kept here until every host has removed
-    them.
+    them. A key goes from mesosctl's blocks in every account; the command fails if it is still accepted elsewhere.
     """
     session = Session(inventory, options, uses_proxy=False)
     if operator:
@@ -111,30 +114,18 @@ def revoke(inventory: Path, operator: str | None, dry_run: bool, yes: bool, opti
 
 @keys.command()
 @inventory_option
-@output_option
-def show(inventory: Path, output: str) -> None:
-    """Show the public keys and their fingerprints."""
-    cluster = load_inventory(inventory, require_secrets=False)
-    render(cluster, output, text=_show_keys, document=_public_keys)
+@run_options
+def show(inventory: Path, options: RunOptions) -> None:
+    """Show the keys of all operators and the nodes' key, and the accounts that accept them.
 
+    Also shows where a revoked key is still accepted. This machine's keys are shown even if no host can be reached.
+    """
+    session = Session(load_inventory(inventory, require_secrets=False), options)
+    with session.run("keys show") as run:
+        listing = list_keys(run)
+    if run.report.interrupted:
+        raise KeyboardInterrupt
 
-def _public_keys(cluster: Cluster) -> list[dict[str, str]]:
-    from mesosctl.transport.host_keys import parse_key
-
-    state = ClusterState(cluster.state_dir)
-    listed = []
-    for name, path, public in (
-        ("operator", state.operator_key, cluster.keys.operator_public),
-        ("nodes", state.node_key, cluster.keys.node_public),
-    ):
-        key = parse_key(public, str(path))
-        listed.append({"key": name, "file": str(path), "public": public, "fingerprint": key.fingerprint if key else ""})
-    return listed
-
-
-def _show_keys(cluster: Cluster) -> None:
-    if not cluster.keys.operator_public:
-        echo(f"{cluster.name} has no keys yet; create them with: mesosctl keys push", err=True)
-        return
-    for key in _public_keys(cluster):
-        echo(f"{key['key']}: {key['fingerprint']}\n  {key['file']}\n  {key['public']}")
+    render(listing, options.output, text=key_list.show, document=key_list.document)
+    for warning in key_list.warnings(listing, session.cluster.name):
+        session.warn(warning)

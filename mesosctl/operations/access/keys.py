@@ -2,28 +2,63 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
-from functools import partial
 
 from mesosctl import tasks
 from mesosctl.engine.step import Step
-from mesosctl.errors import RefusedError
-from mesosctl.model import Keys
+from mesosctl.errors import RefusedError, UsageError
+from mesosctl.facts import Facts
+from mesosctl.inspection.ssh_keys import Section
+from mesosctl.model import Cluster, Host, Keys
+from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.report import Report
 from mesosctl.model.state import ClusterState
+from mesosctl.operations.access import revocation
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition, planned
 from mesosctl.operations.context import Context
 from mesosctl.operations.parts import key_files
 from mesosctl.operations.preconditions import all_hosts_selected
 from mesosctl.resources.program import APPLY
+from mesosctl.resources.types import Resource
 from mesosctl.support.text import host_list, plural
-from mesosctl.tasks.ssh.keys import key_of
+from mesosctl.tasks.ssh import accounts
+from mesosctl.tasks.ssh.keys import key_of, own_resources, remaining_operators, revoked_lines
 
 ACCESS = tasks.stage("access")
-STEPS = [Step(ACCESS, partial(tasks.resources_of, ACCESS))]
 NO_WAY_IN = ("authentication", "passphrase")
 """Causes of a failed login that a key or a password can solve."""
+
+Resources = Callable[[Cluster, Host, Facts], Sequence[Resource]]
+
+
+def _with_all_accounts(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    return [*own_resources(cluster, host, facts), *accounts.without_revoked(cluster, is_thorough=True)]
+
+
+def _without_colleagues(resources: Resources) -> Resources:
+    """Whoever takes access away must not pass a colleague's key on from the servers to an account elsewhere."""
+
+    def narrowed(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
+        return resources(_alone(cluster), host, facts)
+
+    return narrowed
+
+
+@once_per_cluster
+def _alone(cluster: Cluster) -> Cluster:
+    return replace(cluster, keys=replace(cluster.keys, colleagues=()))
+
+
+def _only_removals(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    return [*remaining_operators(cluster, host, facts), *accounts.without_revoked(cluster, is_thorough=True)]
+
+
+PUSH_STEPS = [Step(ACCESS, _with_all_accounts)]
+REPLACEMENT_STEPS = [Step(ACCESS, _without_colleagues(_with_all_accounts))]
+TRIAL_STEPS = [Step(ACCESS, _without_colleagues(own_resources))]
+"""They leave the other accounts alone: a file there that cannot be changed must not keep old keys in use."""
+REMOVAL_STEPS = [Step(ACCESS, _only_removals)]
 
 
 class PushKeys(Operation[Plan, Outcome]):
@@ -33,11 +68,11 @@ class PushKeys(Operation[Plan, Outcome]):
         keys = context.cluster.keys
         if _replaces_key(context):
             keys = replace(keys, operator_public=key_files.TO_BE_MADE.operator_public)
-        return _preview(context, keys if keys.operator_public else key_files.TO_BE_MADE)
+        return _preview(context, keys if keys.operator_public else key_files.TO_BE_MADE, PUSH_STEPS)
 
     def apply(self, plan: Plan, context: Context) -> Outcome:
         if not _replaces_key(context):
-            return Outcome(report=_install(context, key_files.ensure(context.cluster), final=True))
+            return Outcome(report=_install(context, key_files.ensure(context.cluster), PUSH_STEPS, final=True))
         report = _install_and_try(context, key_files.stage_own(context.cluster))
         if not report.failed:
             key_files.adopt_own(context.cluster)
@@ -70,7 +105,7 @@ class RotateKeys(Operation[Plan, RotatedKeys]):
             )
         old = context.cluster.keys
         replaced = "\n".join(filter(None, (old.replaced, old.operator_public, old.node_public)))
-        return _preview(context, replace(key_files.TO_BE_MADE, replaced=replaced))
+        return _preview(context, replace(key_files.TO_BE_MADE, replaced=replaced), REPLACEMENT_STEPS)
 
     def impact(self, plan: Plan, context: Context) -> Impact:
         return Impact(is_watched=False)
@@ -80,47 +115,61 @@ class RotateKeys(Operation[Plan, RotatedKeys]):
         report = _install_and_try(context, key_files.stage(cluster))
         if report.failed:
             return RotatedKeys(report=report, adopted=False)
-        return RotatedKeys(report=_install(context, key_files.adopt(cluster), final=True), adopted=True)
+        return RotatedKeys(report=_revoke(context, key_files.adopt(cluster), REPLACEMENT_STEPS), adopted=True)
 
 
 @dataclass
 class RevokeOperator(Operation[Plan, Outcome]):
-    """Removes the key of another operator, given as its line or its file."""
+    """Removes the key of another operator, given as its line or its file, from all accounts. Installs nothing."""
 
     key: str
     action = "keys revoke"
 
     def plan(self, context: Context) -> Plan:
-        keys = self._keys(context, store=False)
-        installed = (
-            line for host in context.facts.values() for lines in host.ssh.operator_keys.values() for line in lines
-        )
-        if key_of(key_files.public_key(self.key)) not in map(key_of, installed):
-            context.events.warn("warning: none of the hosts that answered has this key in mesosctl's block")
-        context.events.warn(
-            "warning: keys outside mesosctl's block of authorized_keys stay, such as the personal one that its owner "
-            "first logged in with. To lock them out, take that off the hosts too, and run `mesosctl keys rotate`"
-            + (" and `mesosctl secure --rotate`" if context.cluster.vault else "")
-        )
-        if users := [f"{user.name} ({user.level})" for user in context.cluster.users if user.is_active]:
-            context.events.warn(
-                f"warning: these users can still log in, even after a rotation: {', '.join(users)}. Remove those whose "
-                "password the key's owner knows: `mesosctl user remove NAME`"
-            )
-        return _preview(context, keys)
+        line = key_files.public_key(self.key)
+        if key_files.is_node_key(context.cluster, context.facts, line):
+            raise UsageError("that is the nodes' key, which the masters need", fix="replace it: mesosctl keys rotate")
+        keys = key_files.revoke_operator(context.cluster, self.key, store=False)
+
+        _show_places(context, keys, key_of(line))
+        _warn_of_other_access(context)
+        return _preview(context, keys, REMOVAL_STEPS)
 
     def impact(self, plan: Plan, context: Context) -> Impact:
         return Impact(is_watched=False)
 
     def apply(self, plan: Plan, context: Context) -> Outcome:
-        return Outcome(report=_install(context, self._keys(context, store=True), final=True))
+        return Outcome(report=_revoke(context, key_files.revoke_operator(context.cluster, self.key), REMOVAL_STEPS))
 
-    def _keys(self, context: Context, *, store: bool) -> Keys:
-        """A clone first needs the nodes' key, or it would take that off the hosts too."""
-        keys = key_files.revoke_operator(context.cluster, self.key, store=store)
-        if keys.node_public:
-            return keys
-        return key_files.completed(replace(context.cluster, keys=keys), context.facts, store=store)
+
+def _show_places(context: Context, keys: Keys, key: str) -> None:
+    """Say where the key is. One that is nowhere, and was not revoked before, may be the wrong one."""
+    hosts_by_place: dict[str, list[str]] = {}
+    reached = [host for host in context.limit.hosts if host.name in context.facts]
+    for place in revocation.search_hosts(context.on(*reached), keys).places:
+        if place.key == key:
+            outside = ", outside mesosctl's blocks" if place.section is Section.OUTSIDE else ""
+            hosts_by_place.setdefault(f"{place.file}{outside}, for {place.account}", []).append(place.host)
+
+    for where, hosts in hosts_by_place.items():
+        context.events.warn(f"note: the key is in {where}: {host_list(dict.fromkeys(hosts), 60)}")
+
+    was_revoked = key in map(key_of, revoked_lines(context.cluster).splitlines())
+    if not hosts_by_place and not was_revoked:
+        context.events.warn("warning: none of the hosts that answered has this key; `mesosctl keys show` lists theirs")
+
+
+def _warn_of_other_access(context: Context) -> None:
+    context.events.warn(
+        "warning: other keys outside mesosctl's block of authorized_keys stay, such as the personal one that its owner "
+        "first logged in with. To lock them out, close their account or take that off the hosts too, and run "
+        "`mesosctl keys rotate`" + (" and `mesosctl secure --rotate`" if context.cluster.vault else "")
+    )
+    if users := [f"{user.name} ({user.level})" for user in context.cluster.users if user.is_active]:
+        context.events.warn(
+            f"warning: these users can still log in, even after a rotation: {', '.join(users)}. Remove those whose "
+            "password the key's owner knows: `mesosctl user remove NAME`"
+        )
 
 
 @dataclass
@@ -137,13 +186,14 @@ class RevokeKeys(Operation[Plan, Outcome]):
                 fix="install another key there, set ssh.key or ssh.password in the inventory, or type a password (-k)",
             )
         question = f"Remove the keys of {context.cluster.name} from {plural(len(context.limit.hosts), 'host')}?"
-        return replace(_preview(context, key_files.revoked(context.cluster)), question=question)
+        plan = _preview(context, key_files.revoked(context.cluster), REPLACEMENT_STEPS)
+        return replace(plan, question=question)
 
     def impact(self, plan: Plan, context: Context) -> Impact:
         return Impact(is_watched=False)
 
     def apply(self, plan: Plan, context: Context) -> Outcome:
-        report = _install(context, key_files.revoked(context.cluster), final=True)
+        report = _revoke(context, key_files.revoked(context.cluster), REPLACEMENT_STEPS)
         if not report.failed and context.is_whole:
             key_files.remove(context.cluster)
         return Outcome(report=report)
@@ -159,16 +209,16 @@ def locked_out(context: Context) -> frozenset[str]:
     return frozenset(name for name, failure in failures.items() if failure.cause in NO_WAY_IN)
 
 
-def _preview(context: Context, keys: Keys) -> Plan:
+def _preview(context: Context, keys: Keys, steps: Sequence[Step]) -> Plan:
     """The keys on this machine may have to change although no host has anything to change."""
-    return replace(planned(replace(context.with_keys(keys), diff=True), STEPS, ""), changes_this_machine=True)
+    return replace(planned(replace(context.with_keys(keys), diff=True), steps, ""), changes_this_machine=True)
 
 
 def _install_and_try(context: Context, keys: Keys) -> Report:
     """Install keys, and log in to every host with the operator's staged one."""
     from mesosctl.transport.ssh import OnlyKey
 
-    report = _install(context, keys)
+    report = _install(context, keys, TRIAL_STEPS)
     if not report.failed:
         logins = context.log_in(OnlyKey(context.cluster, key_files.staged_operator_key(context.cluster)))
         for name, failure in logins.failures.items():
@@ -176,5 +226,12 @@ def _install_and_try(context: Context, keys: Keys) -> Report:
     return report
 
 
-def _install(context: Context, keys: Keys, *, final: bool = False) -> Report:
-    return context.with_keys(keys).execute(STEPS, APPLY, final=final)
+def _revoke(context: Context, keys: Keys, steps: Sequence[Step]) -> Report:
+    """Take the steps, and fail the hosts that still accept a replaced key."""
+    report = _install(context, keys, steps, final=True)
+    revocation.confirm(context, keys, report)
+    return report
+
+
+def _install(context: Context, keys: Keys, steps: Sequence[Step], *, final: bool = False) -> Report:
+    return context.with_keys(keys).execute(steps, APPLY, final=final)

@@ -40,7 +40,7 @@ from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.state import ClusterState, lines_of
 from mesosctl.shared.durable_folders import sync_folder
 from mesosctl.tasks.identity import servers
-from mesosctl.tasks.ssh.keys import key_of
+from mesosctl.tasks.ssh.keys import key_of, revoked_lines
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.serialization.ssh import SSHPrivateKeyTypes
@@ -76,7 +76,7 @@ def completed(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool) -> K
 
 def needs_own_key(cluster: Cluster) -> bool:
     """Whether this machine's operator's key came with an import, or has been revoked."""
-    return is_borrowed(cluster) or _is_among(cluster, _with_recorded(cluster).splitlines())
+    return is_borrowed(cluster) or _is_among(cluster, revoked_lines(cluster).splitlines())
 
 
 def is_borrowed(cluster: Cluster) -> bool:
@@ -150,7 +150,7 @@ def shared(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool) -> Keys
     Without keys there is nothing to share. If the masters differ, the control machine's own key counts if one has it,
     otherwise the one that most have.
     """
-    keys = replace(cluster.keys, replaced=_with_recorded(cluster), colleagues=_colleagues(cluster, facts))
+    keys = replace(cluster.keys, replaced=revoked_lines(cluster), colleagues=_colleagues(cluster, facts))
     replaced = {key_of(line) for line in keys.replaced.splitlines()}
     counts: Counter[str] = Counter()
     for host_facts in facts.values():
@@ -175,9 +175,10 @@ def shared(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool) -> Keys
 
 
 def revoked(cluster: Cluster) -> Keys:
-    """The cluster without keys, with those in use marked as replaced."""
-    keys = present(cluster)
-    return Keys(replaced="\n".join(filter(None, (keys.replaced, keys.operator_public, keys.node_public))))
+    """The cluster without keys, with those in use and those of an unfinished rotation marked as replaced."""
+    keys, state = present(cluster), ClusterState(cluster.state_dir)
+    staged = [_public(_successor(path)) for path in (state.operator_key, state.node_key)]
+    return Keys(replaced="\n".join(filter(None, (keys.replaced, keys.operator_public, keys.node_public, *staged))))
 
 
 def public_key(key: str) -> str:
@@ -185,7 +186,7 @@ def public_key(key: str) -> str:
     path = Path(key)
     text = (path.read_text(encoding="utf-8", errors="replace") if os.path.isfile(path) else key).strip()
     if "\n" in text or not re.fullmatch(r"[\w.@-]+ AAAA\S+", key_of(text)):
-        raise UsageError("--operator is not an SSH public key", fix="copy its line from authorized_keys on a host")
+        raise UsageError("--operator is not an SSH public key", fix="copy its line from `mesosctl keys show`")
     return text
 
 
@@ -208,6 +209,13 @@ def revoke_operator(cluster: Cluster, key: str, *, store: bool = True) -> Keys:
         return _keys(state)
 
 
+def is_node_key(cluster: Cluster, facts: Mapping[str, Facts], line: str) -> bool:
+    """Whether the masters or this machine use that public key as the nodes' key."""
+    on_masters = (host.ssh.node_key.reveal() for host in facts.values() if host.ssh.node_key)
+    in_use = {cluster.keys.node_public, *(_public_of(private, cluster.name) for private in on_masters)}
+    return key_of(line) in map(key_of, in_use) and key_of(line) not in map(key_of, revoked_lines(cluster).splitlines())
+
+
 def discard(cluster: Cluster) -> None:
     """Delete the staged keys."""
     state = ClusterState(cluster.state_dir)
@@ -223,12 +231,6 @@ def remove(cluster: Cluster) -> None:
         for path in (state.operator_key, state.node_key):
             _remove(path)
             _remove(_successor(path))
-
-
-def _with_recorded(cluster: Cluster) -> str:
-    """The keys that this or any other control machine has replaced."""
-    recorded = cluster.record.revoked_keys if cluster.record else ()
-    return "\n".join(dict.fromkeys((*cluster.keys.replaced.splitlines(), *recorded)))
 
 
 def _colleagues(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, ...]:

@@ -37,6 +37,7 @@ from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.packages.tools import KEPT
 from mesosctl.tasks.record import cache, revision
+from mesosctl.tasks.ssh import accounts
 from mesosctl.tasks.status import majority
 
 TASKS = Stage("tasks", "Tasks of the agents", ())
@@ -162,7 +163,10 @@ def refuse(cluster: Cluster, limit: Limit) -> None:
 def _sparing(step: Step, keep_access: frozenset[str]) -> Step:
     def resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
         declared = step.resources(cluster, host, facts)
-        return [item for item in declared if not _way_in(item)] if host.name in keep_access else declared
+        if host.name in keep_access:
+            return [item for item in declared if not _way_in(item)]
+        # The first resource is undone last: the login's own block has to go together with the host's notes on it.
+        return [accounts.all_removed(cluster), *declared] if "ssh_keys" in step.stage.components else declared
 
     return Step(step.stage, resources)
 

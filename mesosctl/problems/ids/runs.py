@@ -22,6 +22,16 @@ IDS = (
         "file-rejected",
         meaning="A tool such as apt, sudo or systemd rejected a new file, so the old one was kept.",
     ),
+    declare(
+        IdKind.FAILURE,
+        "key-accepted",
+        meaning="A revoked SSH key is also [outside mesosctl's blocks](ssh-keys.md). Delete it from the named files.",
+    ),
+    declare(
+        IdKind.FAILURE,
+        "key-unchecked",
+        meaning="A revoked SSH key may still work: an account's files cannot be read, or the inventory lacks the host.",
+    ),
     declare(IdKind.FAILURE, "keeps-ending", meaning="A service keeps exiting. The message quotes its log."),
     declare(
         IdKind.FAILURE, "not-installed", meaning="The service has not been installed yet. Run `mesosctl bootstrap`."

@@ -17,7 +17,7 @@ from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import Block, Command, Directory, File, FileReverted, Resource
 from mesosctl.support.addresses import is_address
 from mesosctl.tasks.common import User, root, user_of
-from mesosctl.tasks.ssh import client
+from mesosctl.tasks.ssh import accounts, client
 from mesosctl.templates import render
 from mesosctl.templates.filters import environment_file, sh
 
@@ -25,12 +25,19 @@ TITLE = "SSH"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    login = user_of(facts, facts.ssh.login or host.ssh.user)
+    # The other accounts come last, so that a failure there keeps no key from being installed or replaced.
+    return [*own_resources(cluster, host, facts), *accounts.without_revoked(cluster, is_thorough=False)]
+
+
+def own_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """The resources that concern root and the account of this run's login."""
+    login = _login(host, facts)
     folders = [_ssh_folder(user) for user in dict.fromkeys([root(facts), login])]
     operator_access = _operator_access(cluster, facts, login)
     known_hosts = Block(path=client.KNOWN_HOSTS, name="nodes", content=_known_hosts(cluster))
 
-    if cluster.keys.leaves_node_key:
+    has_only_revoked_node_key = bool(cluster.keys.node_public) and not _node_key_lines(cluster)
+    if cluster.keys.leaves_node_key or has_only_revoked_node_key:
         # This control machine does not know the nodes' key, so the host keeps what it has of it.
         client_config = client.resources(cluster, host, facts, has_key=facts.ssh.has_node_key)
         return [*folders, *operator_access, known_hosts, *client_config]
@@ -43,6 +50,26 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         _private_node_key(cluster, host, facts),
         *client.resources(cluster, host, facts, has_key=bool(cluster.keys.node_private)),
     ]
+
+
+def remaining_operators(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """The login's block without the revoked keys, if it has any. It gains no key."""
+    login = _login(host, facts)
+    present = facts.ssh.operator_keys.get(login.name, ())
+    remaining = operator_keys(present, "", cluster.keys.replaced)
+    if remaining == operator_keys(present, "", ""):
+        return []
+    return _authorized_keys(login, facts, name="operator", lines=remaining)
+
+
+def revoked_lines(cluster: Cluster) -> str:
+    """The keys that this or any other control machine has revoked or replaced."""
+    recorded = cluster.record.revoked_keys if cluster.record else ()
+    return "\n".join(dict.fromkeys((*cluster.keys.replaced.splitlines(), *recorded)))
+
+
+def _login(host: Host, facts: Facts) -> User:
+    return user_of(facts, facts.ssh.login or host.ssh.user)
 
 
 def _ssh_folder(user: User) -> Directory:
@@ -70,8 +97,9 @@ def operator_keys(present: Iterable[str], own: str, replaced: str) -> str:
 
 def key_of(line: str) -> str:
     """The key in a line of authorized_keys, without options and comment."""
-    match = re.search(r"(?:^|\s)([\w.@-]+ AAAA\S+)", line)
-    return match[1] if match else line.strip()
+    without_quoted_text = re.sub(r'"(?:\\"|[^"])*"', '""', line)
+    match = re.search(r"(?:^|\s)([\w.@-]+)[ \t]+(AAAA\S+)", without_quoted_text)
+    return f"{match[1]} {match[2]}" if match else line.strip()
 
 
 def _authorized_keys(user: User, facts: Facts, *, name: str, lines: str) -> list[Resource]:
@@ -99,7 +127,8 @@ def _authorized_keys(user: User, facts: Facts, *, name: str, lines: str) -> list
 @once_per_cluster
 def _node_key_lines(cluster: Cluster) -> str:
     """The nodes' key, for authorized_keys. There are two lines while it is being replaced."""
-    lines = cluster.keys.node_public.strip().splitlines()
+    revoked = {key_of(line) for line in cluster.keys.replaced.splitlines()}
+    lines = [line for line in cluster.keys.node_public.strip().splitlines() if key_of(line) not in revoked]
     if cluster.hardening.restrict_node_key:
         lines = [f"{_restrictions(cluster)} {line}" for line in lines]
     return "\n".join(lines)

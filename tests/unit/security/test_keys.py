@@ -159,3 +159,21 @@ def test_state_of_an_earlier_release_opens(tmp_path: Path) -> None:
     anna = operator(tmp_path)
     assert not ClusterState(tmp_path).replaced_keys.exists()
     assert keys.ensure(anna) == anna.keys
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "ssh-ed25519 AAAAreal ssh-rsa AAAAcomment",
+        'command="echo \\" ssh-rsa AAAAquoted x",no-pty ssh-ed25519 AAAAreal',
+        "  restrict\tssh-ed25519\tAAAAreal\r",
+    ],
+)
+def test_the_key_of_a_line_is_the_one_that_sshd_reads(line: str) -> None:
+    assert ssh_keys.key_of(line) == "ssh-ed25519 AAAAreal"
+
+
+def test_a_machine_with_a_replaced_nodes_key_does_not_install_it(tmp_path: Path) -> None:
+    anna = operator(tmp_path)
+    behind = replace(anna, keys=replace(anna.keys, replaced=anna.keys.node_public))
+    assert "block nodes in /root/.ssh/authorized_keys" not in blocks(behind, host_with())

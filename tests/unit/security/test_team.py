@@ -10,11 +10,14 @@ from unittest.mock import Mock
 
 import pytest
 
+from mesosctl.errors import ExitCode
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.inspection import catch_up
 from mesosctl.inspection.apps.connection import ClusterConnection, MarathonSelection
+from mesosctl.inspection.ssh_keys import KeyPlace, KeySearch, Section
 from mesosctl.inventory import load
 from mesosctl.model.vault import OPERATOR, fingerprint
+from mesosctl.operations.access import revocation
 from mesosctl.security import vault
 from mesosctl.tasks.record.revision import NAMES, PASSWORDS, RECORD
 from mesosctl.transport.http import HttpServer, Login
@@ -349,6 +352,38 @@ def test_a_personal_key_is_not_passed_off_as_revoked(team):
     text = team.anna.run(f"keys revoke --operator 'ssh-rsa {'A' * 540} ben@laptop'").text
     assert "none of the hosts that answered has this key" in text
     assert "keys outside mesosctl's block of authorized_keys stay" in text
+
+
+def test_a_revocation_installs_no_key(team):
+    team.ben.run("keys push")
+    del team.hosts["a1"].resources["block operator in /root/.ssh/authorized_keys"]
+    team.anna.run("keys revoke --operator 'ssh-rsa AAAAcleo'")
+    assert OPERATORS not in team.hosts.files("a1")
+    team.anna.run("keys rotate")
+    assert team.hosts.files("a1")[OPERATORS] == team.anna.state.operator_public.read_text()
+
+
+def test_a_revocation_fails_for_a_host_that_the_inventory_lacks(team):
+    team.anna.check_out(GROWN)
+    team.anna.run("bootstrap -y")
+    team.anna.check_out(inventory())
+    assert "a2: key-unchecked" in team.anna.run("keys revoke --operator 'ssh-rsa AAAAcleo'", 1).text
+
+
+def test_a_revocation_fails_where_sshd_may_still_accept_the_key(team, monkeypatch):
+    line = "no-pty ssh-rsa AAAAcleo"
+    place = KeyPlace(host="s1", account="ops", file="/keys", section=Section.OUTSIDE, line=line, is_accepted=True)
+    found = KeySearch(places=[place, replace(place, host="s2", is_accepted=False)], unsearched={"a1": ["eve"]})
+    monkeypatch.setattr(revocation, "search", lambda run, revoked: found)
+
+    text = team.anna.run(f"keys revoke --operator '{line}'", 1).text
+    assert re.findall(r"(\w+): (key-\w+)", text) == [("s1", "key-accepted"), ("a1", "key-unchecked")]
+    assert "in /keys, for ops" in text
+
+
+def test_the_nodes_key_is_not_revoked_as_an_operators(team):
+    done = team.ci.run(f"keys revoke --operator {team.anna.state.node_public}", ExitCode.USAGE)
+    assert "mesosctl keys rotate" in done.text
 
 
 def test_revoking_an_operator_names_the_users_that_another_machine_added(team):

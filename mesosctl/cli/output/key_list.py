@@ -1,0 +1,87 @@
+"""The output of `keys show`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from mesosctl.cli.screen import Fields, echo
+from mesosctl.inspection.ssh_keys import KeyList, KeyPlace, ListedKey, Section
+from mesosctl.support.text import host_list, some
+
+NAMES_SHOWN = 60
+"""Characters of host names in a line."""
+
+
+def show(listing: KeyList) -> None:
+    for key in listing.keys:
+        if not key.public:
+            continue
+        echo(f"{key.kind}: {_fingerprint(key)}{' (revoked)' if key.is_revoked else ''}")
+        if key.file:
+            echo(f"  {key.file}")
+        echo(f"  {key.public}")
+        for line in _places(key.places):
+            echo(f"  {line}")
+
+
+def document(listing: KeyList) -> list[Fields]:
+    unchecked = sorted({*listing.search.failures, *listing.search.unsearched})
+    return [
+        {
+            "key": key.kind,
+            "file": str(key.file or ""),
+            "public": key.public,
+            "fingerprint": _fingerprint(key),
+            "revoked": key.is_revoked,
+            "places": [_place_document(place) for place in key.places],
+            "unchecked_hosts": unchecked,
+        }
+        for key in listing.keys
+    ]
+
+
+def warnings(listing: KeyList, cluster: str) -> Iterator[str]:
+    """What the list lacks."""
+    if not any(key.public for key in listing.keys):
+        yield f"{cluster} has no keys yet; create them with: mesosctl keys push"
+
+    search = listing.search
+    for cause in dict.fromkeys(failure.cause for failure in search.failures.values()):
+        hosts = [name for name, failure in search.failures.items() if failure.cause == cause]
+        yield f"warning: the keys on {host_list(hosts, NAMES_SHOWN)} are not listed: {cause}"
+    for name, accounts in search.unsearched.items():
+        yield f"warning: the keys of {some(accounts, 'accounts')} on {name} could not be read"
+    if search.commands:
+        hosts_text = host_list(search.commands, NAMES_SHOWN)
+        yield f"note: on {hosts_text}, sshd also gets keys from its AuthorizedKeysCommand; those are not listed"
+
+
+def _places(places: Sequence[KeyPlace]) -> Iterator[str]:
+    hosts_by_place: dict[tuple[str, str], list[str]] = {}
+    for place in places:
+        file = place.file
+        if place.section is Section.OUTSIDE:
+            file += ", outside mesosctl's blocks"
+        if not place.is_accepted:
+            file += ", which sshd does not read"
+        hosts_by_place.setdefault((place.account, file), []).append(place.host)
+
+    for (account, file), hosts in hosts_by_place.items():
+        yield f"for {account} on {host_list(dict.fromkeys(hosts), NAMES_SHOWN)}: {file}"
+
+
+def _place_document(place: KeyPlace) -> Fields:
+    return {
+        "host": place.host,
+        "account": place.account,
+        "file": place.file,
+        "section": str(place.section),
+        "accepted": place.is_accepted,
+    }
+
+
+def _fingerprint(key: ListedKey) -> str:
+    from mesosctl.transport.host_keys import parse_key
+
+    parsed = parse_key(key.public, key.kind)
+    return parsed.fingerprint if parsed else ""

@@ -1,0 +1,152 @@
+"""Asks the hosts which of the cluster's SSH keys they have, and in which accounts."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import StrEnum
+from functools import partial
+from pathlib import Path
+
+from mesosctl.engine.run import Run
+from mesosctl.engine.scripts import answer_to
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.model import Cluster, Host
+from mesosctl.model.report import HostFailure
+from mesosctl.model.state import ClusterState
+from mesosctl.support.frozen import frozen
+from mesosctl.tasks.record.recall import recalled
+from mesosctl.tasks.ssh import accounts
+from mesosctl.tasks.ssh.keys import key_of, revoked_lines
+
+_QUESTION = r"""{
+	each_file list_keys
+	printf '%s\n' "$settings" | sed -n '/ none$/d; s/^authorizedkeyscommand /command\t/p'
+} | sed "s/\t/ /; s/^/$n /"
+"""
+
+
+class Section(StrEnum):
+    """A part of a file of authorized keys."""
+
+    OPERATOR = "operator"
+    NODES = "nodes"
+    OUTSIDE = "outside"
+    """Outside mesosctl's blocks."""
+
+
+@frozen(kw_only=True)
+class KeyPlace:
+    """A line of a file of authorized keys."""
+
+    host: str
+    account: str
+    file: str
+    section: Section
+    line: str
+    is_accepted: bool
+    """False if sshd does not read the file for this account."""
+
+    @property
+    def key(self) -> str:
+        return key_of(self.line)
+
+
+@dataclass(slots=True)
+class KeySearch:
+    """The keys in mesosctl's blocks, and the revoked ones wherever they are."""
+
+    places: list[KeyPlace] = field(default_factory=list)
+    unsearched: dict[str, list[str]] = field(default_factory=dict)
+    """By host, the accounts whose files could not be read in time."""
+    commands: dict[str, str] = field(default_factory=dict)
+    """By host, the program that sshd also asks for keys. What it answers is unknown."""
+    failures: Mapping[str, HostFailure] = field(default_factory=dict)
+    """The hosts that did not answer."""
+
+
+@frozen(kw_only=True)
+class ListedKey:
+    kind: str
+    """`operator` and `nodes` for this machine's keys, and `other` for the rest."""
+    public: str
+    file: Path | None = None
+    """The private key, if it is this machine's."""
+    is_revoked: bool = False
+    places: Sequence[KeyPlace] = ()
+
+
+@frozen(kw_only=True)
+class KeyList:
+    keys: Sequence[ListedKey]
+    search: KeySearch
+
+
+def list_keys(run: Run) -> KeyList:
+    """This machine's keys, followed by all others that the hosts have."""
+    run.gather()  # a colleague's revocations are only in the servers' record
+    revoked = revoked_lines(recalled(run.cluster, run.facts))
+    found = search(run, revoked)
+
+    revoked_keys = {key_of(line) for line in revoked.splitlines()}
+    places: dict[str, list[KeyPlace]] = {}
+    for place in found.places:
+        places.setdefault(place.key, []).append(place)
+
+    def listed(kind: str, public: str, file: Path | None = None) -> ListedKey:
+        key = key_of(public)
+        return ListedKey(
+            kind=kind, public=public, file=file, is_revoked=key in revoked_keys, places=places.pop(key, ())
+        )
+
+    own = [listed(*key) for key in _own_keys(run.cluster)]
+    others = [listed("other", _without_options(first.line)) for first, *_ in list(places.values())]
+    return KeyList(keys=[*own, *others], search=found)
+
+
+def search(run: Run, revoked: str) -> KeySearch:
+    """Search all accounts of the run's hosts. `revoked` has a public key in each line."""
+    program = accounts.program(revoked, is_thorough=True) + _QUESTION
+    answers: dict[str, PrintedValues] = {}
+
+    def ask(host: Host) -> None:
+        execute = partial(run.connection(host).run, timeout=run.options.host_timeout)
+        answers[host.name] = answer_to([program], host.name, execute, PrintedValues)
+
+    run.on_hosts("keys", run.alive, ask, told=False)
+
+    found = KeySearch(failures=run.report.failures)
+    for name in (host.name for host in run.alive):
+        found.places += _places(name, answers[name])
+        if unsearched := answers[name].all("unsearched"):
+            found.unsearched[name] = sorted(set(unsearched))
+        if command := answers[name].first("command"):
+            found.commands[name] = command
+    return found
+
+
+def _places(host: str, answer: PrintedValues) -> Iterator[KeyPlace]:
+    for value in answer.all("key"):
+        # Any account can write these lines, and they end up on the operator's terminal.
+        fields = [_printable(text) for text in value.split("\t", 3)]
+        section, _, line = fields[-1].partition(" ")
+        if len(fields) == 4 and section in tuple(Section):
+            account, file, is_read, _ = fields
+            yield KeyPlace(
+                host=host, account=account, file=file, section=Section(section), line=line, is_accepted=is_read != "0"
+            )
+
+
+def _printable(text: str) -> str:
+    return "".join(character if character.isprintable() else " " for character in text).strip()
+
+
+def _own_keys(cluster: Cluster) -> Iterator[tuple[str, str, Path]]:
+    state = ClusterState(cluster.state_dir)
+    yield "operator", cluster.keys.operator_public, state.operator_key
+    yield "nodes", cluster.keys.node_public, state.node_key
+
+
+def _without_options(line: str) -> str:
+    key = key_of(line)
+    return key + line.rpartition(key.rpartition(" ")[2])[2] if key else line

@@ -1,0 +1,86 @@
+"""Judges whether a revocation is complete: all hosts were reached, and none accepts a revoked key any more."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from mesosctl.inspection.ssh_keys import KeyPlace, KeySearch, search
+from mesosctl.model import Keys
+from mesosctl.model.report import HostFailure, HostReport, Report
+from mesosctl.operations.context import Context
+from mesosctl.support.text import host_list, some
+from mesosctl.tasks.record import members
+from mesosctl.tasks.ssh.keys import key_of, revoked_lines
+
+KEY_ACCEPTED = "key-accepted"
+KEY_UNCHECKED = "key-unchecked"
+
+
+def search_hosts(context: Context, keys: Keys) -> KeySearch:
+    """Search the selected hosts for the keys that are revoked once the cluster has these."""
+    with context.run() as run:
+        return search(run, _revoked(context, keys))
+
+
+def confirm(context: Context, keys: Keys, report: Report) -> None:
+    """Add a failure to the report for each host that may still accept a revoked key."""
+    if report.interrupted:
+        return
+
+    changed = [host for host in context.limit.hosts if host.name not in report.failures]
+    found = search_hosts(context.with_keys(keys).on(*changed), keys)
+    revoked = {key_of(line) for line in _revoked(context, keys).splitlines()}
+    accepted: dict[str, list[KeyPlace]] = {}
+    for place in found.places:
+        if place.is_accepted and place.key in revoked:
+            accepted.setdefault(place.host, []).append(place)
+
+    for name in (host.name for host in changed):
+        if name in accepted:
+            report.hosts[name].failure = _still_accepted(accepted[name])
+        elif name in found.unsearched:
+            report.hosts[name].failure = _unsearched(found.unsearched[name])
+        else:
+            report.hosts[name].failure = found.failures.get(name)
+
+    for name, command in found.commands.items():
+        report.hosts[name].notes.append(f"sshd also gets keys from {command}; check that it has no revoked one")
+    _add_other_hosts(context, report)
+
+
+def _revoked(context: Context, keys: Keys) -> str:
+    return revoked_lines(replace(context.cluster, keys=keys))
+
+
+def _still_accepted(places: Sequence[KeyPlace]) -> HostFailure:
+    where = dict.fromkeys(f"{place.file}, for {place.account}" for place in places)
+    return HostFailure(
+        cause=KEY_ACCEPTED,
+        message=f"a revoked key is still accepted outside mesosctl's blocks: in {'; in '.join(where)}",
+        fix="delete those lines, which mesosctl did not write. `mesosctl keys show` lists the keys",
+    )
+
+
+def _unsearched(accounts: Sequence[str]) -> HostFailure:
+    return HostFailure(
+        cause=KEY_UNCHECKED,
+        message=f"the authorized keys of {some(accounts, 'accounts')} could not be read",
+        fix="check that their home directories are available, and run this again",
+    )
+
+
+def _add_other_hosts(context: Context, report: Report) -> None:
+    """Hosts that --limit leaves out are the operator's choice. Those that an old inventory lacks are not."""
+    if not context.is_whole:
+        left_out = [host.name for host in context.cluster.hosts if host.name not in report.hosts]
+        context.events.warn(f"warning: --limit left out {host_list(left_out, 60)}, where the revoked keys still work")
+        return
+
+    for member in members.unlisted(context.cluster, context.facts):
+        failure = HostFailure(
+            cause=KEY_UNCHECKED,
+            message="belongs to the cluster but is not in this inventory, so it was not contacted",
+            fix="run this again with the current inventory. If the host is gone: mesosctl remove HOST",
+        )
+        report.hosts.setdefault(member.name, HostReport(host=member.name, failure=failure))
