@@ -88,6 +88,11 @@ class Document:
         mapping = self.node(path[:-1])
         if not isinstance(mapping, nodes.Mapping):
             raise UnsafeEdit
+        if self._is_in_braces(path):
+            start = self._text.index("{", self._offset(mapping.mark)) + 1
+            entry = f"{flow(str(path[-1]))}: {written}{', ' if mapping.entries else ''}"
+            return self._edited([_Splice(start, start, entry)], {path: value})
+
         start = self._line_start(line or mapping.mark.line)
         text = f"{' ' * (mapping.mark.column - 1)}{path[-1]}: {written}{self._newline}"
         return self._edited([_Splice(start, start, self._line_end_before(start) + text)], {path: value})
@@ -98,22 +103,28 @@ class Document:
         return len(self._starts) + 1
 
     def without_key(self, path: KeyPath) -> Document:
-        start, end = self._span_of_lines(path)
-        return self._edited([_Splice(start, end, "")], {path: _REMOVED})
+        start, end = self._span(path)
+        if not self._is_in_braces(path):
+            return self._edited([_Splice(start, end, "")], {path: _REMOVED})
+
+        is_only_key = len(self.value(path[:-1])) == 1
+        changes = {path[:-1]: {}} if is_only_key else {path: _REMOVED}
+        return self._edited([self._replaced(start, end, [], is_text=False)], changes)
 
     def with_sibling(
         self, path: KeyPath, key: str, value: Any, rewrite: Callable[[str], str] = str, *, keep: bool
     ) -> Document:
-        """With a copy of a key's lines under another key, after the original or in its place.
+        """With a copy of a key's text under another key, after the original or in its place.
 
         `rewrite` changes the text of the copy so that it has this `value`.
         """
-        start, end = self._span_of_lines(path)
+        start, end = self._span(path)
         old = self._key(path)
         lines = self._text[start : self._offset(old.mark)] + flow(key) + self._text[self._offset(old.end) : end]
         changes = {(*path[:-1], key): value}
         if keep:
-            return self._edited([_Splice(end, end, self._line_end_before(end) + rewrite(lines))], changes)
+            separator = ", " if self._is_in_braces(path) else self._line_end_before(end)
+            return self._edited([_Splice(end, end, separator + rewrite(lines))], changes)
         return self._edited([_Splice(start, end, rewrite(lines))], {path: _REMOVED, **changes})
 
     def with_items(self, changes: Mapping[KeyPath, ItemChange]) -> Document:
@@ -224,7 +235,16 @@ class Document:
             raise UnsafeEdit
         return parent.entries[path[-1]][0]
 
-    def _span_of_lines(self, path: KeyPath) -> tuple[int, int]:
+    def _is_in_braces(self, path: KeyPath) -> bool:
+        """Whether a key is in a mapping such as `{a: 1, b: 2}`. The keys of the document itself always need lines."""
+        parent = self.node(path[:-1])
+        return len(path) > 1 and isinstance(parent, nodes.Mapping) and parent.is_flow
+
+    def _span(self, path: KeyPath) -> tuple[int, int]:
+        """The start and end of a key with its value: whole lines, unless it is in braces."""
+        if self._is_in_braces(path):
+            key = self._key(path).mark
+            return self._offset(key), self._offset(nodes.end_of_flow_entry(self._text, key))
         lines = self.line_numbers(path)
         return self._line_start(lines.start), self._line_start(lines.stop)
 

@@ -39,7 +39,7 @@ def without_host(path: Path, name: str, data: bytes | None = None) -> bytes:
     data = read(path) if data is None else data
     cluster = _cluster(path, data)
     host, document = cluster.host(name), Document(data)
-    where = "from its lists"
+    where = f"from its lists and from {host_settings.KEY}" if document.value((host_settings.KEY,)) else "from its lists"
     if not cluster.origins.has_lists:
         lines = document.line_numbers(("hosts", name))
         where = f"in lines {lines[0]} to {lines[-1]}"

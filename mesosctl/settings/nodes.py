@@ -62,6 +62,8 @@ class Mapping:
     mark: Mark
     entries: dict[str, tuple[Scalar, Node]] = field(default_factory=dict)
     """Key text to key and value."""
+    is_flow: bool = False
+    """Written in braces."""
 
 
 Node = Scalar | Sequence | Mapping
@@ -94,6 +96,22 @@ def words(scalar: Scalar, separators: str = ",") -> Iterator[Scalar]:
         if is_verbatim:
             start, end = (Mark(scalar.mark.line, scalar.mark.column + quotes + offset) for offset in word.span())
         yield Scalar(start, end, word[0], plain=False)
+
+
+def end_of_flow_entry(text: str, key: Mark) -> Mark:
+    """Where the value of a key ends, in a mapping that is written in braces. `text` is a valid document."""
+    end, depth = key, 0
+    for token in yaml.scan(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)):
+        if _mark(token.start_mark) < key:
+            continue
+        if depth == 0 and isinstance(token, yaml.FlowEntryToken | yaml.FlowMappingEndToken):
+            break
+        if isinstance(token, yaml.FlowMappingStartToken | yaml.FlowSequenceStartToken):
+            depth += 1
+        elif isinstance(token, yaml.FlowMappingEndToken | yaml.FlowSequenceEndToken):
+            depth -= 1
+        end = _mark(token.end_mark)
+    return end
 
 
 def _mark(mark: Any) -> Mark:
@@ -139,7 +157,7 @@ class _Builder:
             self._push(self._start(event, Sequence(mark)), mark)
         elif isinstance(event, yaml.MappingStartEvent):
             self._tag(event, mark)
-            self._push(self._start(event, Mapping(mark)), mark)
+            self._push(self._start(event, Mapping(mark, is_flow=bool(event.flow_style))), mark)
         elif isinstance(event, yaml.CollectionEndEvent):
             frame = self._open.pop()
             if isinstance(frame.node, Mapping):

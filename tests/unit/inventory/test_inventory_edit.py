@@ -8,6 +8,7 @@ import pytest
 
 from mesosctl.errors import RefusedError
 from mesosctl.inventory import edit
+from mesosctl.inventory.document import Document
 
 TEXT = """\
 name: c   # the cluster
@@ -59,14 +60,54 @@ def test_mode_and_link_stay(tmp_path: Path) -> None:
     assert sorted(path.name for path in tmp_path.iterdir()) == ["link.yaml", "real.yaml"]
 
 
-FLOW = "name: c\nhosts: {m1: {address: 10.0.0.1, roles: [master]}, a1: {roles: [agent]}}\n"
+LISTS = "name: c\nmasters: [10.0.0.1]\nslaves: [10.0.0.2, 10.0.0.3]\n"
+OLD, OTHER = "10.0.0.2: {attributes: {rack: 'a,}'}}", "10.0.0.3: {attributes: {rack: b}}"
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        (f"{{{OLD}}}  # racks", "{}  # racks"),
+        (f"{{{OLD}, {OTHER}}}", f"{{{OTHER}}}"),
+        (f"{{{OTHER}, {OLD}}}", f"{{{OTHER}}}"),
+        (f"{{\n  {OLD},  # old\n  {OTHER},\n  }}", f"{{\n  {OTHER},\n  }}"),
+    ],
+)
+def test_host_settings_may_be_written_in_braces(tmp_path: Path, before: str, after: str) -> None:
+    path, text = tmp_path / "inventory.yaml", f"{LISTS}host_settings: {before}\n"
+    path.write_text(text)
+    assert edit.without_host(path, "10.0.0.2").decode() == f"{LISTS.replace('10.0.0.2, ', '')}host_settings: {after}\n"
+
+    def replaced(*, keep: bool) -> str:
+        return edit.with_successor(path, "10.0.0.2", "10.0.0.9", "10.0.0.9", keep=keep, zookeeper_id=0).decode()
+
+    assert replaced(keep=False) == text.replace("10.0.0.2", "10.0.0.9")
+    assert f"{OLD}, {OLD.replace('10.0.0.2', '10.0.0.9')}" in replaced(keep=True)
+
+
+@pytest.mark.parametrize(("before", "after"), [("{}", "{c: 3}"), ("{b: 2}", "{c: 3, b: 2}")])
+def test_a_key_is_added_within_braces(before: str, after: str) -> None:
+    assert Document(f"a: {before}\n".encode()).with_key(("a", "c"), "3", "3").data.decode() == f"a: {after}\n"
+
+
+def test_hosts_may_be_written_in_braces(tmp_path: Path) -> None:
+    text = "name: c\nhosts: {m1: {address: 10.0.0.1, roles: [zookeeper, master, agent]}, a1: {roles: [agent]}}\n"
+    (tmp_path / "inventory.yaml").write_text(text)
+    assert edit.without_host(tmp_path / "inventory.yaml", "a1").decode() == text.replace(", a1: {roles: [agent]}", "")
+
+
+def test_a_refusal_names_host_settings(tmp_path: Path) -> None:
+    text = f"{LISTS}host_settings:\n  10.0.0.2: &shared {{attributes: {{rack: a}}}}\n  10.0.0.3: *shared\n"
+    with pytest.raises(RefusedError, match="from its lists and from host_settings"):
+        without(tmp_path, text, "10.0.0.2")
+
+
 ANCHOR = TEXT.replace("a1:   # the old one", "a1: &old").replace("{address: 10.0.0.3,", "{<<: *old, address: 10.0.0.3,")
 
 
 @pytest.mark.parametrize(
     ("text", "name", "why"),
     [
-        (FLOW, "a1", "cannot be edited safely"),
         (ANCHOR, "a1", "delete the host a1 in lines 9 to 13"),
         (TEXT, "m1", "the remaining hosts would not form a cluster"),
     ],
