@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import random
+from collections import Counter
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 from kazoo.client import KazooClient
-from kazoo.exceptions import NoAuthError
+from kazoo.exceptions import ConnectionLoss, NoAuthError
 from kazoo.security import CREATOR_ALL_ACL, READ_ACL_UNSAFE, make_digest_acl
 
 from mesosctl.clients.zookeeper import ForeignError
-from mesosctl.operations.backup import server_files
+from mesosctl.errors import MesosctlError
+from mesosctl.operations.backup import server_files, znodes
 from mesosctl.operations.backup.contents import Znode
 from mesosctl.operations.backup.znodes import ZooKeeper as Trees
 from tests.integration.zookeeper import ZooKeeper
@@ -60,6 +63,85 @@ def test_a_tree_is_copied_without_ephemeral_nodes_and_written_back(client: Any) 
     trees.write("/one", {"": Znode(b"new")}, last="/registry")
     assert trees.copy("/one") == {"": Znode(b"new"), "/leader": Znode()}, "candidates stay, with the node above them"
     assert trees.copy("/nothing") == {}
+
+
+class Interrupted:
+    """A client before each of whose reads something else happens."""
+
+    def __init__(self, client: Any, meanwhile: Callable[[], object]) -> None:
+        self._client = client
+        self._meanwhile = meanwhile
+        self.reads: Counter[str] = Counter()
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._client, name)
+
+    def get_async(self, path: str, watch: Any) -> Any:
+        self._meanwhile()
+        self.reads[path] += 1
+        return self._client.get_async(path, watch)
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_trees_that_change_during_their_copy_are_those_of_one_moment(client: Any, seed: int) -> None:
+    choices = random.Random(seed)
+    roots = (f"/moment{seed}/a", f"/moment{seed}/b")
+    state = {root + path: b"" for root in roots for path in ("", "/registry", "/registry/00")}
+    for path in state:
+        client.create(path, makepath=True)
+    moments = []
+
+    def change() -> None:
+        """Creates, writes or deletes in both trees at once. Names return, and nodes get and lose children."""
+        data, both = choices.randbytes(4), client.transaction()
+        for root in roots:
+            path = root + choices.choice(("/x", "/x/y", "/x/y/z", "/registry/00/k", "/registry/00/l"))
+            if path.rpartition("/")[0] not in state:
+                continue
+            has_children = any(other.startswith(f"{path}/") for other in state)
+            if path in state and not has_children and choices.random() < 0.5:
+                both.delete(path)
+                del state[path]
+            else:
+                (both.set_data if path in state else both.create)(path, data)
+                state[path] = data
+        assert not any(isinstance(result, Exception) for result in both.commit())
+        moments.append(dict(state))
+
+    change()
+    trees = Trees(Interrupted(client, lambda: choices.random() < 0.2 and change()))
+    for _ in range(5):
+        del moments[:-1]
+        copies = zip(roots, trees.copy_together(*roots), strict=True)
+        assert {root + path: node.data for root, nodes in copies for path, node in nodes.items()} in moments
+
+
+def test_only_nodes_that_have_changed_are_read_again(client: Any) -> None:
+    for path in ("/again/busy", "/again/quiet"):
+        client.create(path, makepath=True)
+    reader = Interrupted(client, lambda: reader.reads["/again/busy"] == 1 and client.set("/again/busy", b"new"))
+    assert Trees(reader).copy("/again")["/busy"] == Znode(b"new")
+    assert (reader.reads["/again"], reader.reads["/again/quiet"]) == (1, 1)
+
+
+def test_a_copy_is_given_up_if_the_changes_never_pause(client: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(znodes, "SETTLE_SECONDS", 0.05)
+    client.create("/endless")
+    client.create("/endless/first")
+    with pytest.raises(MesosctlError, match="/endless in ZooKeeper changed faster than this machine could follow"):
+        Trees(Interrupted(client, lambda: client.create("/endless/n", sequence=True))).copy("/endless")
+
+
+def test_a_copy_fails_if_its_watches_end_with_their_connection(client: Any) -> None:
+    client.create("/lost/node", makepath=True)
+    reader = Interrupted(client, lambda: reader.reads and client._reset_watchers())
+    with pytest.raises(ConnectionLoss):
+        Trees(reader).copy("/lost")
+
+
+def test_a_node_that_only_looks_like_a_value_keeps_its_children(client: Any) -> None:
+    client.create("/alike/registry/0a/service/member", b"1", makepath=True)
+    assert Trees(client).copy("/alike")["/registry/0a/service/member"] == Znode(b"1")
 
 
 def test_trees_of_others_keep_their_rights(client: Any) -> None:

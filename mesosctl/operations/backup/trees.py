@@ -98,7 +98,8 @@ def read(zookeeper: ZooKeeper, cluster: Cluster) -> Data:
             foreign.append(name)
             continue
         others |= {f"/{name}{path}": node for path, node in tree.items()}
-    return Data(mesos=zookeeper.copy(mesos), marathon=zookeeper.copy(marathon), others=others, foreign=tuple(foreign))
+    of_mesos, of_marathon = zookeeper.copy_together(mesos, marathon)
+    return Data(mesos=of_mesos, marathon=of_marathon, others=others, foreign=tuple(foreign))
 
 
 def apps(data: Data) -> dict[str, str]:

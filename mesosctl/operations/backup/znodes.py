@@ -10,18 +10,17 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
 
-from kazoo.exceptions import KazooException, NoAuthError
+from kazoo.exceptions import KazooException, NoAuthError, NodeExistsError, NoNodeError, NotEmptyError
 
-from mesosctl.clients.zookeeper import LOGIN, ForeignError, session
+from mesosctl.clients.zookeeper import ForeignError, session
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster
-from mesosctl.operations.backup.contents import Nodes, Znode
+from mesosctl.operations.backup.contents import Nodes
+from mesosctl.operations.backup.mirror import Mirror, answers
 from mesosctl.tasks.common import zookeeper_logins
 
-AT_ONCE = 256
-"""Requests that wait for an answer."""
 SETTLE_SECONDS = 60
-"""How long a tree may keep changing before its copy is given up."""
+"""How long the changes of a tree are followed, once it has been read, before its copy is given up."""
 OWN = "/zookeeper"
 """The tree that the servers use themselves."""
 
@@ -37,28 +36,18 @@ class ZooKeeper:
     def copy(self, root: str, *, without: Sequence[str] = (), acls: bool = False) -> Nodes:
         """The tree below a node as it was at one moment, by path from there. Empty if there is none.
 
-        Reads it until two readings are the same. Raises MesosctlError if it keeps changing, and ForeignError if it
-        cannot be read, or with `acls` if it could not be restored with the same rights.
+        Raises MesosctlError if its changes never pause, and ForeignError if it cannot be read, or with `acls` if it
+        could not be restored with the same rights.
         """
-        end = time.monotonic() + SETTLE_SECONDS
-        before: dict[str, tuple[int, bytes]] = {}
-        while (latest := self._read(root, without)) != before:
-            if before and time.monotonic() > end:
-                raise MesosctlError(
-                    f"{root} in ZooKeeper kept changing for {SETTLE_SECONDS} seconds, so no consistent copy could be "
-                    "made",
-                    fix="run this again once no deployment is in progress",
-                )
-            before = latest
-        rights = self._each(self._client.get_acls_async, [root + path or "/" for path in latest]) if acls else []
-        if any(acl.id.scheme == "digest" and acl.id.id.endswith(":x") for answer in rights for acl in answer[0]):
-            # ZooKeeper shows the digest of a login only to that login.
+        (nodes,) = self._at_one_moment([root], without=without, acls=acls)
+        # ZooKeeper shows the digest of a login only to that login.
+        if any(scheme == "digest" and id.endswith(":x") for node in nodes.values() for _, scheme, id in node.acl):
             raise ForeignError(f"{root} has nodes that belong to another login")
-        listed = [tuple((acl.perms, acl.id.scheme, acl.id.id) for acl in answer[0]) for answer in rights]
-        return {
-            path: Znode(data, listed[number] if listed else ())
-            for number, (path, (_, data)) in enumerate(latest.items())
-        }
+        return nodes
+
+    def copy_together(self, *roots: str) -> list[Nodes]:
+        """Several trees as they were at the same moment, without their rights. Raises as `copy` does."""
+        return self._at_one_moment(roots)
 
     def write(self, root: str, nodes: Nodes, *, last: str | None = None) -> None:
         """Make a tree the same as `nodes`. Skips what is the same already, so it can be run again.
@@ -67,13 +56,15 @@ class ZooKeeper:
         """
         self._client.ensure_path(root)
         acl = self._acl(f"{root}/")
-        present = self._read(root, ())
+        present = self._read(root)
         gone = [root + path for path in present if path not in nodes and path != last]
         for level in reversed(_levels(gone)):
-            self._each(self._client.delete_async, level, may_fail=("NotEmptyError", "NoNodeError"))
+            self._each(self._client.delete_async, level, may_fail=(NotEmptyError, NoNodeError))
         for level in _levels([path for path in nodes if path not in present]):
             self._each(lambda path: self._client.create_async(root + path, nodes[path].data, acl=acl), level)
-        changed = [path for path in nodes if path in present and present[path][1] != nodes[path].data and path != last]
+        changed = [
+            path for path in nodes if path in present and present[path].data != nodes[path].data and path != last
+        ]
         self._each(lambda path: self._client.set_async(root + path, nodes[path].data), changed)
         if last in nodes:
             self._client.set(root + last, nodes[last].data)
@@ -101,7 +92,7 @@ class ZooKeeper:
             return self._client.create_async(path, nodes[path].data, acl=acl or None)
 
         for level in _levels([*nodes]):
-            self._each(create, level, may_fail=("NodeExistsError",))
+            self._each(create, level, may_fail=(NodeExistsError,))
 
     def give(self, roots: Sequence[str], logins: Sequence[str]) -> None:
         """Let these logins of one user (user:password) own what any login of that user owns: in trees and above them,
@@ -114,60 +105,45 @@ class ZooKeeper:
         user = logins[0].partition(":")[0]
         ids = [Id("digest", make_digest_acl_credential(*login.split(":", 1))) for login in logins]
         paths = ["/", OWN, f"{OWN}/quota", *(path for root in roots for path in _above(root))]
-        paths += [root + path for root in roots for path in self._read(root, ())]
+        paths += [root + path for root in roots for path in self._read(root)]
         wanted = {}
-        rights = self._each(self._client.get_acls_async, paths, may_fail=("NoNodeError", "NoAuthError"))
+        rights = self._each(self._client.get_acls_async, paths, may_fail=(NoNodeError, NoAuthError))
         for path, answer in zip(paths, rights, strict=True):
             present = set(answer[0]) if answer else set()
             own = {acl for acl in present if acl.id.scheme == "digest" and acl.id.id.startswith(f"{user}:")}
             given = {ACL(acl.perms, id) for acl in own for id in ids}
             if given != own:
                 wanted[path] = [*given, *(present - own)]
-        self._each(lambda path: self._client.set_acls_async(path, wanted[path]), [*wanted], may_fail=("NoNodeError",))
+        self._each(lambda path: self._client.set_acls_async(path, wanted[path]), [*wanted], may_fail=(NoNodeError,))
 
     def children(self, path: str) -> list[str]:
         return [str(name) for name in self._client.get_children(path)]
 
-    def _read(self, root: str, without: Sequence[str]) -> dict[str, tuple[int, bytes]]:
-        """Data and the last change of each node that is not ephemeral, by path from the root, parents first."""
-        nodes: dict[str, tuple[int, bytes]] = {}
-        level = [""]
-        while level:
-            answers = self._each(
-                self._client.get_async, [root + path or "/" for path in level], may_fail=("NoNodeError",)
-            )
-            parents = []
-            for path, answer in zip(level, answers, strict=True):
-                if answer and not answer[1].ephemeralOwner:
-                    nodes[path] = (answer[1].mzxid, answer[0])
-                    parents += [path] if answer[1].numChildren else []
-            names = self._each(
-                self._client.get_children_async, [root + path or "/" for path in parents], may_fail=("NoNodeError",)
-            )
-            below = [
-                f"{path}/{name}"
-                for path, children in zip(parents, names, strict=True)
-                for name in sorted(children or ())
-            ]
-            level = [path for path in below if root + path not in without]
-        return nodes
+    def _at_one_moment(self, roots: Sequence[str], *, without: Sequence[str] = (), acls: bool = False) -> list[Nodes]:
+        mirror = Mirror(self._client, roots, without=without, acls=acls)
+        mirror.fill()
 
-    def _each(self, ask: Callable[[str], Any], paths: Sequence[str], *, may_fail: Sequence[str] = ()) -> list[Any]:
-        """The answers about each path; None for one that failed with an error of that name."""
-        answers = []
-        for start in range(0, len(paths), AT_ONCE):
-            for result in [ask(path) for path in paths[start : start + AT_ONCE]]:
-                try:
-                    answers.append(result.get())
-                except KazooException as error:
-                    if type(error).__name__ in may_fail:
-                        answers.append(None)
-                    elif isinstance(error, NoAuthError):
-                        what = f"ZooKeeper does not allow access to {paths[len(answers)]}"
-                        raise ForeignError(what, fix=LOGIN) from None
-                    else:
-                        raise
-        return answers
+        end = time.monotonic() + SETTLE_SECONDS
+        while not mirror.is_current:
+            if time.monotonic() > end:
+                raise MesosctlError(
+                    f"{' and '.join(roots)} in ZooKeeper changed faster than this machine could follow for "
+                    f"{SETTLE_SECONDS} seconds, so no consistent copy could be made",
+                    fix="run this again from a machine closer to the servers, or once no deployment is in progress",
+                )
+            mirror.refresh()
+        return [mirror.tree(root) for root in roots]
+
+    def _read(self, root: str) -> Nodes:
+        """The tree below a node, which need not be one moment's state."""
+        mirror = Mirror(self._client, [root])
+        mirror.fill()
+        return mirror.tree(root)
+
+    def _each(
+        self, ask: Callable[[str], Any], paths: Sequence[str], *, may_fail: tuple[type[KazooException], ...] = ()
+    ) -> list[Any]:
+        return answers([(ask, path) for path in paths], may_fail=may_fail)
 
 
 @contextmanager
