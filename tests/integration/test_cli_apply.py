@@ -87,6 +87,35 @@ def test_a_failed_release_takes_back_everything_but_volumes(cli: Cli, programs: 
     assert seen(programs)
 
 
+@pytest.mark.parametrize("kind", ["app", "pod"])
+def test_the_ways_back_stay_open_after_a_failed_release_that_changed_volumes(cli: Cli, kind: str) -> None:
+    def release(command: str, **sizes: int) -> dict[str, Any]:
+        if kind == "app":
+            volumes = [{"containerPath": name, "mode": "RW", "persistent": {"size": sizes[name]}} for name in sizes]
+            return sleeper("db", cmd=command, backoffSeconds=0, container={"type": "MESOS", "volumes": volumes})
+        spec = pod("db", command, volumes=[{"name": name, "persistent": {"size": sizes[name]}} for name in sizes])
+        spec["containers"][0]["volumeMounts"] = [{"name": name, "mountPath": name} for name in sizes]
+        return spec | {"containers": spec["containers"][:1], "scheduling": {"backoff": {"backoff": 0}}}
+
+    first, second = release("sleep 1001", data=16), release("sleep 1002", data=16)
+    for file in (first, second):
+        cli("apply", "-", *FAST, given=file)
+    broken = release("exit 3", data=32, logs=8)
+    told = cli("apply", "-", "--stable", "30", given=broken, code=ExitCode.FAILED)
+    assert "keeps its volume data at 32 MB" in told
+    assert "keeps its new volume logs" in told
+
+    told = cli("apply", "-", *FAST, given=second)
+    assert "/db is unchanged" in told
+    assert "keeps its new volume logs, from a release that was rolled back" in told
+
+    cli("rollback", "db")
+    assert "/db is unchanged" in cli("apply", "-", *FAST, given=first)
+    cli("apply", "-", *FAST, given=release("sleep 1003", data=16))
+    assert "rolled back" not in cli("apply", "-", *FAST, given=release("sleep 1004", data=32, logs=8))
+    assert "cannot drop a volume: logs" in cli("apply", "-", given=release("sleep 1004", data=32), code=None)
+
+
 def test_dependencies_hold_across_files_and_pods(cli: Cli) -> None:
     def step(name: str) -> str:
         """Takes a while to become healthy, and notes when it begins and when it is."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import pairwise
 from typing import Any
 
 from mesosctl.clients import specs
@@ -12,6 +13,7 @@ from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError, RefusedError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.diff import FieldChange, differences, masked
+from mesosctl.inspection.apps.kept_volumes import as_rolled_back, has_larger_volumes
 from mesosctl.inspection.apps.lookup import absolute, find
 from mesosctl.shared.marathon_model.answers.status import AppAnswer
 from mesosctl.support.frozen import frozen
@@ -119,7 +121,7 @@ class VersionHistory:
         """The newest version that differs from the present one in more than the number of instances.
 
         Versions that failed and were then undone are skipped, so a rollback after a rollback never returns to them.
-        So are those whose deployment never finished.
+        So are those whose deployment never finished. Volumes that a failed release has left are no difference.
         Raises MesosctlError if there is none.
         """
         others: list[str] = []
@@ -127,9 +129,10 @@ class VersionHistory:
         # Marathon may still have versions of an app with the same id that was destroyed.
         created = max(self._versions_with("created"), default="")
         never_worked: list[Spec] = []
-        unfinished = self._versions_with("cancelled")
-        for name in (name for name in self.names if name >= created and name not in unfinished):
-            definition = self.definition(name)
+        other: Spec = {}
+        for name, definition in self._finished_versions():
+            if name < created:
+                break
             if specs.is_suspended_by_rollback(definition):
                 never_worked.append(definition)
             if any(_same(suspended, definition) for suspended in never_worked):
@@ -138,16 +141,36 @@ class VersionHistory:
                 if others and not self.failed.intersection(others):
                     break
                 others = []
-            elif others and not _same(self.definition(others[0]), definition):
+            elif others and not _same(other, definition):
                 break
             else:
                 others.append(name)
+                other = definition
         if not others:
             raise MesosctlError(
                 f"{self.id} has no previous version to roll back to",
                 fix=f"scalings, restarts and releases that failed do not count; see: mesosctl app history {self.id}",
             )
         return others[0]
+
+    def _finished_versions(self) -> Iterator[tuple[str, Spec]]:
+        """The newest first, each with the volumes that later releases have enlarged or added before they failed."""
+        unfinished = self._versions_with("cancelled")
+        has_volumes = specs.has_volumes(self._present)
+        grew_and_failed: list[Spec] = []
+        for later, name in pairwise([None, *self.names]):
+            if has_volumes and later and later in self.failed:
+                failed = self.definition(later)
+                was_undone = later in unfinished or not _same(self._present, failed)
+                if was_undone and has_larger_volumes(failed, self.definition(name)):
+                    grew_and_failed.append(failed)
+            if name in unfinished:
+                continue
+
+            definition = self.definition(name)
+            for failed in grew_and_failed:
+                definition = as_rolled_back(definition, failed, self._present)
+            yield name, definition
 
     def restored(self, version: str) -> Spec:
         """The definition of a version, with the present number of instances. Raises RefusedError."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
@@ -14,6 +14,7 @@ from mesosctl.definitions.jobs import split_jobs
 from mesosctl.errors import UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.diff import differences
+from mesosctl.inspection.apps.kept_volumes import describe_beyond_file, with_volumes_of_rollbacks
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.jobs import ApplyJobs, JobsPlan
@@ -66,6 +67,7 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
         plan = completed(
             plan, tree, connection, command="app apply", force=self.force, accepted=self.accepted, judged=desired
         )
+        plan = replace(plan, warnings=(*plan.warnings, *_kept_volumes(tree)))
         if len(plan.waves) > 1 and not self.options.wait:
             plan = replace(
                 plan, warnings=(*plan.warnings, "with --no-wait, dependencies that involve pods are ignored")
@@ -125,7 +127,8 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
 
 
 def _replacement(before: Spec, member: Definition) -> SpecChange:
-    after = specs.replacement(before, member.body)
+    written = specs.replacement(before, member.body)
+    after = with_volumes_of_rollbacks(written, before)
     # Our own labels are nothing that the user has changed.
     change = compared(_as_written(before), _as_written(after), whole=True)
     kind = change.kind
@@ -134,8 +137,16 @@ def _replacement(before: Spec, member: Definition) -> SpecChange:
         kind = kind if differences(rescaled, change.before, whole=True) else ChangeKind.SCALE
     elif specs.is_suspended_by_rollback(before):  # the file asks for no instances, so the mark has to go
         kind = ChangeKind.SCALE
+    if kind is not ChangeKind.UPDATE and "labels" in written:  # a change of our own labels alone would restart it
+        after = {**after, "labels": written["labels"]}
     asks_for_none = specs.stated_instances(member.body) == 0
     return replace(change, kind=kind, before=before, after=after, asks_for_none=asks_for_none)
+
+
+def _kept_volumes(tree: DesiredTree) -> Iterator[str]:
+    for id, member in tree.specs.items():
+        if id in tree.present:
+            yield from describe_beyond_file(member.body, tree.present[id].body)
 
 
 def _as_written(spec: Spec) -> Spec:

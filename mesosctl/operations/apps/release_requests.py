@@ -15,6 +15,7 @@ from contextlib import suppress
 from typing import TypeVar
 
 from mesosctl.clients import specs
+from mesosctl.clients.answers import Spec
 from mesosctl.clients.errors import NotFound, Unavailable
 from mesosctl.clients.marathon import Deployment, MarathonClient
 from mesosctl.errors import MesosctlError
@@ -24,6 +25,7 @@ from mesosctl.inspection.apps.waiting import WaitGoal, snapshots
 from mesosctl.operations.apps.events import RollbackResult
 from mesosctl.operations.apps.plans import ChangeKind, SpecChange
 from mesosctl.operations.apps.release_plan import GroupChange, ReleasePlan
+from mesosctl.shared.marathon_model.kept_label import KEPT_VOLUMES
 from mesosctl.support.polling import retry
 from mesosctl.transport import TransportError
 
@@ -130,7 +132,7 @@ class ReleaseRequests:
         earlier = specs.definition_of(change.before) if change.before else specs.suspended_by_rollback(change.after)
         earlier = keeping_volumes(self._marathon, earlier, present)
         if present.get("version") != deployment.version and differences(change.after, present, whole=True):
-            is_back = result is not RollbackResult.DESTROYED and not differences(earlier, present, whole=True)
+            is_back = result is not RollbackResult.DESTROYED and _is_back(present, earlier)
             return result if is_back else RollbackResult.SUPERSEDED
         if result is RollbackResult.DESTROYED:
             self.undoing.append(specs.destroy(self._marathon, present, force=True))
@@ -147,6 +149,12 @@ def patiently(request: Callable[[], Answer]) -> Answer:
 def is_uncertain(error: MesosctlError) -> bool:
     """Whether Marathon may have made a change although the request failed."""
     return isinstance(error, TransportError | Unavailable)
+
+
+def _is_back(present: Spec, earlier: Spec) -> bool:
+    """An earlier release of Marathon keeps volumes without labelling them."""
+    present, earlier = specs.without_labels(present, KEPT_VOLUMES), specs.without_labels(earlier, KEPT_VOLUMES)
+    return not differences(earlier, present, whole=True)
 
 
 def _intended_result(change: SpecChange) -> RollbackResult:

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from mesosctl.shared.marathon_model.app import App, AppVolume, PersistentVolume
 from mesosctl.shared.marathon_model.errors import Violation
 from mesosctl.shared.marathon_model.group import RunSpec
+from mesosctl.shared.marathon_model.kept_label import with_sizes_before
 from mesosctl.shared.marathon_model.pod import Pod, PodVolume
 from mesosctl.shared.marathon_model.volume_names import volume_paths
 
@@ -68,7 +69,7 @@ def _problems(old: RunSpec, new: RunSpec, existing: VolumeSizes) -> Iterator[tup
 
 
 def with_kept_volumes(earlier: RunSpec, present: RunSpec, existing: VolumeSizes) -> RunSpec:
-    """An earlier definition with the volumes that have been enlarged or added since.
+    """An earlier definition with the volumes that have been enlarged or added since, and a label that names them.
 
     An added one is not mounted, because its mount may be what broke the release.
     """
@@ -80,6 +81,7 @@ def with_kept_volumes(earlier: RunSpec, present: RunSpec, existing: VolumeSizes)
     }
     if not kept or not sizes:
         return earlier
+    earlier = replace(earlier, labels=with_sizes_before(earlier.labels, {name: sizes.get(name, 0) for name in kept}))
     added = [name for name in kept if name not in sizes]
     if isinstance(earlier, Pod):
         of_pod = [replace(volume, persistent=kept.get(volume.name, volume.persistent)) for volume in earlier.volumes]

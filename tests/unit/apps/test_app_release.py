@@ -24,6 +24,7 @@ from mesosctl.inspection.apps.connection import ClusterConnection, MarathonSelec
 from mesosctl.inspection.apps.diff import contrast, diff
 from mesosctl.inspection.apps.history import VersionHistory
 from mesosctl.inspection.apps.judgement import Judgement, ReleaseFailed
+from mesosctl.inspection.apps.kept_volumes import with_volumes_of_rollbacks
 from mesosctl.inspection.apps.logs import TaskLogs
 from mesosctl.inspection.apps.lookup import find
 from mesosctl.inspection.apps.waiting import Snapshot
@@ -31,8 +32,11 @@ from mesosctl.operations.apps import tracking
 from mesosctl.operations.apps.admission import data_risks
 from mesosctl.operations.apps.apply import ApplyApps, ApplyPlan
 from mesosctl.operations.apps.tracking import WaitOptions
-from mesosctl.shared.marathon_model import app_json, parse_app
+from mesosctl.shared.marathon_model import App, app_json, parse_app, same_config, update_app
 from mesosctl.shared.marathon_model.answers.verdict import Consequences, GainedAndLost, Verdict
+from mesosctl.shared.marathon_model.kept_label import sizes_before
+from mesosctl.shared.marathon_model.volume_changes import defined_sizes, volume_violations, with_kept_volumes
+from mesosctl.shared.marathon_model.volume_names import volume_paths
 from mesosctl.support.text import printable
 from mesosctl.transport.http import HttpServer
 from tests.unit.app_server import serving
@@ -253,6 +257,58 @@ def history(*apps: Json, crashed: tuple[int, ...] = (), cancelled: tuple[int, ..
     return VersionHistory(Stored(*apps, events=events), answered(apps[-1]))  # type: ignore[arg-type]
 
 
+def database(sizes: dict[str, int], **fields: Any) -> Json:
+    volumes = [{"containerPath": path, "persistent": {"size": size}} for path, size in sizes.items()]
+    container = {"type": "DOCKER", "docker": {"image": "db:1"}, "volumes": volumes}
+    return {"id": "/web", "cmd": "serve", "container": container, **fields}
+
+
+def rolled_back(earlier: Json, broken: Json) -> Json:
+    return app_json(with_kept_volumes(parse_app(earlier), parse_app(broken), defined_sizes(parse_app(broken))))
+
+
+class TestFileFromBeforeAFailedRelease:
+    PRESENT = rolled_back(shown(**database({"/a": 10})), shown(**database({"/a": 20, "/b": 5})))
+
+    def change(self, sizes: dict[str, int], **fields: Any) -> tuple[ApplyPlan, App]:
+        plan = planned(Stored(self.PRESENT, info={}), database(sizes, **fields))
+        return plan, update_app(parse_app(self.PRESENT), plan.changes[0].after, partial=False)
+
+    def test_it_changes_nothing_and_the_kept_volumes_are_named(self) -> None:
+        plan, _ = self.change({"/a": 10})
+        assert not plan.pending
+        assert plan.warnings == (
+            "/web keeps its volume /a at 20 MB, from a release that was rolled back",
+            "/web keeps its new volume b, from a release that was rolled back",
+        )
+
+    @pytest.mark.parametrize(
+        ("sizes", "paths", "still_kept"),
+        [
+            ({"/a": 10}, {"a": "/a", "b": "b"}, {"a": 10, "b": 0}),
+            ({"/moved": 10}, {"a": "/moved", "b": "b"}, {"a": 10, "b": 0}),
+            ({"/a": 10, "/c": 5}, {"a": "/a", "b": "b", "c": "/c"}, {"a": 10, "b": 0}),
+            ({"/a": 10, "/b": 5}, {"a": "/a", "b": "/b"}, {"a": 10}),
+            ({"/a": 20, "/b": 5}, {"a": "/a", "b": "/b"}, {}),
+        ],
+    )
+    def test_later_releases_keep_what_their_file_lacks(self, sizes: Json, paths: Json, still_kept: Json) -> None:
+        _, app = self.change(sizes, cmd="next")
+        assert (volume_paths(app), sizes_before(app.labels)) == (paths, still_kept)
+        assert (defined_sizes(app)["a"], defined_sizes(app)["b"]) == (20, 5)
+
+    @pytest.mark.parametrize("size", [10, 15, 20])
+    def test_scaling_restarts_nothing(self, size: int) -> None:
+        _, app = self.change({"/a": size}, instances=2)
+        assert same_config(app, parse_app(self.PRESENT))
+
+    def test_less_than_before_the_release_is_still_refused(self) -> None:
+        present = parse_app(self.PRESENT)
+        smaller = parse_app(with_volumes_of_rollbacks(database({"/a": 9}), self.PRESENT))
+        (violation,) = volume_violations(present, smaller, defined_sizes(present))
+        assert "cannot shrink" in violation.message
+
+
 class TestRollback:
     A, B, C = (shown(cmd=name) for name in "ABC")
 
@@ -277,6 +333,19 @@ class TestRollback:
         assert history(suspended, self.A, self.B).previous() == "1"
         with pytest.raises(MesosctlError, match="no previous version"):
             history(suspended, self.A, suspended, self.B).previous()
+
+    @pytest.mark.parametrize("failure", [{"crashed": (2,)}, {"cancelled": (2,)}])
+    @pytest.mark.parametrize("sizes", [{"/a": 2}, {"/a": 1, "/b": 1}])
+    def test_volumes_that_a_failed_release_has_left_are_no_difference(self, sizes: Json, failure: Json) -> None:
+        first, second = (shown(**database({"/a": 1}, cmd=cmd)) for cmd in "AB")
+        broken = shown(**database(sizes, cmd="C"))
+        assert history(first, second, broken, rolled_back(second, broken), **failure).previous() == "0"
+
+    def test_a_release_that_only_grew_a_volume_and_works_is_not_passed_over(self) -> None:
+        first, second = (shown(**database({"/a": 1}, cmd=cmd)) for cmd in "AB")
+        grown, broken = (shown(**database({"/a": 2}, cmd=cmd)) for cmd in "BC")
+        assert history(first, second, grown, crashed=(2,)).previous() == "1"
+        assert history(first, second, grown, broken, grown, cancelled=(3,)).previous() == "1"
 
     def test_a_volume_is_never_released(self) -> None:
         with pytest.raises(RefusedError, match="release"):

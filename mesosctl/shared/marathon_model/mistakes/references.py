@@ -10,6 +10,7 @@ from itertools import islice
 from mesosctl.shared.marathon_model.answers.verdict import Code
 from mesosctl.shared.marathon_model.app import App, AppVolume, PortMapping
 from mesosctl.shared.marathon_model.group import Group, RunSpec, find_group, find_spec, parent
+from mesosctl.shared.marathon_model.kept_label import sizes_before
 from mesosctl.shared.marathon_model.mistakes.notice import Notice, did_you_mean
 from mesosctl.shared.marathon_model.mistakes.vocabulary import closest
 from mesosctl.shared.marathon_model.secrets import secret_uses
@@ -60,7 +61,9 @@ def _volumes(app: App) -> Iterator[Notice]:
             yield _unknown_volume(app, volume, f"/container/volumes({index})/hostPath", near)
     if docker:
         # A volume that was suggested for a misspelt mount needs no second notice.
-        yield from _volumes_outside_image(app, set(unmounted) - suggested)
+        # One that a rollback has kept is unmounted on purpose.
+        added_by_release = {name for name, size in sizes_before(app.labels).items() if not size}
+        yield from _volumes_outside_image(app, set(unmounted) - suggested - added_by_release)
 
 
 def _sandbox_entries(app: App, fetched_files: list[str]) -> set[str]:
