@@ -224,6 +224,10 @@ class MarathonClient:
     def destroy(self, id: str, *, force: bool = False) -> Deployment:
         return self._change("DELETE", f"/v2/apps{_path(id)}", None, {"force": force})
 
+    def reset_delay(self, id: str) -> None:
+        """Let an app or a pod that has been crashing start at once. Raises NotFound if no instance waits."""
+        self.request("DELETE", f"/v2/queue{quote(absolute(id))}/delay")
+
     def kill(self, tasks: Sequence[str], *, scale: bool = False, force: bool = False) -> None:
         """Kill tasks. They are replaced, or with `scale` their apps have fewer instances from then on."""
         self._ask("POST", "/v2/tasks/delete", {"ids": list(tasks)}, _query({"scale": scale, "force": force}))

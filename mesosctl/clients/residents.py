@@ -76,6 +76,10 @@ class Residents:
         with suppress(NotFound):
             self._step(instance, "release", {"reason": reason})
 
+    def rename(self, instance: str, hostname: str) -> None:
+        """Set the lasting host name of a held instance's container."""
+        self._step(instance, "rename", {"hostname": hostname})
+
     @contextmanager
     def held(self, instance: str, reason: str) -> Iterator[Resident]:
         """Keep the instance stopped during the block. Raises at its end if a task has started in spite of that."""

@@ -29,13 +29,6 @@ DEFINITIONS = {
     "unplaceable": {"id": "/unplaceable", "cmd": "true", **SMALL, "mem": 10**7},
     "job": {"id": "dump", "run": {"cmd": "echo $((6 * 7)) dumped", **SMALL}},
 }
-PROBED = {
-    "master /page/agents/unreachable",
-    "master /page/agents/usage",
-    "master /system/routes",
-    "agent /system/routes",
-}
-"""Routes that commands try in order to learn whether they exist. The 404 of any other may pass for an empty answer."""
 PROCESSES = "pgrep -xf 'sleep 10000'; systemctl show -p MainPID zookeeper mesos-master mesos-agent marathon"
 
 
@@ -72,6 +65,6 @@ def test_every_command_works_or_refuses_beforehand(used_host: Lab, tmp_path: Pat
         mistakes = [found for step in STEPS if (found := mistake(cluster, step, values))]
         refused = set(cluster.sh("h1", f"cat {strict_mesos.REFUSED}").splitlines())
 
-    mistakes += [f"Apache Mesos lacks the route: {route}" for route in refused - PROBED]
+    mistakes += [f"Apache Mesos lacks the route: {route}" for route in refused - strict_mesos.PROBED]
     assert not mistakes, "\n".join(mistakes)
     assert refused, "the stand-in has answered our own routes"

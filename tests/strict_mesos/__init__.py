@@ -6,6 +6,8 @@ The calls of the v1 APIs need no filter: `test_protocol_definitions.py` holds ou
 from __future__ import annotations
 
 import json
+import shlex
+import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -17,6 +19,13 @@ from mesosctl.model.distribution import Platform
 FOLDER = "/usr/lib/strict-mesos"
 REFUSED = f"{FOLDER}/refused"
 """On the host: a line for each request to a route that Apache's program lacks."""
+PROBED = {
+    "master /page/agents/unreachable",
+    "master /page/agents/usage",
+    "master /system/routes",
+    "agent /system/routes",
+}
+"""Routes that commands try in order to learn whether they exist. The 404 of any other may pass for an empty answer."""
 
 _GOLDEN = Path(__file__).parents[1] / "golden/mesos"
 _PLATFORM = Platform(interpreter="/usr/bin/python3.11", python=(3, 11), architecture="x86_64", libc="glibc 2.36")
@@ -38,6 +47,16 @@ def interface(role: str) -> dict[str, list[str]]:
         ],
         "flags": [*(_GOLDEN / f"flags/mesos-{role}.txt").read_text().split(), *_FLAGS_WITH_TLS[role]],
     }
+
+
+def prefix(folder: Path) -> tuple[str, ...]:
+    """Words that turn `PYTHON -m mesosctl.runtime.ROLE …` into the stand-in, on this machine. It logs to `folder`."""
+    folder.mkdir()
+    program = shutil.copy(Path(__file__).with_name("program.py"), folder)
+    for role in ("master", "agent"):
+        (folder / f"{role}.json").write_text(json.dumps(interface(role)))
+    script = f'python=$1 role=${{3##*.}}; shift 3; exec "$python" {shlex.quote(str(program))} $role "$@"'
+    return "sh", "-c", script, "sh"
 
 
 @contextmanager

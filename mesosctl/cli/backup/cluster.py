@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import closing
 from dataclasses import asdict, dataclass
 from functools import partial
 from pathlib import Path
@@ -10,6 +11,7 @@ from pathlib import Path
 import click
 
 from mesosctl.cli.backup.files import SaveView, contents_document, file_options, new_passphrase, opened, saved_document
+from mesosctl.cli.backup.restored_apps import RestoreAppsView
 from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.common import (
     RunOptions,
@@ -23,6 +25,7 @@ from mesosctl.cli.common import (
 )
 from mesosctl.cli.envelope import documented, reporting_errors
 from mesosctl.cli.layout import show_list
+from mesosctl.cli.output.apps import AppsView
 from mesosctl.cli.output.orphaned_workloads import loss_lines, losses_document
 from mesosctl.cli.output.tasks_and_volumes import byte_size
 from mesosctl.cli.output.transfer import meter, pause_length
@@ -30,17 +33,21 @@ from mesosctl.cli.present import perform_locally
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, RefusedError, UsageError
+from mesosctl.operations.apps.plans import AppsPlan
 from mesosctl.operations.backup import control_machine, instances, saving, sealed, secret_keys, trees
 from mesosctl.operations.backup.contents import Contents, Data, SavedVolume
 from mesosctl.operations.backup.instances import omitted
 from mesosctl.operations.backup.volumes import BackupPlan, BackUpWithVolumes, SavedData, is_selected
+from mesosctl.operations.recovery.apps.operation import RestoreApps
 from mesosctl.operations.recovery.outgrowing import Arrival, OldLogins
 from mesosctl.operations.recovery.restore import Restore, Restored, RestorePlan, RestoreRefusal
 from mesosctl.shared.disk_space import TOO_FULL
 from mesosctl.support.text import plural, printable, some
 
-LOSSES = ("lost-apps", "lost-settings", "lost-volumes", "lost-features", "gained-rights")
+LOSSES = ("lost-apps", "lost-settings", "lost-volumes", "lost-features", "gained-rights", "split-data")
 """The ids that `restore --accept` takes."""
+OF_EACH_APP = "*"
+"""What --replace-volume means without a value."""
 AFTER_BACKUP = "Next: keep a copy on another machine, and store the passphrase separately"
 
 
@@ -133,6 +140,13 @@ def _described(volume: SavedVolume) -> str:
 @documented("restore")
 @inventory_only_option
 @click.option(
+    "--app",
+    "apps",
+    multiple=True,
+    metavar="ID",
+    help="Restore only this app, pod or group, and restart no server. Repeatable.",
+)
+@click.option(
     "--accept",
     type=click.Choice(LOSSES),
     multiple=True,
@@ -143,14 +157,18 @@ def _described(volume: SavedVolume) -> str:
     "--replace-volume",
     "replaced",
     multiple=True,
-    metavar="APP",
-    help="Fill the volumes of an app, pod or group even if they still exist; their contents are set aside.",
+    is_flag=False,
+    flag_value=OF_EACH_APP,
+    metavar="[APP]",
+    help="Fill the volumes of an app, pod or group even if they still exist; their contents are set aside. "
+    "Without APP: those of each --app.",
 )
 @file_options
 @run_options_without("limit", "output")
 def restore(
     file: Path,
     inventory: Path,
+    apps: tuple[str, ...],
     accept: tuple[str, ...],
     replaced: tuple[str, ...],
     passphrase: str | None,
@@ -160,10 +178,13 @@ def restore(
 ) -> ExitCode:
     """Restore the apps and settings of the backup FILE, and wait until the apps run.
 
-    The cluster may be a new one with other hosts, or one whose ZooKeeper has lost its data. Marathon, masters and
-    agents are restarted. Tasks in the backup that are still running are kept; the others are started again. Newer tasks
-    end, and newer volumes are released. Refused if apps, settings or volumes would be lost. If it is interrupted, run
-    it again.
+    With --app, nothing else is touched. A missing app comes back with its data and its missing secrets. An existing one
+    keeps its definition, and gets the backup's data only with --replace-volume.
+
+    Without --app, the whole cluster is restored. It may be a new one with other hosts, or one whose ZooKeeper has lost
+    its data. Marathon, masters and agents are restarted. Tasks in the backup that are still running are kept; the
+    others are started again. Newer tasks end, and newer volumes are released. Refused if apps, settings or volumes
+    would be lost. If it is interrupted, run it again.
 
     Volumes in the backup that no agent has are filled before their apps start. Those that still exist keep their data.
 
@@ -171,6 +192,10 @@ def restore(
 
     To restore the keys and the inventory, use `mesosctl state import FILE`.
     """
+    if OF_EACH_APP in replaced and not apps:
+        raise UsageError("--replace-volume needs an app", fix="add --app ID, or name one: --replace-volume APP")
+    if not all(name.strip() for name in apps):  # an unset variable of a script must not select all apps
+        raise UsageError("--app is empty", fix="give the id of an app, pod or group; / selects all")
     archive, secret = opened(file, passphrase)
     with reporting_errors(lambda: contents_document(file, archive)):
         if archive.data is None:
@@ -184,6 +209,23 @@ def restore(
     if archive.volumes:
         streams = sealed.Streams(file, secret, len(archive.volumes))
         saved = SavedData(archive.volumes, streams, instances.hold_reason(archive.made), meter)
+    if apps:
+        treat_termination_as_interrupt()
+        progress: AppsView[AppsPlan] = AppsView(quiet=False)
+        with closing(progress):
+            single = RestoreApps(
+                data=data,
+                made=archive.made,
+                selection=apps,
+                replaced=["/" if name == OF_EACH_APP else name for name in replaced],
+                keys=secret_keys.of(archive),
+                saved=saved,
+                registries=control_machine.registry_names(archive),
+                emit=progress.show_event,
+            )
+            apps_view = RestoreAppsView(session, file, archive)
+            return session.perform(single, apps_view, yes=yes, dry_run=dry_run, accepted=accept)
+
     logins = OldLogins(users=control_machine.user_names(archive), registries=control_machine.registry_names(archive))
     operation = Restore(
         data=data, made=archive.when, keys=secret_keys.of(archive), saved=saved, replaced=replaced, logins=logins

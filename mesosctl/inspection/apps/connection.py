@@ -81,6 +81,13 @@ class ClusterConnection(ClusterApis):
         url = find_marathon(selection.url) or self._dev_url()
         super().__init__(None, url=url, ca_file=selection.ca_file, via_ssh=selection.via_ssh)
 
+    @classmethod
+    def through_ssh(cls, cluster: Cluster) -> ClusterConnection:
+        """The connection of an operation on hosts. Its cluster counts, whichever Marathon the environment names."""
+        connection = cls(MarathonSelection(inventory=str(cluster.path)))
+        connection.cluster, connection._url, connection._via_ssh = cluster, None, True
+        return connection
+
     @functools.cached_property
     def cluster(self) -> Cluster | None:
         """None if Marathon's address is enough. Raises InvalidInventory, UsageError."""

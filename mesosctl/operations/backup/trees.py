@@ -121,6 +121,11 @@ def records(data: Data) -> dict[str, Any]:
     return {key: _decoded(node) for key, node in _values(data.marathon)}
 
 
+def record(data: Data, key: str) -> Any:
+    """One of these values; None if there is none."""
+    return next((_decoded(node) for own, node in _values(data.marathon) if own == key), None)
+
+
 def with_records(data: Data, changes: Mapping[str, Any]) -> Nodes:
     """Marathon's nodes with other values for some of its keys. None removes one."""
     nodes = {}
@@ -161,6 +166,11 @@ def settings(data: Data) -> dict[str, bytes]:
 def secrets(data: Data) -> dict[str, bytes]:
     """The encrypted secrets of apps, by name."""
     return {key.removeprefix(SECRET): node.data for key, node in _values(data.marathon) if key.startswith(SECRET)}
+
+
+def node_of(data: Data, key: str) -> str:
+    """The path of one of Marathon's values, which is the same in every cluster."""
+    return next(path for path in data.marathon if _key(path) == key)
 
 
 def agents(data: Data) -> set[str]:

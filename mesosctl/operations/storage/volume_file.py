@@ -127,7 +127,7 @@ class TarSource:
         if start[USTAR] != b"ustar" and start != END_OF_ARCHIVE:
             fix = (
                 "if it is compressed, unpack it into a pipe: zcat FILE | mesosctl volume import APP - --yes\n"
-                "  if it is a backup of the cluster: mesosctl restore FILE --replace-volume APP"
+                "  if it is a backup of the cluster: mesosctl restore FILE --app APP --replace-volume"
             )
             raise RefusedError("this is not a tar file", where=self.name, fix=fix)
         # The end is kept back until it is known whether it has a checksum.

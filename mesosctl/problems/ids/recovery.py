@@ -22,14 +22,14 @@ IDS = (
         "lost-features",
         "gained-rights",
         meaning="Something in a backup of the bundled runtime will not work on Apache Mesos or Clusterd, or is less "
-        "restricted there.",
+        "restricted there. With `restore --app`: also on a bundled Marathon before 0.6.",
         advice="Change what the refusal lists, or `mesosctl restore FILE --accept ID`.",
     ),
     declare(
         IdKind.REFUSAL,
         "lost-volumes",
         meaning="`restore` or `recover quorum` would release volumes that the agents have and the older state lacks, "
-        "or an agent is not responding.",
+        "or an agent is not responding. With `restore --app`: a disk is too full to keep the replaced data.",
         advice="Copy the data that you need, with `volume export` or `backup --volumes`. Then `--accept lost-volumes`.",
     ),
     declare(

@@ -118,6 +118,7 @@ def setup(flags: MarathonFlags) -> Setup:
         reserves=role != "*" and flags.mesos_authentication_principal is not None,
         secrets=flags.secret_keys is not None,
         limits=flags.limits,
+        restores_apps=True,
     )
 
 

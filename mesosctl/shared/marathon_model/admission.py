@@ -69,6 +69,8 @@ class Setup(msgspec.Struct, frozen=True):
     secrets: bool = False
     """Whether it has `--secret_keys`."""
     limits: ServerLimits = ServerLimits()
+    restores_apps: bool = False
+    """Whether it reads the label `NEVER_ROOT`, and renames instances. Releases before 0.6 do neither."""
 
 
 class StrayField(NamedTuple):

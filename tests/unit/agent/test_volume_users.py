@@ -15,6 +15,7 @@ from mesosctl.runtime.docker.image_accounts import parse_accounts
 from mesosctl.runtime.process.user import ROOT, Ids
 from mesosctl.shared.logins import LoginEntry, format_logins, hash_password
 from mesosctl.shared.marathon_model import parse_app, same_config, update_app
+from mesosctl.shared.marathon_model.own_labels import NEVER_ROOT
 from tests import needs
 from tests.unit.marathon_api import serving
 
@@ -160,5 +161,8 @@ def test_the_mark_of_a_deploy_login_stays_until_an_admin_sets_another_user(tmp_p
             assert await put("ci", cmd="other") == 403, "the admin's app may need root"
             assert await put("ci", user="postgres") is True
             assert await put("ci", "/shop/web", volumes=[]) is False
+
+            assert await put("admin", "/shop/restored", volumes=[], labels={NEVER_ROOT: "true"}) is True
+            assert await put("admin", "/shop/restored", volumes=[]) is True, "the mark outlasts the label"
 
     asyncio.run(test())

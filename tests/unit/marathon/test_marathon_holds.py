@@ -64,6 +64,25 @@ def test_a_held_instance_stops_is_not_replaced_and_returns_to_its_volume() -> No
     assert [event.message for event in incidents] == ["instance on a1 stopped for volume export"]
 
 
+def test_a_held_instance_can_take_a_host_name_that_no_other_has() -> None:
+    site = Site()
+    container = {**database()["container"], "type": "DOCKER", "docker": {"image": "mq"}}
+    site.put(database(instances=2, container=container, networks=[{"mode": "container/bridge"}]))
+    settle(site)
+    residents, (first, second) = site.marathon.residents, site.marathon.instances("/db")
+    with pytest.raises(ResidentConflict, match="not held"):
+        residents.rename(first, "db-7")
+
+    residents.hold(first, EXPORT)
+    settle(site)
+    with pytest.raises(ResidentConflict, match="another instance"):
+        residents.rename(residents.get(first.id), second.hostname)
+    residents.rename(residents.get(first.id), "db-7")
+    residents.release(residents.get(first.id))
+    settle(site)
+    assert site.effects.tasks()[-1].container.hostname == residents.view(residents.get(first.id)).hostname == "db-7"
+
+
 def test_a_hold_ends_unless_it_is_renewed_and_then_cannot_be_renewed() -> None:
     site = deployed()
     site.marathon.residents.hold(only(site), EXPORT)

@@ -3,6 +3,7 @@
 import dataclasses
 from collections.abc import Callable
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -16,6 +17,7 @@ from mesosctl.operations.backup import volumes as volume_backup
 from mesosctl.operations.base import Operation, Plan
 from mesosctl.operations.hosts import remove, unlock
 from mesosctl.operations.recovery import recover_quorum, recover_vault, without_backup
+from mesosctl.operations.recovery.apps import operation as restore_apps
 from mesosctl.operations.storage import volume_transfer, volumes
 from mesosctl.operations.upgrade import features, forward
 from mesosctl.operations.upgrade import steps as upgrade
@@ -66,6 +68,15 @@ def with_a_newer_app(workload, patch):
     patch.setattr(ClusterApis, "agent_reports", lambda *_: [AgentReport("a2", tasks=(task,))])
 
 
+def refilling(app):
+    refilled = restore_apps.AppPlan(saved=Mock(id=app, volumes=[]), definition={}, refill=Mock())
+
+    def prepare(workload, patch):
+        planned(restore_apps.RestoreApps, restore_apps.RestoreAppsPlan(apps=[refilled]))(workload, patch)
+
+    return prepare
+
+
 def with_a_finding(workload, patch):
     finding = Problem("names", ("m1",), "unknown")
     patch.setattr(check, "_look", lambda session: ([finding], {"m1": assumed("debian")}))
@@ -110,6 +121,7 @@ ROWS = (
     Row("reset --yes-really demo"),
     Row(f"backup other --volumes {PHRASE} -y", prepare=planned(volume_backup.BackUpWithVolumes)),
     Row(f"restore file {PHRASE} -y", "of a backup without `/plain`", with_a_newer_app),
+    Row(f"restore file --app /db --replace-volume {PHRASE} -y", prepare=refilling("/db")),
     Row("recover quorum m2 m3 -y", prepare=planned(recover_quorum.RecoverQuorum, is_answering=False)),
     Row("recover without-backup -y", prepare=planned(without_backup.WithoutBackup, is_answering=False)),
     Row("recover secrets -y", prepare=planned(recover_vault.RecoverSecrets, recover_vault.RecoveryPlan())),

@@ -11,6 +11,7 @@ from mesosctl.shared.logins import LoginEntry
 from mesosctl.shared.marathon_model import App, Group, RunSpec, same_config
 from mesosctl.shared.marathon_model.app import AppVersionInfo
 from mesosctl.shared.marathon_model.group import put_all, touched
+from mesosctl.shared.marathon_model.own_labels import NEVER_ROOT
 
 
 def with_never_root(old: Group, new: Group, login: LoginEntry | None, users: TaskUsers) -> Group:
@@ -26,7 +27,10 @@ def with_never_root(old: Group, new: Group, login: LoginEntry | None, users: Tas
 
 def _needs_mark(before: RunSpec | None, after: App, login: LoginEntry | None, users: TaskUsers) -> bool:
     """An app with data keeps its user until somebody sets another, whoever changes it otherwise."""
-    if isinstance(before, App) and before.resident and before.user == after.user and before.is_never_root:
+    if NEVER_ROOT in after.labels:
+        return True
+    was_marked = isinstance(before, App) and before.is_never_root and before.user == after.user
+    if before and was_marked and (before.resident or NEVER_ROOT in before.labels):
         return True
     if login is None:
         return after.is_never_root and before is not None and before.user == after.user

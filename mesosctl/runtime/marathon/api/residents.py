@@ -39,6 +39,10 @@ class _ReleaseCall(_Call, frozen=True):
     reason: _OptionalName = ""
 
 
+class _RenameCall(_Call, frozen=True):
+    hostname: Annotated[str, msgspec.Meta(pattern=r"\A[A-Za-z0-9_.-]{1,64}\Z")]
+
+
 class _MoveCall(_Call, frozen=True):
     host: _OptionalName = ""
 
@@ -64,6 +68,7 @@ class ResidentRoutes:
             web.post(PATH, self.add),
             web.post(PATH + "/{instance}/hold", self.hold),
             web.post(PATH + "/{instance}/release", self.release),
+            web.post(PATH + "/{instance}/rename", self.rename),
             web.post(PATH + "/{instance}/move", self.move),
             web.post(PATH + "/{instance}/switch", self.switch),
             web.post(PATH + "/{instance}/finish", self.finish),
@@ -96,6 +101,11 @@ class ResidentRoutes:
     async def release(self, request: web.Request) -> web.Response:
         call, instance = await _call(request, _ReleaseCall), self._instance(request)
         self._context.marathon.residents.release(instance, call.reason)
+        return await self._stored(request, instance.id)
+
+    async def rename(self, request: web.Request) -> web.Response:
+        call, instance = await _call(request, _RenameCall), self._instance(request)
+        self._context.marathon.residents.rename(instance, call.hostname)
         return await self._stored(request, instance.id)
 
     async def move(self, request: web.Request) -> web.Response:

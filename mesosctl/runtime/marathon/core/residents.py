@@ -103,6 +103,7 @@ class ResidentInstances:
             move=_stage(instance),
             spare=_site_view(instance.spare),
             keeps_hostname=has_lasting_hostname(instance.app) and instance.hostname is not None,
+            hostname=instance.hostname or "",
         )
 
     # Holds.
@@ -146,6 +147,15 @@ class ResidentInstances:
             self._lifecycle.stop(instance)
         else:
             self._put_released(instance)
+
+    def rename(self, instance: Instance, hostname: str) -> None:
+        """Give a held instance the lasting host name under which the data that it gets were written."""
+        if instance.hold is None or instance.task:
+            raise ResidentConflict(instance, "is not held stopped")
+        siblings = (sibling for sibling in self._instances.of_app(instance.app_id) if sibling.id != instance.id)
+        if any(sibling.hostname == hostname for sibling in siblings):
+            raise ResidentConflict(instance, f"cannot be named {hostname}, because another instance has that name")
+        self._instances.put(_replace(instance, hostname=hostname), quiet=True)
 
     def _put_released(self, instance: Instance) -> None:
         if lease := self._leases.pop(instance.id, None):

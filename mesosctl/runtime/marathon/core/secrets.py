@@ -7,7 +7,6 @@ task has, and nothing about secrets is stored with it.
 from __future__ import annotations
 
 import hmac
-import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from types import MappingProxyType
 from typing import NamedTuple
@@ -16,6 +15,7 @@ import msgspec
 from msgspec.structs import replace
 
 from mesosctl.runtime.protocol.basics import Secret
+from mesosctl.shared import secret_cipher
 from mesosctl.shared.marathon_model import (
     SECRETS_OFF,
     Pod,
@@ -30,7 +30,6 @@ from mesosctl.shared.marathon_model.apache_mesos import refused_secrets
 SecretValues = Mapping[str, Secret]
 """The values for one definition, by the local names of its `secrets`."""
 NO_SECRETS: SecretValues = MappingProxyType({})
-_NONCE_BYTES = 12
 _TICK = 0.002
 """Each change is at least this much later than the last, because clients tell changes apart by their times."""
 
@@ -164,11 +163,8 @@ class SecretStore:
 
     def seal(self, name: str, value: bytes, now: float, by: str | None) -> SealedSecret:
         """Raises UnavailableSecretError."""
-        from cryptography.hazmat.primitives.ciphers.aead import AESGCM  # slow to load, and not every cluster needs it
-
-        key, nonce = self._present_keys()[0], os.urandom(_NONCE_BYTES)
-        encrypted = AESGCM(_derive(key, b"encryption")).encrypt(nonce, value, name.encode())
-        return SealedSecret(_fingerprint(key), nonce + encrypted, now, by)
+        key = self._present_keys()[0]
+        return SealedSecret(secret_cipher.fingerprint(key), secret_cipher.encrypt(key, name, value), now, by)
 
     def _value(self, spec: RunSpec, name: str) -> bytes:
         value = self._open(name)
@@ -189,20 +185,16 @@ class SecretStore:
         return self._decrypt(name, self.sealed[name])
 
     def _decrypt(self, name: str, sealed: SealedSecret) -> bytes:
-        from cryptography.exceptions import InvalidTag
-        from cryptography.hazmat.primitives.ciphers.aead import AESGCM
-
-        key = next((key for key in self._present_keys() if _fingerprint(key) == sealed.key), None)
+        key = next((key for key in self._present_keys() if secret_cipher.fingerprint(key) == sealed.key), None)
         if key is None:
             raise UnavailableSecretError(
                 f"the secret {name} was encrypted with a key that this Marathon lacks ({sealed.key}); run "
                 "`mesosctl bootstrap` on a control machine that has it"
             )
-        try:
-            nonce, encrypted = sealed.data[:_NONCE_BYTES], sealed.data[_NONCE_BYTES:]
-            return AESGCM(_derive(key, b"encryption")).decrypt(nonce, encrypted, name.encode())
-        except (InvalidTag, ValueError):
-            raise UnavailableSecretError(f"the secret {name} is damaged; set it again with --force") from None
+        value = secret_cipher.decrypt(key, name, sealed.data)
+        if value is None:
+            raise UnavailableSecretError(f"the secret {name} is damaged; set it again with --force")
+        return value
 
     def _present_keys(self) -> Sequence[bytes]:
         if self._keys is None:
@@ -246,11 +238,3 @@ def is_variable(spec: RunSpec, name: str) -> bool:
 def is_text(value: bytes) -> bool:
     """Whether a variable can hold the value."""
     return b"\0" not in value and value.decode(errors="ignore").encode() == value
-
-
-def _derive(key: bytes, purpose: bytes) -> bytes:
-    return hmac.digest(key, purpose, "sha256")
-
-
-def _fingerprint(key: bytes) -> str:
-    return _derive(key, b"fingerprint")[:8].hex()

@@ -65,6 +65,8 @@ class Resident(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """The other end of its move."""
     keeps_hostname: bool = False
     """Whether its tasks have the same host name on every agent."""
+    hostname: str = ""
+    """That name; "" before its first launch, and from releases before 0.6."""
 
 
 class ResidentList(msgspec.Struct, frozen=True):

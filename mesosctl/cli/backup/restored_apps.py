@@ -1,0 +1,173 @@
+"""How `restore --app` shows its plan and its outcome."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+import click
+
+from mesosctl.cli.backup.files import contents_document, saved_document
+from mesosctl.cli.cluster_view import ClusterView
+from mesosctl.cli.layout import show_list
+from mesosctl.cli.output.tasks_and_volumes import byte_size, described, to_trash, volume_document
+from mesosctl.cli.output.verdict import findings_document, show_warnings
+from mesosctl.cli.screen import Fields, echo
+from mesosctl.clients import specs
+from mesosctl.operations.backup.contents import Contents, SavedVolume
+from mesosctl.operations.base import Outcome
+from mesosctl.operations.recovery.apps.comeback import Comeback, Obstacle
+from mesosctl.operations.recovery.apps.operation import AppPlan, PreviousData, RestoreAppsPlan
+from mesosctl.operations.recovery.apps.refill import RefillPlan
+from mesosctl.operations.recovery.apps.secrets import SecretState
+from mesosctl.shared.marathon_model.answers.verdict import Code
+from mesosctl.support.text import plural, printable, some
+
+_SECRETS = {
+    SecretState.MISSING: "is missing, and will get the backup's value",
+    SecretState.DIFFERS: "differs from the backup's, and will keep its current value",
+    SecretState.UNKNOWN: "cannot be compared with the backup's, and will keep its current value",
+}
+_OBSTACLES = {
+    Obstacle.NO_DATA: "the backup lacks the data of its volumes",
+    Obstacle.NO_AGENT: "its constraints allow none of this cluster's agents",
+    Obstacle.OTHER_MESOS: "this cluster's agents cannot run it as it is",
+}
+
+
+@dataclass
+class RestoreAppsView(ClusterView[RestoreAppsPlan, Outcome]):
+    file: Path
+    archive: Contents
+
+    def show_plan(self, plan: RestoreAppsPlan, *, dry_run: bool) -> None:
+        archive = self.archive
+        show_list(f"From {self.file}, made on {archive.when} by {archive.by}, into {self.cluster.name}:", _lines(plan))
+        # The runner shows the mistake that had to be accepted.
+        show_warnings(plan.verdict, {mistake.code for mistake in plan.verdict.mistakes} - {Code.SPLIT_DATA})
+
+    def show_outcome(self, plan: RestoreAppsPlan, outcome: Outcome) -> None:
+        restored = [app.saved.id for app in plan.apps if app.comeback or app.refill]
+        volumes = f", with {plural(len(plan.filled), 'volume')}" if plan.filled else ""
+        echo(f"Restored {some(restored, 'in all')}{volumes}" if restored else "Restored what was missing")
+        for step in filter(None, map(_next_step, plan.apps)):
+            echo(step)
+
+    def show_nothing_to_do(self, plan: RestoreAppsPlan) -> None:
+        echo("Nothing is missing, so nothing was changed")
+
+    def document(self, plan: RestoreAppsPlan | None, outcome: Outcome | None) -> Fields:
+        fields = contents_document(self.file, self.archive)
+        if not plan:
+            return fields
+        return fields | {
+            "apps": list(map(_app_document, plan.apps)),
+            "secrets": [{"name": secret.name, "state": secret.state} for secret in plan.secrets],
+            "filled_volumes": list(map(saved_document, plan.filled)),
+            "replaced_volumes": [volume_document(previous.volume) for previous in plan.previous],
+            "newer_volumes": list(map(volume_document, plan.newer)),
+            "findings": findings_document(plan.verdict),
+            "lost_features": list(map(asdict, plan.arrival.lost_features)) if plan.arrival else [],
+            "gained_rights": list(map(asdict, plan.arrival.gained_rights)) if plan.arrival else [],
+            "risks": list(map(asdict, plan.arrival.risks)) if plan.arrival else [],
+        }
+
+
+def _lines(plan: RestoreAppsPlan) -> Iterator[str]:
+    for group in plan.groups:
+        yield f"the group {group['id']} will be created"
+    for app in plan.apps:
+        yield from _comeback_lines(app.comeback) if app.comeback else _existing_lines(app)
+        if app.refill:
+            yield from _refill_lines(app, app.refill)
+        yield from (_previous_line(previous) for previous in plan.previous if previous.volume.app == app.saved.id)
+
+    if plan.jobs:
+        yield f"not the jobs of these groups ({some(plan.jobs, 'in all')}): use mesosctl job apply"
+    for risk in plan.arrival.risks if plan.arrival else ():
+        yield click.style(str(risk), fg="yellow")
+    for secret in plan.secrets:
+        if secret.state is not SecretState.SAME:
+            colour = None if secret.state is SecretState.MISSING else "yellow"
+            yield click.style(f"the secret {secret.name} {_SECRETS[secret.state]}", fg=colour)
+    for volume in plan.newer:
+        way = f"volume restore {volume.entry}" if volume.entry else f"volume export '{printable(volume.id)}' FILE"
+        line = f"{described(volume)} may have newer data, and will not be used; to get them: mesosctl {way}"
+        yield click.style(line, fg="yellow")
+
+
+def _comeback_lines(comeback: Comeback) -> Iterator[str]:
+    state = "is left from a restore that did not finish" if comeback.exists else "is missing"
+    subject = f"{comeback.id} {state}, and will come back"
+    if comeback.obstacle:
+        yield click.style(f"{subject} scaled to 0, because {_OBSTACLES[comeback.obstacle]}", fg="yellow")
+    else:
+        yield f"{subject} with {plural(specs.instances_of(comeback.definition), 'instance')}"
+    for port in comeback.taken_ports:
+        yield click.style(f"{comeback.id} will get another service port, because {port} is taken", fg="yellow")
+
+
+def _existing_lines(app: AppPlan) -> Iterator[str]:
+    id = app.saved.id
+    if app.refill:
+        yield f"{id} exists, and will keep its definition"
+    elif app.saved.instances:
+        yield f"{id} exists, and will keep its definition and its data; for the backup's data, add --replace-volume"
+    elif app.saved.lacks_data:
+        yield f"{id} exists, and will stay as it is; the backup lacks the data of its volumes"
+    else:
+        yield f"{id} exists, and will stay as it is"
+
+
+def _refill_lines(app: AppPlan, refill: RefillPlan) -> Iterator[str]:
+    existing = {} if app.comeback else {item.saved: item.volume for item in refill.replacements}
+    for volume in app.saved.volumes:
+        if volume in existing:
+            yield f"{_saved(volume)} will replace the data on {existing[volume].host}"
+        else:
+            yield f"{_saved(volume)} will be filled before its instance starts"
+    if running := [target for target in refill.targets if not target.stopped]:
+        yield f"{refill.app}: {plural(len(running), 'instance')} will be stopped until all volumes are filled"
+    if refill.added and not app.comeback:
+        yield f"{refill.app} will get {plural(refill.added, 'suspended instance')} for these data"
+    for untouched in refill.untouched:
+        yield click.style(f"{described(untouched)} is not in the backup, and will keep its data", fg="yellow")
+
+
+def _saved(volume: SavedVolume) -> str:
+    size = "" if volume.used_bytes is None else f" ({byte_size(volume.used_bytes)})"
+    warning = ", which was read while its task ran," if volume.is_live else ""
+    return f"{volume.app}: the saved volume {volume.path}{size}{warning}"
+
+
+def _previous_line(previous: PreviousData) -> str:
+    if previous.place:
+        fate = f"will be set aside in {printable(previous.place)}"
+    else:
+        fate = to_trash(previous.volume, incoming_bytes=previous.incoming_bytes)
+    return f"{described(previous.volume)}: its current data {fate}"
+
+
+def _next_step(app: AppPlan) -> str:
+    id = app.saved.id
+    scale = f"mesosctl app scale {id} {specs.instances_of(app.saved.definition)}"
+    if app.obstacle is Obstacle.NO_DATA:
+        return f"{id} has no data yet. Next: `mesosctl volume restore` or `volume import` if you have any, then {scale}"
+    if app.obstacle is Obstacle.OTHER_MESOS:
+        return f"{id} is scaled to 0. Next: apply a corrected definition"
+    is_idle = not specs.instances_of(app.definition) and specs.instances_of(app.saved.definition)
+    return f"{id} is scaled to 0. Next: {scale}" if app.refill and is_idle else ""
+
+
+def _app_document(app: AppPlan) -> Fields:
+    if app.comeback:
+        change = "resume" if app.comeback.exists else "create"
+    else:
+        change = "replace_data" if app.refill else "none"
+    return {
+        "id": app.saved.id,
+        "change": change,
+        "obstacle": app.obstacle,
+        "taken_ports": list(app.comeback.taken_ports) if app.comeback else [],
+    }

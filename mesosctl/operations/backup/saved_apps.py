@@ -1,0 +1,145 @@
+"""Single apps and pods of a backup: their definitions, and which of the file's streams belong to which instance."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import msgspec
+
+from mesosctl.clients import specs
+from mesosctl.clients.answers import Spec
+from mesosctl.clients.marathon import absolute
+from mesosctl.errors import RefusedError
+from mesosctl.operations.backup import instances, trees
+from mesosctl.operations.backup.contents import Data, SavedVolume
+from mesosctl.operations.backup.volumes import is_selected
+from mesosctl.shared.marathon_model import App, Pod, RunSpec, app_json, pod_json
+from mesosctl.shared.marathon_model.stated_strategy import states_strategy
+from mesosctl.support.text import some
+
+GROUP = "group:"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SavedInstance:
+    id: str
+    hostname: str
+    """The lasting host name of its container, under which a program may have filed its data; "" if it had none."""
+    is_suspended: bool
+    volumes: Sequence[SavedVolume]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SavedApp:
+    """An app or a pod."""
+
+    spec: RunSpec
+    instances: Sequence[SavedInstance]
+    """Those whose data the backup has, the running ones first."""
+    lacks_data: bool
+    """It had volumes that the backup does not include."""
+
+    @property
+    def id(self) -> str:
+        return self.spec.id
+
+    @property
+    def volumes(self) -> list[SavedVolume]:
+        return [volume for instance in self.instances for volume in instance.volumes]
+
+    @property
+    def is_never_root(self) -> bool:
+        return isinstance(self.spec, App) and self.spec.is_never_root
+
+    @property
+    def definition(self) -> Spec:
+        """As a file would have it. An upgrade strategy that nobody has asked for would count as a request."""
+        if isinstance(self.spec, Pod):
+            shown = pod_json(self.spec)
+            holder, strategy = shown.get("scheduling", {}), "upgrade"
+        else:
+            shown = app_json(self.spec)
+            holder, strategy = shown, "upgradeStrategy"
+        if not states_strategy(self.spec):
+            holder.pop(strategy, None)
+        return specs.without_labels(specs.definition_of(shown), *specs.OWN_LABELS)
+
+
+def select(data: Data, volumes: Sequence[SavedVolume], selection: Collection[str]) -> list[SavedApp]:
+    """Return the apps and pods that these ids name or contain. Raises RefusedError."""
+    ids = sorted(trees.apps(data))
+    if ids and trees.REGISTRY not in data.marathon:
+        raise RefusedError(
+            "the backup is from Apache's Marathon, whose state can only be restored as a whole; nothing was changed",
+            fix="use `mesosctl app apply` and `mesosctl volume import`, or leave out --app",
+        )
+    if damage := trees.damage(data):
+        raise _damaged(damage)
+    for name in selection:
+        if not any(is_selected(id, [name]) for id in ids):
+            known = f"it has {some(ids, 'in all')}" if ids else None
+            raise RefusedError(f"the backup has no app or pod {absolute(name)}, and none in such a group", fix=known)
+
+    records, saved_ids = trees.records(data), {volume.id for volume in volumes}
+    without_data = {volume.app for volume in instances.volumes(data) if volume.id not in saved_ids}
+    return [
+        SavedApp(spec=_spec(records, id), instances=_instances(records, volumes, id), lacks_data=id in without_data)
+        for id in ids
+        if is_selected(id, selection)
+    ]
+
+
+def groups(data: Data, selection: Collection[str]) -> Iterator[Spec]:
+    """Yield the selected groups with their dependencies, parents first."""
+    for key, record in sorted(trees.records(data).items()):
+        id = key.removeprefix(GROUP)
+        if key.startswith(GROUP) and id != "/" and is_selected(id, selection):
+            yield {"id": id, "groups": [], "dependencies": list(record.get("dependencies", ()))}
+
+
+def with_only(data: Data, kept: Collection[RunSpec]) -> Data:
+    """Return a backup that has nothing but these definitions, in place of its own for the same ids."""
+    records = trees.records(data)
+    changes: dict[str, Any] = dict.fromkeys(records)
+    for spec in kept:
+        key = _key(records, spec.id)
+        changes |= {key: records[key], f"{key}@{records[key]}": msgspec.to_builtins(spec)}
+    return Data(mesos={}, marathon=trees.with_records(data, changes))
+
+
+def _key(records: Mapping[str, Any], id: str) -> str:
+    return f"app:{id}" if f"app:{id}" in records else f"pod:{id}"
+
+
+def _spec(records: Mapping[str, Any], id: str) -> RunSpec:
+    key = _key(records, id)
+    record = records[f"{key}@{records[key]}"]
+    try:
+        return msgspec.convert(record, App) if key.startswith("app:") else msgspec.convert(record, Pod)
+    except msgspec.ValidationError as error:
+        raise _damaged(f"the definition of {id} cannot be read ({error})") from None
+
+
+def _instances(records: Mapping[str, Any], volumes: Sequence[SavedVolume], app: str) -> list[SavedInstance]:
+    ids = (volume.instance for volume in volumes if volume.app == app)
+    stored = {id: records.get(trees.INSTANCE + id, {}) for id in ids}
+    hostnames = [record.get("hostname") or "" for record in stored.values()]
+
+    saved = []
+    for (id, record), hostname in zip(stored.items(), hostnames, strict=True):
+        is_own_name = hostnames.count(hostname) == 1  # one that they share comes from the definition
+        saved.append(
+            SavedInstance(
+                id=id,
+                hostname=hostname if is_own_name else "",
+                is_suspended=record.get("goal") == "Stopped",
+                volumes=[volume for volume in volumes if volume.instance == id],
+            )
+        )
+    return sorted(saved, key=lambda instance: (instance.is_suspended, instance.hostname, instance.id))
+
+
+def _damaged(what: str) -> RefusedError:
+    return RefusedError(f"the backup is damaged: {what}; nothing was changed", fix="restore another one")

@@ -1,0 +1,366 @@
+"""The operation of `restore --app`."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import closing
+from dataclasses import dataclass, field, replace
+
+from mesosctl.clients import specs
+from mesosctl.clients.answers import Spec
+from mesosctl.clients.placement import allowed_hostnames
+from mesosctl.clients.trash import StoredVolume
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.model import Host, Role
+from mesosctl.model.secret_keys import SecretKeys
+from mesosctl.operations.apps.admission import finding_text
+from mesosctl.operations.apps.events import EmitAppEvent
+from mesosctl.operations.backup import saved_apps, trees
+from mesosctl.operations.backup.contents import Data, SavedVolume
+from mesosctl.operations.backup.saved_apps import SavedApp
+from mesosctl.operations.backup.volumes import SavedData, is_selected, require_matches
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan
+from mesosctl.operations.context import Context
+from mesosctl.operations.recovery import outgrowing
+from mesosctl.operations.recovery.apps import comeback, refill, secrets
+from mesosctl.operations.recovery.apps.comeback import Comeback, Obstacle
+from mesosctl.operations.recovery.apps.refill import Refill, RefillPlan, Replacement
+from mesosctl.operations.recovery.apps.secrets import ComparedSecret, SecretState
+from mesosctl.operations.recovery.orphaned_workloads import LOST_VOLUMES
+from mesosctl.operations.refusals import refuse
+from mesosctl.operations.storage.volume_data import previous_place
+from mesosctl.operations.storage.volume_users import VolumeUsers
+from mesosctl.operations.storage.volumes import measured_holdings
+from mesosctl.problems import Problem
+from mesosctl.shared.marathon_model import RunSpec, parse_app, parse_pod
+from mesosctl.shared.marathon_model.answers.verdict import Code, Verdict
+from mesosctl.shared.marathon_model.job import job_path
+from mesosctl.support.text import some
+from mesosctl.tasks.common import agent_hostname
+
+UNFINISHED = "The restore is not finished. Run the same command again."
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AppPlan:
+    """What happens to one app or pod."""
+
+    saved: SavedApp
+    definition: Spec
+    """The one that it will run."""
+    comeback: Comeback | None = None
+    """None if it exists, and keeps its definition."""
+    refill: RefillPlan | None = None
+    """None if no volume will be filled."""
+
+    @property
+    def obstacle(self) -> Obstacle | None:
+        return self.comeback.obstacle if self.comeback else None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PreviousData:
+    """The current contents of a volume that will be filled."""
+
+    volume: StoredVolume
+    place: str
+    """Where they will be set aside; "" for the trash."""
+    incoming_bytes: int
+    """All that will be filled in on its disk."""
+
+    @property
+    def is_kept(self) -> bool:
+        return bool(self.place) or self.volume.trash_keeps(self.incoming_bytes)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RestoreAppsPlan(Plan):
+    apps: Sequence[AppPlan] = ()
+    groups: Sequence[Spec] = ()
+    """The selected groups that are missing."""
+    jobs: Sequence[str] = ()
+    """The backup's jobs in the selected groups, which are not restored."""
+    secrets: Sequence[ComparedSecret] = ()
+    previous: Sequence[PreviousData] = ()
+    newer: Sequence[StoredVolume] = ()
+    """Data of these apps in the trash, or in volumes without an instance, that may be newer than the backup's."""
+    verdict: Verdict = field(default_factory=Verdict)
+    arrival: outgrowing.Arrival | None = None
+    """Set if the backup is from the bundled runtime, and the cluster has another."""
+    is_marathon_current: bool = True
+    """False if it is of a release that cannot give apps their marks and instances their host names."""
+
+    @property
+    def comebacks(self) -> list[Comeback]:
+        return [app.comeback for app in self.apps if app.comeback]
+
+    @property
+    def filled(self) -> list[SavedVolume]:
+        return [volume for app in self.apps if app.refill for volume in app.saved.volumes]
+
+
+@dataclass(kw_only=True)
+class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
+    data: Data
+    made: float
+    """When the backup was made, in seconds since the epoch."""
+    selection: Collection[str]
+    """Apps, pods and groups."""
+    replaced: Collection[str] = ()
+    """Those of them whose volumes are filled even if they exist."""
+    keys: SecretKeys = field(default=(), repr=False)
+    """The backup's keys for the secrets of apps."""
+    saved: SavedData | None = None
+    registries: Sequence[str] = ()
+    """Those for which the backup's cluster had logins."""
+    emit: EmitAppEvent = field(default=lambda event: None)
+    action = accepts_with = "restore"
+
+    def hosts(self, context: Context) -> Sequence[Host]:
+        return ()  # nothing is configured, and an agent refuses to fill a volume that is in use
+
+    # The plan.
+
+    def plan(self, context: Context) -> RestoreAppsPlan:
+        selected = saved_apps.select(self.data, self.saved.volumes if self.saved else (), self.selection)
+        self._require_saved_volumes(selected)
+
+        with closing(ClusterConnection.through_ssh(context.cluster)) as connection:
+            marathon = connection.marathon
+            present = {member.id: member.body for member in specs.members(marathon.group("/"))}
+            has_volumes = any(app.spec.resident for app in selected)
+            users = VolumeUsers.ask(context, measured_holdings(context) if has_volumes else ())
+
+            comebacks = self._comebacks(selected, present, users)
+            arrival = self._arrival(context, selected, comebacks)
+            apps = [self._plan_app(context, app, comebacks.get(app.id), present, users, arrival) for app in selected]
+            groups = [group for group in saved_apps.groups(self.data, self.selection) if group["id"] not in present]
+
+            needed = {name for app in apps for name in comeback.secret_sources(app.definition).values()}
+            compared = secrets.compare(context, marathon, self.data, self.keys, needed)
+            missing = [secret.name for secret in compared if secret.state is SecretState.MISSING]
+            verdict = comeback.judge(connection, [app.comeback for app in apps if app.comeback], groups, missing)
+            is_marathon_current = bool((marathon.settings().setup or {}).get("restores_apps"))
+
+        return RestoreAppsPlan(
+            pending=bool(groups or missing or any(app.comeback or app.refill for app in apps)),
+            question=f"Restore {some([app.id for app in selected], 'in all')}?",
+            apps=apps,
+            groups=groups,
+            jobs=[id for id in trees.jobs(self.data) if is_selected(job_path(id), self.selection)],
+            secrets=compared,
+            previous=_previous_data(context, apps),
+            newer=self._newer_data(selected, users),
+            verdict=verdict,
+            arrival=arrival,
+            is_marathon_current=is_marathon_current,
+        )
+
+    def _require_saved_volumes(self, selected: Sequence[SavedApp]) -> None:
+        """--replace-volume must not pass for done if there is nothing to replace the data with."""
+        with_data = [app.id for app in selected if app.instances]
+        lacking = [app.id for app in selected if app.lacks_data and is_selected(app.id, self.replaced)]
+        if lacking:
+            raise RefusedError(
+                f"the backup lacks the data of {some(lacking, 'in all')}; nothing was changed",
+                fix="use one that was made with --volumes, or leave out --replace-volume",
+            )
+        require_matches(with_data, self.replaced, "the selected part of the backup")
+
+    def _comebacks(
+        self, selected: Sequence[SavedApp], present: Mapping[str, Spec], users: VolumeUsers
+    ) -> dict[str, Comeback]:
+        comebacks = {}
+        for app in selected:
+            existing = present.get(app.id)
+            if existing is None or "groups" in existing:  # Marathon's verdict refuses an id that a group has taken
+                comebacks[app.id] = comeback.of_missing(
+                    app.definition, present.values(), is_never_root=app.is_never_root
+                )
+            elif comeback.is_unfinished(existing, users.residents):
+                comebacks[app.id] = comeback.of_unfinished(existing, app.definition)
+        return comebacks
+
+    def _arrival(
+        self, context: Context, selected: Sequence[SavedApp], comebacks: Mapping[str, Comeback]
+    ) -> outgrowing.Arrival | None:
+        """Only a definition that comes from the backup can meet the differences of another Mesos."""
+        arriving = [app for app in selected if app.id in comebacks]
+        if not (arriving and outgrowing.applies(context.cluster, context.facts, self.data)):
+            return None
+        definitions = [
+            _parsed(comebacks[app.id].definition) if comebacks[app.id].exists else app.spec for app in arriving
+        ]
+        has_images = any((comebacks[app.id].definition.get("container") or {}).get("docker") for app in arriving)
+        return outgrowing.arrival(
+            context.cluster,
+            saved_apps.with_only(self.data, definitions),
+            [volume for app in arriving for volume in app.volumes],
+            outgrowing.OldLogins(registries=self.registries if has_images else ()),
+        )
+
+    def _plan_app(
+        self,
+        context: Context,
+        app: SavedApp,
+        returning: Comeback | None,
+        present: Mapping[str, Spec],
+        users: VolumeUsers,
+        arrival: outgrowing.Arrival | None,
+    ) -> AppPlan:
+        if returning is None:
+            return self._plan_existing(app, present[app.id], users)
+
+        returning = replace(returning, obstacle=_obstacle(context, app, returning, arrival))
+        is_filled = app.instances and returning.obstacle is not Obstacle.NO_AGENT
+        filling = refill.plan(app, returning.definition, users, is_new=True) if is_filled else None
+        return AppPlan(saved=app, definition=returning.definition, comeback=returning, refill=filling)
+
+    def _plan_existing(self, app: SavedApp, definition: Spec, users: VolumeUsers) -> AppPlan:
+        if app.instances and is_selected(app.id, self.replaced):
+            return AppPlan(saved=app, definition=definition, refill=refill.plan(app, definition, users, is_new=False))
+        if any(resident.app == app.id and resident.held_for == refill.HOLD for resident in users.residents):
+            raise RefusedError(
+                f"{app.id} is stopped, because the replacement of its data was interrupted",
+                fix=f"to finish it, add --replace-volume {app.id}, with a backup that has its volumes",
+            )
+        return AppPlan(saved=app, definition=definition)
+
+    def _newer_data(self, selected: Sequence[SavedApp], users: VolumeUsers) -> list[StoredVolume]:
+        """If the backup lacks an app's data, any are better than none."""
+        since = {app.id: 0.0 if app.lacks_data else self.made for app in selected}
+        trash = (entry for agent in users.holdings for entry in agent.trash if entry.app in since)
+        trashed = [entry for entry in trash if entry.since is None or entry.since > since[entry.app]]
+        live = (volume for volume in users.volumes() if volume.app in since and not volume.empty)
+        return [*trashed, *(volume for volume in live if users.is_orphaned(volume) or not users.owner(volume))]
+
+    def check(self, plan: RestoreAppsPlan, context: Context) -> None:
+        problems = [
+            *(plan.arrival.refusals() if plan.arrival else ()),
+            *_lost_data(plan),
+            *_split_data(plan),
+            *(() if plan.is_marathon_current else _too_old(plan)),
+        ]
+        refuse(problems, context.accepted)
+
+    def impact(self, plan: RestoreAppsPlan, context: Context) -> Impact:
+        return Impact(interrupted=[app.saved.id for app in plan.apps if app.refill])
+
+    # Carrying it out.
+
+    def apply(self, plan: RestoreAppsPlan, context: Context) -> Outcome:
+        with closing(ClusterConnection.through_ssh(context.cluster)) as connection:
+            _require_still_missing(connection, plan.comebacks)
+            secrets.set_missing(context, connection.marathon, plan.secrets)
+            for created in (*plan.groups, *(item.definition for item in plan.comebacks if not item.exists)):
+                context.changing(f"{created['id']} created")
+            comeback.create(connection, plan.comebacks, plan.groups)
+
+        refills = self._fill(plan, context)
+
+        with closing(ClusterConnection.through_ssh(context.cluster)) as connection:
+            for item in plan.comebacks:
+                context.changing(f"{item.id} applied")
+            comeback.start(connection, plan.comebacks, self.emit)
+        for filling in refills:
+            filling.await_return()
+
+        if unplaced := [item.id for item in plan.comebacks if item.obstacle is Obstacle.NO_AGENT]:
+            raise MesosctlError(
+                f"{some(unplaced, 'in all')}: not restored yet, because the constraints allow none of these agents",
+                fix=f"change them, for example with `mesosctl app update {unplaced[0]} 'constraints=[]'`, and run this "
+                "again",
+            )
+        return Outcome()
+
+    def _fill(self, plan: RestoreAppsPlan, context: Context) -> list[Refill]:
+        refills = []
+        for app in plan.apps:
+            if app.refill and self.saved:
+                refills.append(Refill(context, app.refill, self.saved, renames=plan.is_marathon_current))
+                try:
+                    refills[-1].run()
+                except MesosctlError as error:
+                    fix = "\n  ".join(filter(None, (error.fix, UNFINISHED)))
+                    raise MesosctlError(error.what, where=error.where, fix=fix) from None
+        return refills
+
+
+def _parsed(definition: Spec) -> RunSpec:
+    return parse_pod(definition) if specs.is_pod(definition) else parse_app(definition)
+
+
+def _obstacle(
+    context: Context, app: SavedApp, returning: Comeback, arrival: outgrowing.Arrival | None
+) -> Obstacle | None:
+    cluster = context.cluster
+    hostnames = [agent_hostname(cluster, host) for host in cluster.with_role(Role.AGENT)]
+    if app.lacks_data:
+        return Obstacle.NO_DATA
+    needs_agent = app.instances or specs.instances_of(returning.definition)
+    if needs_agent and not allowed_hostnames(returning.definition, hostnames):
+        return Obstacle.NO_AGENT
+    return Obstacle.OTHER_MESOS if arrival and app.id in arrival.suspended else None
+
+
+def _previous_data(context: Context, apps: Sequence[AppPlan]) -> list[PreviousData]:
+    """What an interrupted restore has put into the volumes of a new app is only a copy, and is left out."""
+    replacements: list[Replacement] = [
+        replacement for app in apps if app.refill and not app.comeback for replacement in app.refill.replacements
+    ]
+    incoming: Counter[tuple[str, str]] = Counter()
+    for replacement in replacements:
+        incoming[replacement.volume.host, replacement.volume.disk] += replacement.saved.used_bytes or 0
+
+    return [
+        PreviousData(
+            volume=volume,
+            place=previous_place(context.cluster, volume),
+            incoming_bytes=incoming[volume.host, volume.disk],
+        )
+        for volume in (replacement.volume for replacement in replacements)
+        if not volume.empty
+    ]
+
+
+def _require_still_missing(connection: ClusterConnection, comebacks: Sequence[Comeback]) -> None:
+    """A pipeline may have deployed one while the operator was asked. Its definition must not be replaced."""
+    missing = {item.id for item in comebacks if not item.exists}
+    if created := sorted(missing.intersection(connection.ids() if missing else ())):
+        raise RefusedError(f"{some(created, 'in all')}: created meanwhile; nothing was changed", fix="run this again")
+
+
+# What the operator has to accept.
+
+
+def _lost_data(plan: RestoreAppsPlan) -> Iterator[Problem]:
+    for previous in plan.previous:
+        if not previous.is_kept:
+            volume = previous.volume
+            yield Problem(
+                LOST_VOLUMES,
+                (volume.host,),
+                f"the disk is too full to keep the current data of {volume.app} ({volume.container_path}) in the trash",
+                f"save them first: mesosctl volume export {volume.app} FILE",
+                may_be_accepted=True,
+            )
+
+
+def _split_data(plan: RestoreAppsPlan) -> Iterator[Problem]:
+    """The one probable mistake that depends on what has been deployed since the backup."""
+    for mistake in plan.verdict.mistakes:
+        if mistake.code == Code.SPLIT_DATA:
+            fix = "clients would be split between two sets of data. Destroy the other app, or give it another VIP"
+            yield Problem(mistake.code, (), f"{mistake.id}: {finding_text(mistake)}", fix, may_be_accepted=True)
+
+
+def _too_old(plan: RestoreAppsPlan) -> Iterator[Problem]:
+    fix = "upgrade the cluster first: mesosctl upgrade"
+    if marked := [item.id for item in plan.comebacks if item.is_never_root]:
+        text = f"this Marathon would let these run as root, which they were kept from: {some(marked, 'in all')}"
+        yield Problem(outgrowing.GAINED_RIGHTS, (), text, fix, may_be_accepted=True)
+    if renamed := [app.saved.id for app in plan.apps if app.refill and app.refill.needs_renaming]:
+        text = f"this Marathon cannot give the instances of these their former host names: {some(renamed, 'in all')}"
+        yield Problem(outgrowing.LOST_FEATURES, (), text, fix, may_be_accepted=True)

@@ -1,0 +1,316 @@
+"""Gives the instances of one app the data of a backup.
+
+All of them are stopped together, because a member that kept running would replicate the damage to the others. Their
+holds have no lease: once a volume has been filled, none may start before all have.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager, suppress
+from dataclasses import dataclass
+
+from mesosctl.clients.answers import Spec
+from mesosctl.clients.errors import NotFound
+from mesosctl.clients.residents import ResidentCrashing, Residents, ResidentTimeout
+from mesosctl.clients.trash import StoredVolume
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.inspection.apps.kept_volumes import volume_names
+from mesosctl.operations.backup.contents import SavedVolume
+from mesosctl.operations.backup.saved_apps import SavedApp, SavedInstance
+from mesosctl.operations.backup.volumes import PLACING_SECONDS, SavedData
+from mesosctl.operations.context import Context
+from mesosctl.operations.storage.volume_data import await_volume, counted, fill_volume
+from mesosctl.operations.storage.volume_users import WAIT_SECONDS, VolumeUsers
+from mesosctl.shared.marathon_model.answers.residents import Resident
+
+HOLD = "an unfinished `restore --app`"
+"""The reason of the holds."""
+
+
+@dataclass(frozen=True, slots=True)
+class Assignment:
+    saved: SavedInstance
+    target: Resident | None
+    """None: the app gets another instance, which is suspended."""
+
+
+@dataclass(frozen=True, slots=True)
+class Replacement:
+    """An existing volume, and what it is filled with."""
+
+    volume: StoredVolume
+    saved: SavedVolume
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RefillPlan:
+    app: str
+    assignments: Sequence[Assignment]
+    """In the order in which new instances are added."""
+    names: Mapping[str, str]
+    """The app's name for each volume, by the backup's."""
+    replacements: Sequence[Replacement]
+    untouched: Sequence[StoredVolume]
+    """The app's volumes for which the backup has no data."""
+    stranded: Sequence[Resident]
+    """Instances whose volumes are orphaned. New ones take their place."""
+
+    @property
+    def targets(self) -> list[Resident]:
+        return [assignment.target for assignment in self.assignments if assignment.target]
+
+    @property
+    def added(self) -> int:
+        return len(self.assignments) - len(self.targets)
+
+    @property
+    def needs_renaming(self) -> bool:
+        """Whether data may go to an instance with another host name. An app's only instance gets the number 0."""
+        named = (item for item in self.assignments if item.saved.hostname)
+        moving = [item.saved for item in named if not (item.target and item.target.id == item.saved.id)]
+        return any(len(self.assignments) > 1 or not saved.hostname.endswith("-0") for saved in moving)
+
+
+def plan(app: SavedApp, definition: Spec, users: VolumeUsers, *, is_new: bool) -> RefillPlan:
+    """Match the saved instances with those of the app, which has this `definition`. Raises RefusedError."""
+    if users.obstacle:
+        raise RefusedError(users.obstacle.what, where=users.obstacle.where, fix=users.obstacle.fix)
+    names = _names(app, volume_names(definition))
+    on_agents = {volume.id: volume for volume in users.volumes()}
+    residents = [resident for resident in users.residents if resident.app == app.id]
+    stranded = [resident for resident in residents if set(users.orphans or ()) & set(_volume_ids(resident).values())]
+    _require_suspended(stranded)
+
+    usable = [resident for resident in residents if resident not in stranded]
+    assignments = _for_new_app(app.instances, usable) if is_new else _for_existing_app(app.instances, usable)
+    replacements = []
+    for assignment in assignments:
+        if assignment.target:
+            replacements += _replacements(assignment.saved, assignment.target, names, on_agents)
+
+    own = {id for resident in usable for id in _volume_ids(resident).values()}
+    untouched = own - {replacement.volume.id for replacement in replacements}
+    return RefillPlan(
+        app=app.id,
+        assignments=assignments,
+        names=names,
+        replacements=replacements,
+        untouched=[volume for volume in on_agents.values() if volume.id in untouched],
+        stranded=stranded,
+    )
+
+
+def _names(app: SavedApp, defined: Sequence[str]) -> dict[str, str]:
+    """An app that was created again may call its only volume something else."""
+    saved = sorted({volume.path for volume in app.volumes})
+    if len(saved) == len(defined) == 1:
+        return {saved[0]: defined[0]}
+    if lacking := [name for name in saved if name not in defined]:
+        raise RefusedError(
+            f"{app.id} has no volume {', '.join(lacking)} for the backup's data; nothing was changed",
+            fix=f"add it to the definition. To get the backup's definition back, first: mesosctl app destroy {app.id}",
+        )
+    return {name: name for name in saved}
+
+
+def _require_suspended(stranded: Sequence[Resident]) -> None:
+    for resident in stranded:
+        if not resident.suspended:
+            raise RefusedError(
+                f"a volume of {resident.app} is orphaned, and a new instance must not start before its data are there",
+                fix=f"mesosctl app scale {resident.app} 0, then run this again",
+            )
+
+
+def _for_new_app(saved: Sequence[SavedInstance], added: Sequence[Resident]) -> list[Assignment]:
+    """Marathon starts the instances that were added last, so the data of suspended ones go first.
+
+    An interrupted run has `added` some in the same order.
+    """
+    return _matched(saved[::-1], added)
+
+
+def _for_existing_app(saved: Sequence[SavedInstance], residents: Sequence[Resident]) -> list[Assignment]:
+    return _matched(saved, sorted(residents, key=lambda resident: resident.suspended))
+
+
+def _matched(saved: Sequence[SavedInstance], residents: Sequence[Resident]) -> list[Assignment]:
+    """Each saved instance goes to itself, else to the one with its host name, else to the next that is left."""
+    rules: Sequence[Callable[[SavedInstance, Resident], bool]] = (
+        lambda instance, resident: instance.id == resident.id,
+        lambda instance, resident: bool(instance.hostname) and instance.hostname == resident.hostname,
+        lambda instance, resident: True,
+    )
+    targets: dict[str, Resident] = {}
+    for fits in rules:
+        for instance in saved:
+            free = (resident for resident in residents if resident not in targets.values())
+            target = next((resident for resident in free if fits(instance, resident)), None)
+            if target and instance.id not in targets:
+                targets[instance.id] = target
+    return [Assignment(instance, targets.get(instance.id)) for instance in saved]
+
+
+def _replacements(
+    saved: SavedInstance, target: Resident, names: Mapping[str, str], on_agents: Mapping[str, StoredVolume]
+) -> list[Replacement]:
+    """Raises RefusedError if the instance cannot be filled now."""
+    if target.held_for not in ("", HOLD):
+        raise RefusedError(f"{target.app} is held stopped for {target.held_for}", fix="finish that first")
+    if target.move:
+        raise RefusedError(f"an instance of {target.app} is moving to another host", fix="finish that first")
+    if target.site is None:
+        return []
+
+    ids, replacements = _volume_ids(target), []
+    for volume in saved.volumes:
+        name = names[volume.path]
+        if name not in ids:
+            what = f"an instance of {target.app} does not have its volume {name} yet"
+            raise RefusedError(what, fix=f"`mesosctl app show {target.app}` says why")
+        if ids[name] not in on_agents:
+            raise RefusedError(
+                f"no agent reports the volume {name} of {target.app}; nothing was changed",
+                where=target.site.host,
+                fix="mesosctl doctor says why. If the host is lost, first: mesosctl remove HOST --force",
+            )
+        replacements.append(Replacement(on_agents[ids[name]], volume))
+    return replacements
+
+
+def _volume_ids(resident: Resident) -> dict[str, str]:
+    return {volume.path: volume.id for volume in resident.site.volumes} if resident.site else {}
+
+
+class Refill:
+    """Carries out a plan. With `renames`, instances get the host names of the backup. Methods raise MesosctlError."""
+
+    def __init__(self, context: Context, plan: RefillPlan, data: SavedData, *, renames: bool) -> None:
+        self._context = context
+        self._plan = plan
+        self._data = data
+        self._renames = renames
+        self._stopped: list[Resident] = []
+        """Those that were not held before this run, and have volumes of their own."""
+        self._may_have_changed = False
+        self._released: list[Resident] = []
+
+    def run(self) -> None:
+        try:
+            held = self._hold_all()
+            for assignment in self._plan.assignments:
+                self._fill(assignment.saved, held[assignment.saved.id])
+        except BaseException:
+            self._resume_if_unchanged()
+            raise
+        self._release(list(held.values()))
+
+    def await_return(self) -> None:
+        """Wait until the instances that are meant to run are healthy."""
+        app, awaited = self._plan.app, [instance for instance in self._released if not instance.suspended]
+        try:
+            with self._residents() as residents:
+                for instance in awaited:
+                    residents.wait_ready(instance.id)
+        except (ResidentCrashing, ResidentTimeout) as error:
+            what = f"{app} has the backup's data, but does not work with them: {error.what}"
+            raise MesosctlError(
+                what, fix=f"see `mesosctl app logs {app}`; `mesosctl volume list` has the trash"
+            ) from None
+        if awaited:
+            self._context.events.say(f"{app} is running again")
+
+    def _hold_all(self) -> dict[str, Resident]:
+        """Return the stopped instances by the ids of the saved ones. Nothing stops until all have their volumes."""
+        held = {}
+        with self._residents() as residents:
+            for instance in self._plan.stranded:  # first, or it would count against the app's constraints
+                assert instance.site
+                self._context.changing(f"{instance.id} removed")
+                residents.give_up(instance.id, instance.site.host)
+
+            for assignment in self._plan.assignments:
+                if not (assignment.target and assignment.target.site):
+                    held[assignment.saved.id] = self._place(residents, assignment.target)
+
+            placed = {item.saved.id: item.target for item in self._plan.assignments if item.target and item.target.site}
+            for instance in placed.values():
+                self._stop(residents, instance)
+            for id, instance in placed.items():
+                held[id] = residents.wait(instance.id, _is_stopped, "stopped")
+                if _volume_ids(held[id]) != _volume_ids(instance):
+                    raise MesosctlError(f"the volumes of {instance.app} have just changed", fix="run this again")
+        return held
+
+    def _place(self, residents: Residents, instance: Resident | None) -> Resident:
+        """Get volumes for an instance, or for a new one."""
+        app = self._plan.app
+        self._context.events.say(f"Creating volumes for {app}")
+        self._context.changing(f"an instance of {app} held")
+        if instance:
+            residents.hold(instance.id, HOLD)
+        else:
+            instance = residents.add(app, HOLD, seconds=None)
+        try:
+            with self._residents(PLACING_SECONDS) as impatient:
+                return impatient.wait(instance.id, _is_stopped, "placed")
+        except ResidentTimeout:
+            raise MesosctlError(
+                f"no agent can take the volumes of {app}",
+                fix=f"check the agents' free resources, and its constraints: `mesosctl app update {app}` changes them",
+            ) from None
+
+    def _stop(self, residents: Residents, instance: Resident) -> None:
+        assert instance.site
+        if not instance.stopped:
+            self._context.events.say(f"Stopping {instance.app} on {instance.site.host}")
+        self._context.changing(f"{instance.id} held")
+        if not instance.held_for:
+            self._stopped.append(instance)
+        residents.hold(instance.id, HOLD)
+
+    def _fill(self, saved: SavedInstance, instance: Resident) -> None:
+        context, data, ids = self._context, self._data, _volume_ids(instance)
+        for source in saved.volumes:
+            stream, name = data.volumes.index(source), self._plan.names[source.path]
+            volume, size = await_volume(context, ids[name]), data.streams.size(stream)
+            context.events.say(f"Filling {source.app}: volume {name} on {volume.host}")
+            with closing(data.streams.read(stream)) as chunks, data.meter(source.app, size) as on_progress:
+                fill_volume(context, volume, self._noting_end(counted(chunks, on_progress)), is_trusted=True, size=size)
+
+        if self._renames and saved.hostname not in ("", instance.hostname):
+            with self._residents() as residents:
+                residents.rename(instance.id, saved.hostname)
+
+    def _noting_end(self, chunks: Iterator[bytes]) -> Iterator[bytes]:
+        """A volume stays as it is until its whole stream has been sent."""
+        yield from chunks
+        self._may_have_changed = True
+
+    def _resume_if_unchanged(self) -> None:
+        """A failure before the first volume has changed need not keep the app down."""
+        if self._stopped and not self._may_have_changed:
+            with suppress(MesosctlError):
+                self._release(self._stopped)
+                self._context.events.warn(f"{self._plan.app} keeps its current data, and is no longer held stopped")
+
+    def _release(self, instances: Sequence[Resident]) -> None:
+        with self._context.apis() as apis:
+            for instance in instances:
+                Residents(apis.marathon).release(instance.id, HOLD)
+            # It may have been crashing on its damaged data for hours.
+            if any(item.id == self._plan.app and not item.delay.overdue for item in apis.marathon.queue()):
+                with suppress(NotFound):
+                    apis.marathon.reset_delay(self._plan.app)
+        self._released += instances
+
+    @contextmanager
+    def _residents(self, timeout: float = WAIT_SECONDS) -> Iterator[Residents]:
+        """A new client for each step, because an idle connection may not outlast a transfer."""
+        with self._context.apis() as apis:
+            yield Residents(apis.marathon, timeout)
+
+
+def _is_stopped(resident: Resident) -> bool:
+    return resident.stopped and resident.site is not None

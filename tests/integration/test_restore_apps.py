@@ -1,0 +1,212 @@
+"""`restore --app`, with a real ZooKeeper, Marathon, master, agent, sshd and GNU tar."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from mesosctl.errors import ExitCode
+from mesosctl.operations.recovery.apps.refill import HOLD
+from tests import recorded, strict_mesos
+from tests.integration.resident_app import ROLE
+from tests.integration.restore_site import POD, SMALL, VOLUMES, Site, database, running, with_password
+from tests.integration.sshd import SSHD
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(os.geteuid() != 0 or SSHD is None, reason="needs root and openssh-server"),
+]
+
+
+@pytest.fixture(scope="module")
+def module_site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+    with running(tmp_path_factory.mktemp("restore")) as site:
+        yield site
+
+
+@pytest.fixture
+def cluster(module_site: Site) -> Iterator[Site]:
+    yield module_site
+    module_site.marathon.change("DELETE", "/v2/groups?force=true")
+    module_site.marathon.until_deployed()
+    module_site.marathon.until(lambda: not list(module_site.folder.glob(f"agent/volumes/roles/{ROLE}/*")))
+    for secret in module_site.marathon.get("/v2/secrets").json["secrets"]:
+        module_site.marathon.request("DELETE", f"/v2/secrets/{secret['name']}")
+
+
+def test_an_existing_app_keeps_its_definition_and_gets_the_data_only_on_request(cluster: Site) -> None:
+    cluster.set_secret("one/password", "old")
+    cluster.apply(database("/one/db", instances=2, **with_password("one/password")), database("/one/other"))
+    cluster.write("/one/db", "a", "b")
+    cluster.write("/one/other", "saved")
+    cluster.run("backup one.backup --volumes")
+    assert "differs" not in cluster.run("restore one.backup --app /one")
+
+    cluster.set_secret("one/password", "new")
+    cluster.run("app update /one/db mem=24 instances=3 --stable 0")
+    cluster.write("/one/db", "damaged a", "damaged b", "c")
+    cluster.write("/one/other", "newer")
+    version, tasks, bystander = cluster.app("/one/db")["version"], cluster.tasks("/one/db"), cluster.tasks("/one/other")
+    assert "add --replace-volume" in cluster.run("restore one.backup --app /one/db")
+    plan = cluster.run("restore one.backup --app /one/db --replace-volume --dry-run", ExitCode.CHANGES_PENDING)
+    assert "the secret one/password differs" in plan
+    assert "is not in the backup, and will keep its data" in plan
+    assert cluster.tasks("/one/db") == tasks
+
+    cluster.run("restore one.backup --app /one --replace-volume /one/db")
+    assert cluster.rows("/one/db") == ["a", "b", "c"]
+    assert cluster.last_starts("/one/db")[:2] == ["a new", "b new"]
+    assert {"damaged a", "damaged b"} <= set(cluster.trashed_rows())
+    assert (cluster.app("/one/db")["version"], len(cluster.tasks("/one/db") & tasks)) == (version, 1)
+    assert (cluster.rows("/one/other"), cluster.tasks("/one/other")) == (["newer"], bystander)
+
+
+def test_a_group_comes_back_with_its_data_its_secrets_and_its_dependencies(cluster: Site) -> None:
+    cluster.set_secret("two/password", "saved")
+    cluster.set_secret("two/unused", "saved")
+    web = {"id": "/two/front/web", "cmd": "exec sleep 1000", "portDefinitions": [{"port": 0}], **SMALL}
+    db = database("/two/db", instances=3, **with_password("two/password"))
+    cluster.apply(db, {**POD, "id": "/two/pod"}, {"id": "/two/front", "dependencies": ["/two/db"], "apps": [web]})
+    cluster.run("app scale /two/db 2")
+    cluster.write("/two/db", "a", "b", "suspended")
+    cluster.write("/two/pod", "p", name="store")
+    cluster.run("backup two.backup --volumes")
+    before = {id: cluster.app(id) for id in ("/two/db", web["id"])}
+
+    cluster.destroy("/two")
+    cluster.run("secret remove two/password --yes")
+    cluster.run("secret remove two/unused --yes")
+    port = before[web["id"]]["portDefinitions"][0]["port"]
+    cluster.apply({**web, "id": "/newcomer", "portDefinitions": [{"port": port}]})
+    document = json.loads(cluster.run("restore two.backup --app /two --dry-run -o json", ExitCode.CHANGES_PENDING))
+    assert [(app["change"], app["taken_ports"]) for app in document["apps"]] == [
+        ("create", []),
+        ("create", [port]),
+        ("create", []),
+    ]
+    assert len(document["newer_volumes"]) == 4
+
+    assert "may have newer data" in cluster.run("restore two.backup --app /two")
+    assert sorted(cluster.last_starts("/two/db")[:2]) == ["a saved", "b saved"]
+    assert cluster.rows("/two/db")[2] == "suspended"
+    assert cluster.last_starts("/two/pod", "store") == ["p"]
+    assert cluster.marathon.get("/v2/groups/two/front").json["dependencies"] == ["/two/db"]
+    assert [secret["name"] for secret in cluster.marathon.get("/v2/secrets").json["secrets"]] == ["two/password"]
+    changed = {name for id, old in before.items() for name in old if old[name] != cluster.app(id).get(name)}
+    assert changed <= {"version", "versionInfo", "tasks", "portDefinitions", "ports", "diagnosis"}
+    assert "Nothing is missing" in cluster.run("restore two.backup --app /two")
+
+
+def test_without_its_data_an_app_comes_back_scaled_to_0(cluster: Site) -> None:
+    cluster.apply(database("/three/db"))
+    cluster.write("/three/db", "only in the trash")
+    cluster.run("backup three.backup")
+    assert "lacks the data" in cluster.run("restore three.backup --app /three --replace-volume", ExitCode.REFUSED)
+
+    cluster.destroy("/three")
+    assert "mesosctl app scale /three/db 1" in cluster.run("restore three.backup --app /three/db")
+    assert not cluster.residents("/three/db")
+    cluster.run("volume restore /three/db --yes")
+    cluster.run("app scale /three/db 1")
+    cluster.marathon.until(lambda: cluster.last_starts("/three/db") == ["only in the trash"])
+
+
+def test_after_an_interruption_nothing_starts_until_a_second_run_has_filled_all_volumes(cluster: Site) -> None:
+    app = "/four/db"
+    cluster.apply(database(app, instances=2, container={"type": "MESOS", "volumes": VOLUMES}))
+    for name in ("data", "log"):
+        cluster.write(app, "a", "b", name=name)
+    cluster.run("backup four.backup --volumes")
+    for name in ("data", "log"):
+        cluster.write(app, "damaged", "damaged", name=name)
+
+    cluster.kill_after_one_volume(f"restore four.backup --app {app} --replace-volume")
+    assert [(instance["stopped"], instance["heldFor"]) for instance in cluster.residents(app)] == [(True, HOLD)] * 2
+    assert "was interrupted" in cluster.run(f"restore four.backup --app {app}", ExitCode.REFUSED)
+    cluster.run(f"restore four.backup --app {app} --replace-volume")
+    assert cluster.last_starts(app) == cluster.rows(app, "log") == ["a", "b"]
+
+    cluster.destroy("/four")
+    cluster.kill_after_one_volume(f"restore four.backup --app {app}")
+    assert cluster.app(app)["instances"] == 0
+    assert "did not finish" in cluster.run(f"restore four.backup --app {app}")
+    assert cluster.last_starts(app) == cluster.rows(app, "log")
+    assert sorted(cluster.rows(app)) == ["a", "b"]
+    assert cluster.app(app)["labels"] == {}
+
+
+def test_a_damaged_file_changes_nothing(cluster: Site) -> None:
+    cluster.apply(database("/five/db"))
+    cluster.run("backup five.backup --volumes")
+    whole, tasks = (cluster.folder / "five.backup").read_bytes(), cluster.tasks("/five/db")
+
+    def flipped(place: int) -> bytes:
+        return whole[:place] + bytes([whole[place] ^ 1]) + whole[place:][1:]
+
+    for content in (whole[:-1], whole[:400], flipped(400), flipped(-100), whole + b"x"):
+        (cluster.folder / "damaged.backup").write_bytes(content)
+        assert "another copy" in cluster.run("restore damaged.backup --app /five --replace-volume", ExitCode.REFUSED)
+    assert "it has /five/db" in cluster.run("restore five.backup --app /fiv", ExitCode.REFUSED)
+    assert cluster.tasks("/five/db") == tasks
+
+
+@pytest.mark.parametrize("release", recorded.releases("cluster.backup"))
+def test_the_apps_of_each_release_come_back_in_another_cluster(cluster: Site, release: str) -> None:
+    cluster.run(f"restore {recorded.FOLDER / release / 'cluster.backup'} --app /web")
+    assert cluster.tasks("/web")
+
+
+@pytest.mark.parametrize("release", recorded.releases("features.backup"))
+def test_the_secrets_of_each_release_are_encrypted_with_this_clusters_key(cluster: Site, release: str) -> None:
+    (key_file,) = cluster.folder.glob("state/**/secret-keys")
+    keys, file = key_file.read_text(), recorded.FOLDER / release / "features.backup"
+    cluster.run(f"restore {file} --app /shop")
+    assert cluster.tasks("/shop/web")
+    assert json.loads(cluster.run(f"restore {file} --app /shop -o json"))["secrets"] == [
+        {"name": "shop/password", "state": "same"}
+    ]
+    assert key_file.read_text() == keys
+
+
+@pytest.mark.parametrize("release", recorded.releases("volumes.backup"))
+def test_the_volumes_of_each_release_come_back_in_another_cluster(cluster: Site, release: str) -> None:
+    cluster.run(f"restore {recorded.FOLDER / release / 'volumes.backup'} --app /reserved --app /switched")
+    assert all(rows.startswith("row\n") for app in ("/reserved", "/switched") for rows in cluster.rows(app))
+    assert cluster.tasks("/reserved")
+
+
+def test_a_vip_that_now_serves_other_data_is_refused_before_any_secret_is_set(cluster: Site) -> None:
+    vip = {"portDefinitions": [{"port": 0, "labels": {"VIP_0": "/six/db:5432"}}], "instances": 1}
+    cluster.set_secret("six/password", "saved")
+    cluster.marathon.change("POST", "/v2/apps", database("/six/db", **vip, **with_password("six/password")))
+    cluster.marathon.until_deployed()
+    cluster.run("backup six.backup --volumes --no-stop")
+    cluster.destroy("/six")
+    cluster.marathon.request("DELETE", "/v2/secrets/six/password")
+    cluster.marathon.change("POST", "/v2/apps", database("/six/successor", **vip))
+
+    assert "--accept split-data" in cluster.run("restore six.backup --app /six/db", ExitCode.REFUSED)
+    assert not cluster.marathon.get("/v2/secrets").json["secrets"]
+
+
+def test_on_apache_mesos_an_app_arrives_and_what_it_held_is_set_aside(tmp_path: Path) -> None:
+    saved = recorded.FOLDER / recorded.releases("volumes.backup")[-1] / "volumes.backup"
+    with running(tmp_path, is_apache=True) as apache:
+        assert "--accept gained-rights" in apache.run(f"restore {saved} --app /switched", ExitCode.REFUSED)
+        assert not apache.app("/switched")
+        apache.run(f"restore {saved} --app /switched --accept gained-rights")
+        assert apache.rows("/switched")[0].startswith("row\n")
+
+        apache.write("/switched", "saved")
+        apache.run("backup own.backup --volumes")
+        apache.write("/switched", "damaged")
+        assert "will be set aside" in apache.run("restore own.backup --app /switched --replace-volume")
+        assert apache.rows("/switched")[0].startswith("saved")
+        assert "damaged" in [path.read_text() for path in tmp_path.glob("agent/volumes/previous/*/*/data/rows")]
+
+    refused = tmp_path / "strict/refused"
+    assert set(refused.read_text().splitlines() if refused.exists() else ()) <= strict_mesos.PROBED
