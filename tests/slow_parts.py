@@ -73,7 +73,7 @@ FEATURES = {
 MATRICES = {
     "chain": ("cluster/test_chain", "cluster/test_vagrant"),
     "sites": ("cluster/test_sites",),
-    "ansible": ("cluster/test_molecule", "cluster/test_roles"),
+    "ansible": ("cluster/test_molecule", "cluster/test_roles*"),
     "rhel": ("cluster/test*_rhel", "integration/test_offline_dnf", "integration/test_openssh_with_openssl"),
     "systems": (
         "cluster/test_clusterd",

@@ -1,6 +1,7 @@
 """Lets agents leave the credential that they shared only after playbooks have updated all masters.
 
-A role sees one host, so the control machine keeps a mark for each master that accepts the agents' own credentials.
+A playbook may leave out the masters, so the control machine keeps a mark for each master that accepts the
+agents' own credentials.
 """
 
 from __future__ import annotations

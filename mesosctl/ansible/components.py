@@ -1,50 +1,49 @@
-"""Applies components on one host over an existing connection."""
+"""Applies components on one host over an existing connection, once the playbook has passed the gate."""
 
 from __future__ import annotations
 
 import fcntl
-import secrets
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from mesosctl import tasks
-from mesosctl.ansible import agent_logins, new_cluster
-from mesosctl.distribution import tarball
+from mesosctl.ansible import agent_logins, host_keys, masters
+from mesosctl.ansible.gate import ACTION, Admission, Gate, advice_for_ansible
 from mesosctl.engine import audit, lock, rolling, upload
-from mesosctl.engine.claim_conflicts import with_occupants
 from mesosctl.engine.gather import gather
 from mesosctl.engine.host_program import Execute, HostProgram
-from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
-from mesosctl.inventory import edition_choice, naming
-from mesosctl.model import Cluster, Host, Role, learned, origins
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.record import read_cached
 from mesosctl.model.report import Result, Status
 from mesosctl.model.state import ClusterState
-from mesosctl.model.vault import OPERATOR
-from mesosctl.operations import completion, record
-from mesosctl.operations.agents import agent_changes
+from mesosctl.operations import completion, proxy_gate, record
+from mesosctl.operations.dependents.listing import may_run
 from mesosctl.operations.parts import package_removals
 from mesosctl.operations.refusals import refuse
+from mesosctl.operations.setup import proxy
 from mesosctl.problems.accepted import Accepted
 from mesosctl.resources.program import Mode
-from mesosctl.resources.types import Resource, Service, is_shared
-from mesosctl.security import vault
+from mesosctl.resources.types import Command, Resource, Service, is_shared
 from mesosctl.settings.mask import Mask
-from mesosctl.tasks import safety_checks
-from mesosctl.tasks.common import endpoint
+from mesosctl.support.text import host_list
+from mesosctl.tasks import Effect, safety_checks
 from mesosctl.tasks.components import removing_lost_roles
-from mesosctl.tasks.firewall import open_cluster
 from mesosctl.tasks.identity import SERVERS
-from mesosctl.tasks.proxy import advice as proxy_advice
+from mesosctl.tasks.mesos import logins
+from mesosctl.tasks.mesos.service import AGENT
 from mesosctl.tasks.record import cache, revision
-from mesosctl.tasks.safety_checks import identity, machines, membership
+from mesosctl.tasks.safety_checks import authority, identity
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.zookeeper import tls
 
 LOCK_SECONDS = 1800
 """How long a host's lock lasts if its run disappears."""
+FOR_ANY_HOST = frozenset({*tasks.stage("prepare").components, "socat"})
+"""The components that a host outside the cluster can have. They give nobody access, and make it no member."""
 
 Put = Callable[[Path, str], None]
 """Copies a file to a path of the host, which is root's there."""
@@ -54,9 +53,8 @@ Put = Callable[[Path, str], None]
 class Done:
     """The result of applying components to a host."""
 
-    results: tuple[Result, ...]
-    notes: tuple[str, ...]
-    member: rolling.RollingMember
+    results: tuple[Result, ...] = ()
+    member: rolling.RollingMember = rolling.RollingMember("", restarts=False)  # noqa: RUF009
     """The state of the host's service before the run."""
 
 
@@ -70,9 +68,13 @@ class Part:
     """Start services that bootstrap only enables."""
     wait: bool = True
     """Return once the services are ready. Off for members of a quorum that start together: each needs the others."""
+    requests_restart: bool = False
+    """Only note on the host that the services have to restart, as a changed file does."""
 
     def of(self, resources: Sequence[Resource]) -> list[Resource]:
         chosen = [item for item in resources if self.shared is None or is_shared(item) is self.shared]
+        if self.requests_restart:
+            return [_restart_request(item.name) for item in chosen if isinstance(item, Service)]
         return [self._service(item) if isinstance(item, Service) else item for item in chosen]
 
     def _service(self, item: Service) -> Service:
@@ -80,219 +82,237 @@ class Part:
         return replace(item, start=start, ready=item.ready if self.wait else "")
 
 
-EVERYTHING = Part()
+def _restart_request(service: str) -> Command:
+    return Command(name=f"request to restart {service}", check="false", apply="true", notify=(service,))
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Request:
+    """What a task asks for."""
+
+    components: Sequence[str]
+    mode: Mode
+    step_timeout: int
+    part: Part = Part()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class HostComponents:
-    """Applies components on one host. `execute` and `put` reach the host."""
+    """Applies components on the host that `execute` and `put` reach. Its methods raise MesosctlError."""
 
-    def __init__(
-        self,
-        read: Callable[[], Cluster],
-        host: str,
-        execute: Execute,
-        put: Put,
-        *,
-        run_id: str = "",
-        accepted: Collection[str] = (),
-    ) -> None:
-        """`read` reads the cluster's settings, `run_id` is that of the whole playbook, `accepted` has the ids of the
-        refusals that the operator overrides. Raises MesosctlError if the settings are not valid, or the cluster
-        has no such host."""
-        self._accepted = Accepted(accepted)
-        self._read = read
-        self._cluster = read()
-        self._run_id = run_id or f"ansible-{secrets.token_hex(3)}"
-        self._host_name = host
-        if not self._cluster.has_host(host):
-            raise MesosctlError(
-                f"the inventory has no host {host}",
-                where=str(self._cluster.path),
-                fix="use the same host names, or set mesosctl_host.name for each",
-            )
-        self._execute, self._put = execute, put
-        self._notes: list[str] = []
+    gate: Gate
+    name: str
+    """In the cluster."""
+    execute: Execute
+    put: Put
 
-    @property
-    def _host(self) -> Host:
-        return self._cluster.host(self._host_name)
+    def apply(self, request: Request) -> Done:
+        """Apply components to a host of the cluster."""
+        admission, facts = self._judged()
+        host = admission.cluster.host(self.name)
+        has_record = record.configures(request.components) and self._gets_record(admission, host)
+        if has_record and request.mode.write and not _keep_record(admission):
+            self.gate.admission(instead_of=admission)
+            return self.apply(request)
 
-    def apply(
-        self, names: Sequence[str], *, write: bool, diff: bool, step_timeout: int, part: Part = EVERYTHING
-    ) -> Done:
-        """Apply the components; without `write` only report what would change.
+        cluster = self._for_components(admission, request.components, host)
+        cluster = agent_logins.as_found(cluster, host, facts)
+        if "ssh_keys" in request.components:
+            cluster = host_keys.completed(cluster, self._host_keys(admission), self.execute)
 
-        Raises MesosctlError if a step fails or would lose data.
-        """
-        try:
-            done = self._apply(names, write=write, diff=diff, step_timeout=step_timeout, part=part)
-        except MesosctlError as error:
-            if write:
-                self._record((), getattr(error, "cause", "refused"))
-            raise
-        if write:
-            self._record([result.resource for result in done.results if result.status is Status.CHANGED])
+        declared: list[Resource] = []
+        if has_record and admission.next_record:
+            cluster = replace(cluster, record=admission.next_record)
+            declared += revision.resources(cluster, admission.next_record, host, facts, configures=True)
+        declared += _resources(request.components, cluster, self.name, facts)
+
+        if request.part.start and "mesos_agent_service" in request.components:
+            request = replace(request, part=replace(request.part, start=self._may_start(admission, host, facts)))
+
+        done = self._run(request, cluster, facts, package_removals.permitted(declared, facts))
+        self._note_progress(request, admission, host, facts)
         return done
 
-    def remove_lost_roles(self, *, write: bool, diff: bool, step_timeout: int) -> Done:
-        """Remove the services of roles that the host does not have."""
-        names = removing_lost_roles(self._host)
-        return self.apply(names, write=write, diff=diff, step_timeout=step_timeout)
+    def remove_lost_roles(self, request: Request) -> Done:
+        """Remove the services of the roles that a host of the cluster does not have."""
+        host = self.gate.admission().cluster.host(self.name)
+        return self.apply(replace(request, components=removing_lost_roles(host)))
 
-    def _apply(self, names: Sequence[str], *, write: bool, diff: bool, step_timeout: int, part: Part) -> Done:
-        if write:
-            lock.refuse_if_locked(self._cluster)  # its locks on the hosts would be taken over
-        facts = gather(self._cluster, self._host, self._execute)
-        self._complete(facts)
-        facts = self._check(names, facts, write=write)
-        cluster = self._with_next_tls_phase(self._for_run(names, facts, write=write), names, facts)
-        cluster = agent_logins.as_found(cluster, self._host, facts)
-        declared = [item for name in names for item in tasks.module_of(name).resources(cluster, self._host, facts)]
-        if cluster.record and record.configures(names):
-            declared[:0] = revision.resources(cluster, cluster.record, self._host, facts, configures=True)
-        resources = part.of(package_removals.permitted(declared, facts))
-        if write:
-            self._upload(resources, facts)
+    def clean_up(self, request: Request, former: Host) -> Done:
+        """Remove the cluster's services from a host that has left it. Without components, remove all of them."""
+        cluster = self.gate.admission().cluster
+        cluster = replace(cluster, hosts=(*cluster.hosts, former))
+        facts = gather(cluster, former, self.execute)
+
+        names = request.components or removing_lost_roles(former)
+        declared = _resources(names, cluster, former.name, facts)
+        return self._run(request, cluster, facts, declared)
+
+    def apply_outside(self, request: Request, cluster: Cluster) -> Done:
+        """Apply components of `FOR_ANY_HOST` to a host that is in this `cluster` only for the occasion."""
+        host = cluster.host(self.name)
+        facts = gather(cluster, host, self.execute)
+
+        # It gets no certificates, so it does not matter which it has.
+        accepted = Accepted(self.gate.accepted, waived=(authority.CLUSTER_SECURED,))
+        checks = safety_checks.protecting({(name, Effect.INSTALL) for name in request.components if name != "socat"})
+        survey = SurveyedRun(cluster=cluster, hosts=[host], facts={host.name: facts})
+        with advice_for_ansible():
+            refuse(identity.refusals(cluster, survey.facts, accepted))
+            refuse(safety_checks.judge(checks, survey), accepted)
+        if "proxy" in request.components:
+            self.gate.memory.once("trial of the proxy", lambda: self._try_proxy(survey))
+
+        return self._run(request, cluster, facts, _resources(request.components, cluster, host.name, facts))
+
+    def _try_proxy(self, survey: SurveyedRun) -> bool:
+        """Only one host tries: each attempt with a wrong password brings the account closer to being locked."""
+        context = self.gate.context(survey.cluster, survey.hosts)
+        context.ledger.facts.update(survey.facts)
+        with advice_for_ansible():
+            proxy_gate.try_changed_settings(context)
+        proxy.review(context, overrides=False)
+        return True
+
+    def _judged(self) -> tuple[Admission, Facts]:
+        """The gate's verdict, and the host's present facts: earlier tasks may have changed them since the survey."""
+        admission = self.gate.admission()
+        facts = gather(admission.cluster, admission.cluster.host(self.name), self.execute)
+
+        was_unreachable = self.name not in admission.packages
+        if was_unreachable or _is_overtaken(admission, facts):
+            admission = self.gate.admission(instead_of=admission)
+        if self.name not in admission.packages:
+            raise MesosctlError("it did not answer the survey, so it was not checked", fix="run the playbook again")
+        return admission, replace(facts, packages=admission.packages[self.name])
+
+    def _for_components(self, admission: Admission, names: Sequence[str], host: Host) -> Cluster:
+        """The cluster with the keys and the software that these components take."""
+        memory = self.gate.memory.within(admission.id)
+        if "zookeeper" in names and host.has(Role.ZOOKEEPER):
+            memory.put("ZooKeeper is configured", True)
+        with_next_phase = bool(memory.get("ZooKeeper is configured"))
+
+        def complete() -> Cluster:
+            survey = self.gate.survey(admission)
+            with _alone(admission.cluster, self.gate.writes):
+                cluster = completion.for_run(survey, names, store=self.gate.writes)
+            return _with_tls_phase(cluster, survey.all_facts, with_next_phase=with_next_phase)
+
+        return memory.once(f"cluster for {list(names)} {with_next_phase}", complete)
+
+    def _gets_record(self, admission: Admission, host: Host) -> bool:
+        """Only a server begins the record. Otherwise it could be lost with this machine, and the cluster's id too."""
+        if host.roles & SERVERS:
+            self.gate.memory.put("a server has the record", True)
+        surveyed = admission.cluster.record
+        return bool((surveyed and surveyed.revision) or self.gate.memory.get("a server has the record"))
+
+    def _host_keys(self, admission: Admission) -> Mapping[str, str]:
+        def read() -> Mapping[str, str]:
+            unknown = [host for host in admission.cluster.hosts if not host.host_keys]
+            reached = [host for host in unknown if host.name in admission.packages]
+            return host_keys.own_keys(self.gate.context(admission.cluster, reached))
+
+        return self.gate.memory.within(admission.id).once("host keys", read)
+
+    def _may_start(self, admission: Admission, host: Host, facts: Facts) -> bool:
+        """Whether the masters would let the agent register. Those that the playbook leaves out may not know it."""
+        cluster, memory = admission.cluster, self.gate.memory.within(admission.id)
+        if may_run(facts, AGENT) or not (host.has(Role.AGENT) and logins.agents_have_own(cluster)):
+            return True
+        if facts.mesos.logins.uses_shared:
+            return True
+
+        left_out = [master for master in cluster.with_role(Role.MASTER) if not memory.get(f"logins of {master.name}")]
+        refusing = masters.refusing(self.gate.context(cluster, left_out), host)
+        if refusing:
+            self.gate.warn(
+                f"The agent of {host.name} was installed but not started, because these masters have no login for it "
+                f"yet: {host_list(refusing, 60)}. To start it, run the whole playbook without --limit"
+            )
+        return not refusing
+
+    def _note_progress(self, request: Request, admission: Admission, host: Host, facts: Facts) -> None:
+        """Note what the tasks of the agents have to know about a master."""
+        if "mesos" in request.components and host.has(Role.MASTER):
+            self.gate.memory.within(admission.id).put(f"logins of {host.name}", True)
+        if request.mode.write and "mesos_master_service" in request.components:
+            agent_logins.note_master(admission.cluster, host, facts)
+
+    def _run(self, request: Request, cluster: Cluster, facts: Facts, declared: Sequence[Resource]) -> Done:
+        resources, write = request.part.of(declared), request.mode.write
         program = HostProgram(
-            self._host.name,
+            self.name,
             resources,
-            Mode(write=write, diff=diff),
+            request.mode,
             mask=Mask(cluster),
-            step_timeout=step_timeout,
-            lock=lock.host_lock(cluster, self._run_id, "ansible", LOCK_SECONDS) if write else None,
+            step_timeout=request.step_timeout,
+            lock=lock.host_lock(cluster, self.gate.run_id, ACTION, LOCK_SECONDS) if write else None,
             unlock=True,
         )
-        reader = program.run(self._execute)
-        if write and "mesos_master_service" in names:
-            agent_logins.note_master(cluster, self._host, facts)
-        of_proxy = proxy_advice.warnings(cluster) + proxy_advice.login_notes(cluster) if "proxy" in names else []
-        notes = (*self._notes, *of_proxy, *reader.notes)
-        return Done(results=tuple(reader.results.values()), notes=notes, member=rolling.member(reader))
 
-    def _survey(self, facts: Facts) -> SurveyedRun:
-        return SurveyedRun(cluster=self._cluster, hosts=[self._host], facts={self._host.name: facts})
+        try:
+            if write:
+                lock.refuse_if_locked(cluster)  # its locks on the hosts would be taken over
+                for archive in upload.missing(resources, facts):
+                    self.put(archive.source, upload.path_of(archive))
+            reader = program.run(self.execute)
+        except MesosctlError as error:
+            if write:
+                self._audit(cluster, (), getattr(error, "cause", "refused"))
+            raise
 
-    def _complete(self, facts: Facts) -> None:
-        """A role sees only one host, so what the others have told comes from the control machine's copy."""
-        cluster = learned.applied(self._cluster, learned.read(ClusterState(self._cluster.state_dir)))
-        self._cluster = new_cluster.with_edition(completion.completed(cluster, {self._host.name: facts}), facts)
-
-    def _check(self, names: Sequence[str], facts: Facts, *, write: bool) -> Facts:
-        """Raise RefusedError as the runner would. Returns the facts with the extras that the checks needed.
-
-        A role cannot know which roles follow it. It makes the checks of all stages, so that a playbook is refused
-        before its first change.
-        """
-        cluster, host = self._cluster, self._host
-        refuse(identity.refusals(cluster, {host.name: facts}, self._accepted))
-        if facts.record.copy:
-            with _alone(cluster):
-                self._complete(facts)  # another process may have cached a newer revision
-                cache.refresh(self._cluster, {host.name: facts})
-        refuse(machines.under_other_entries(cluster, {host.name: facts}, {}), self._accepted)
-        refuse(membership.refusals(cluster, {host.name: facts}, {}), self._accepted)
+        results = tuple(reader.results.values())
         if write:
-            with _alone(cluster):
-                tarball.ensure(cluster)
-        software = package_removals.SOFTWARE
-        installed = replace(software, components=tuple(name for name in names if name in software.components))
-        facts = package_removals.with_packages(cluster, host, facts, self._execute, installed)
-        facts = with_occupants(cluster, host, facts, self._execute)
-        refuse(safety_checks.judge(safety_checks.of_bootstrap(), self._survey(facts)), self._accepted)
-        refuse(agent_changes.refusals_without_master(cluster, host, facts))
-        return facts
+            self._audit(cluster, [result.resource for result in results if result.status is Status.CHANGED])
+        for note in reader.notes:
+            self.gate.warn(note)
+        return Done(results=results, member=rolling.member(reader))
 
-    def _for_run(self, names: Sequence[str], facts: Facts, *, write: bool) -> Cluster:
-        """Return the cluster with its name, its keys and the files to install, which are created if they are missing.
-
-        Ansible handles several hosts in separate processes: one creates them while the others wait.
-        """
-        if write and (note := naming.claim(self._cluster)):
-            self._notes.append(note)
-        if write and self._cluster.origins.is_unnamed:
-            self._cluster = self._read()  # another process may have been the one to name it
-        with _alone(self._cluster):
-            state = ClusterState(self._cluster.state_dir)
-            if write and self._cluster.vault and vault.read(state) != self._cluster.vault:
-                self._cluster = self._read()  # another process may have made its passwords
-                self._notes += [] if state.secrets.exists() else [about_secrets(self._cluster)]
-                self._complete(facts)
-                vault.keep(self._cluster)
-            if write:
-                new_cluster.note(self._cluster, self._host, facts)
-            self._complete(facts)  # with what other processes have learned meanwhile
-            if write and (note := edition_choice.write(self._cluster, {self._host.name: facts})):
-                self._notes.append(note)
-            self._notes += origins.notes(self._cluster.origins.left_out)
-            if not facts.enabled and (exposure := open_cluster.warning(self._cluster, is_new=True)):
-                self._notes.append(exposure)
-            if write:
-                cache.remember(self._cluster)
-            cluster = completion.for_run(self._survey(facts), names, store=write)
-            return self._revised(cluster, names, facts, write=write) if record.configures(names) else cluster
-
-    def _revised(self, cluster: Cluster, names: Sequence[str], facts: Facts, *, write: bool) -> Cluster:
-        """Return the cluster with the record's next revision. It is cached first, so that all servers get the same."""
-        if cluster.record and not cluster.record.revision and not self._host.roles & SERVERS:
-            return cluster  # the servers may have a record that this machine has not seen, with another id
-        # A role cannot tell which other hosts the playbook reaches, and the servers have their turn before the agents.
-        everyone = [host.name for host in cluster.hosts]
-        revised = record.next_revision(cluster, {self._host.name: facts}, names, write=write, reached=everyone)
-        if revised and write:
-            cache.keep(cluster, revised)
-        return replace(cluster, record=revised)
-
-    def _with_next_tls_phase(self, cluster: Cluster, names: Sequence[str], facts: Facts) -> Cluster:
-        """A playbook restarts ZooKeeper once, so it takes a running ensemble only one phase towards its TLS."""
-        if "zookeeper" not in names or not self._host.has(Role.ZOOKEEPER):
-            return cluster
-        own = {self._host.name: facts}
-        if tls.is_declared(cluster) and (version := tls.old_version(cluster, own)):
-            # The roles of the other hosts cannot know that they have to do without.
-            raise RefusedError(
-                f"ZooKeeper {version} is too old for TLS",
-                where=self._host.name,
-                fix=f"set zookeeper.tls to false, or set zookeeper.tarball to {tls.OLDEST} or later",
-            )
-        cluster = tls.as_found(cluster, own)
-        phases = tls.phases(cluster, own)
-        return tls.in_phase(cluster, phases[0]) if phases else cluster
-
-    def _record(self, changed: Sequence[str], failure: str = "") -> None:
-        """Enter the changes in the audit log. Of parts that changed nothing, only the first one of the playbook is
-        entered."""
-        with _alone(self._cluster) as last:
-            if changed or failure or last.read_text() != self._run_id:
-                audit.part(self._cluster, self._run_id, self._host.name, Mask(self._cluster), changed, failure)
-                last.write_text(self._run_id)
-
-    def _upload(self, resources: Sequence[Resource], facts: Facts) -> None:
-        for archive in upload.missing(resources, facts):
-            self._put(archive.source, upload.path_of(archive))
+    def _audit(self, cluster: Cluster, changed: Sequence[str], failure: str = "") -> None:
+        """Of the parts that changed nothing, only the first one of the playbook is entered in the audit log."""
+        with _alone(cluster):
+            if changed or failure or not self.gate.memory.get("audited"):
+                audit.part(cluster, self.gate.run_id, self.name, Mask(cluster), changed, failure)
+                self.gate.memory.put("audited", True)
 
 
-def about_secrets(cluster: Cluster) -> str:
-    """What the operator has to know once a secured cluster has its secrets."""
-    state = ClusterState(cluster.state_dir)
-    pages = [("Marathon", Role.MARATHON, cluster.marathon.port), ("Mesos", Role.MASTER, cluster.mesos.master.port)]
-    addresses = [
-        f"{title} at https://{endpoint(host.address, port)}/"
-        for title, role, port in pages
-        for host in cluster.with_role(role)[:1]
-    ]
-    return (
-        f"The cluster's certificate authority and passwords were created in {state.folder}, and exist only there. "
-        "Keep that folder, or save it with `mesosctl state export`: every later run needs it. "
-        f"Log in to {' and '.join(addresses)} as {OPERATOR}, with the password in {state.password}. "
-        f"Browsers trust the pages once you import {state.authorities}."
-    )
+def _resources(names: Sequence[str], cluster: Cluster, host: str, facts: Facts) -> list[Resource]:
+    return [item for name in names for item in tasks.module_of(name).resources(cluster, cluster.host(host), facts)]
+
+
+def _is_overtaken(admission: Admission, facts: Facts) -> bool:
+    """Whether another run has changed the cluster since the survey."""
+    stored, surveyed, planned = facts.record.copy, admission.cluster.record, admission.next_record
+    return bool(stored and surveyed and stored.revision > surveyed.revision and stored != planned)
+
+
+def _keep_record(admission: Admission) -> bool:
+    """Cache the next revision before a server gets it. False if another one was cached since the survey."""
+    cluster, planned = admission.cluster, admission.next_record
+    with _alone(cluster):
+        is_overtaken = read_cached(ClusterState(cluster.state_dir)) not in (admission.cached_record, planned)
+        if planned and not is_overtaken:
+            cache.keep(cluster, planned)
+    return not is_overtaken
+
+
+def _with_tls_phase(cluster: Cluster, facts: Mapping[str, Facts], *, with_next_phase: bool) -> Cluster:
+    """A playbook restarts ZooKeeper once, so it takes a running ensemble only one phase towards its TLS."""
+    cluster = tls.as_found(cluster, facts)
+    phases = tls.phases(cluster, facts) if with_next_phase else []
+    return tls.in_phase(cluster, phases[0]) if phases else cluster
 
 
 @contextmanager
-def _alone(cluster: Cluster) -> Iterator[Path]:
-    """Let one process at a time run the body. Yields the file that names the last playbook in the audit log."""
+def _alone(cluster: Cluster, writes: bool = True) -> Iterator[None]:
+    """Let one process at a time write to the cluster's state folder."""
+    if not writes:
+        yield
+        return
+
     cluster.state_dir.mkdir(parents=True, exist_ok=True, mode=0o700)
-    path = cluster.state_dir / "ansible.lock"
-    with path.open("a") as file:
+    with (cluster.state_dir / "ansible.lock").open("a") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
-        yield path
+        yield

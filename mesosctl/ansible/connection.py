@@ -7,8 +7,8 @@ cannot do that: it also hides diffs and refusals, and the debug output ignores i
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+import threading
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -72,29 +72,42 @@ class BorrowedConnection:
             # Otherwise it gives sudo a terminal for the password, and the shell would wait for its program forever.
             connection.set_option("pipelining", True)
 
-        with _data_hidden():
+        with _DATA_HIDDEN:
             done: dict[str, Any] = self._action._low_level_execute_command("sh -s", in_data=program.encode())
         return done
 
 
-@contextmanager
-def _data_hidden() -> Iterator[None]:
-    """Drop Ansible's verbose and debug messages, except those about the login.
+class _DataHidden:
+    """While a thread is inside, drops Ansible's verbose and debug messages, except those about the login.
 
     Each connection plugin has its own way to log data, some in chunks that end in the middle of a secret. So the
     harmless messages are listed, not the dangerous ones. The display is a singleton, but each task has a process of
-    its own, so other hosts are not affected.
+    its own, so other tasks are not affected.
     """
-    display = Display()
-    verbose, debug = display.verbose, display.debug
 
-    def about_the_login(msg: object, *arguments: Any, **options: Any) -> None:
+    def __init__(self) -> None:
+        self._threads = 0
+        self._lock = threading.Lock()
+
+    def __enter__(self) -> None:
+        with self._lock:
+            if not self._threads:
+                display = Display()
+                self._verbose, self._debug = display.verbose, display.debug
+                display.verbose = self._about_the_login
+                display.debug = lambda *arguments, **options: None
+            self._threads += 1
+
+    def __exit__(self, *exception: object) -> None:
+        with self._lock:
+            self._threads -= 1
+            if not self._threads:
+                display = Display()
+                display.verbose, display.debug = self._verbose, self._debug
+
+    def _about_the_login(self, msg: object, *arguments: Any, **options: Any) -> None:
         if isinstance(msg, str) and msg.startswith(ABOUT_THE_LOGIN):
-            verbose(msg, *arguments, **options)
+            self._verbose(msg, *arguments, **options)
 
-    display.verbose = about_the_login
-    display.debug = lambda *arguments, **options: None
-    try:
-        yield
-    finally:
-        display.verbose, display.debug = verbose, debug
+
+_DATA_HIDDEN = _DataHidden()

@@ -17,6 +17,7 @@ from ansible.plugins.action import ActionBase
 from mesosctl.ansible import portable, variables
 from mesosctl.ansible.configured import login_options
 from mesosctl.ansible.failures import as_task_failure
+from mesosctl.ansible.playbook import Playbook
 from mesosctl.errors import MesosctlError
 
 HEAD = "# Written from Ansible's variables by the playbook mesosctl.cluster.inventory, which brings it up to date.\n"
@@ -41,9 +42,10 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         return {**result, "changed": changed, "path": str(path), "warnings": warnings}
 
     def _exported(self, task_vars: dict[str, Any], path: Path) -> variables.Exported:
+        playbook = Playbook(self, task_vars, "")
         return variables.as_inventory(
-            self._templar.template(task_vars.get(variables.SETTINGS, {})),
-            task_vars["groups"],
+            playbook.settings(),
+            playbook.groups,
             task_vars["hostvars"],
             Path(task_vars.get("inventory_dir") or Path.cwd()),
             target=path.absolute().parent,

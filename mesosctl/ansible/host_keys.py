@@ -10,10 +10,12 @@ import secrets
 from collections.abc import Mapping
 from dataclasses import replace
 
+from mesosctl.engine import probe
 from mesosctl.engine.host_program import Execute
 from mesosctl.engine.scripts import TELL
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host
+from mesosctl.operations.context import Context
 from mesosctl.resources.program import assemble
 from mesosctl.tasks.ssh.client import KNOWN_HOSTS
 
@@ -29,14 +31,20 @@ KNOWN = (
 )
 
 
-def own_key(execute: Execute) -> str:
-    """The key that a host's SSH server presents, "" if its public half is not there."""
-    keys = {kind: f"{kind} {rest.split()[0]}" for kind, rest in _ask(OWN, execute).pairs("key") if rest}
+def own_keys(context: Context) -> dict[str, str]:
+    """The key that the SSH server of each selected host presents, "" if its public half is not there."""
+    with context.run() as run:
+        answers = probe.ask(run, "host keys", lambda host: OWN)
+    return {name: _preferred(answer) for name, answer in answers.items()}
+
+
+def _preferred(answer: PrintedValues) -> str:
+    keys = {kind: f"{kind} {rest.split()[0]}" for kind, rest in answer.pairs("key") if rest}
     return next((keys[kind] for kind in PREFERRED if kind in keys), "")
 
 
 def completed(cluster: Cluster, read: Mapping[str, str], execute: Execute) -> Cluster:
-    """The cluster with the keys that were `read` in this play, by host. Hosts outside of the play keep the keys that
+    """The cluster with the keys that were `read` in this run, by host. The other hosts keep the keys that
     the host of `execute` has for them."""
     known: list[tuple[str, str]] = []
     if any(not (host.host_keys or read.get(host.name)) for host in cluster.hosts):

@@ -1,33 +1,34 @@
 """The Ansible action `mesosctl_turns`: in which order the hosts of a play restart a service.
 
     - mesosctl_turns:
-        stage: zookeeper                       # of bootstrap
-        group: zookeeper                       # its hosts form a quorum, or elect a leader
-        look: common_look                      # the variable with each host's look
-        outside: "{{ common_outside.results }}"  # looks at hosts of the group that are not in the play
+        stage: zookeeper              # of bootstrap
+        inventory: inventory.yaml     # as for mesosctl_chapters
       run_once: true
 
 It decides as `mesosctl bootstrap` does (`mesosctl.engine.rolling`), from the state of the hosts that
-`mesosctl_chapters` returns with `look: true`. It contacts no host.
+`mesosctl_chapters` has noted with `look: true`. It asks the members of a quorum that are not in the play itself.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import asdict
 from typing import Any
 
-from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 
 from mesosctl import tasks
+from mesosctl.ansible.failures import as_task_failure
+from mesosctl.ansible.playbook import Playbook, run_memory
 from mesosctl.engine import rolling
 from mesosctl.errors import RefusedError
+from mesosctl.model import Host
 from mesosctl.model.report import HostFailure
+from mesosctl.resources.types import Service
 from mesosctl.tasks.status import majority
 
 Look = Mapping[str, Any]
-"""The result of `mesosctl_chapters` for a host; without `member` if the host did not respond. `pending`: the host has
-something to change."""
+"""A `host`, the state of its service as a `member`, and whether it has something to change (`pending`)."""
 Turn = dict[str, Any]
 """`hosts` that go at the same time, and whether they `wait` until their service is ready."""
 
@@ -39,22 +40,49 @@ class ActionModule(ActionBase):  # type: ignore[misc]
 
     def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         result: dict[str, Any] = super().run(tmp, task_vars)
-        variables = task_vars or {}
+        task_vars = task_vars or {}
         _, arguments = self.validate_argument_spec(
             argument_spec={
                 "stage": {"type": "str", "required": True},
-                "group": {"type": "str", "default": ""},
-                "look": {"type": "str", "required": True},
-                "outside": {"type": "list", "elements": "dict", "default": []},
+                "inventory": {"type": "str", "default": ""},
             }
         )
-        looks = [variables["hostvars"][name][arguments["look"]] for name in variables["ansible_play_batch"]]
-        group = variables["groups"].get(arguments["group"], [])
-        try:
-            planned = turns(looks, arguments["stage"], group, arguments["outside"], check=self._task.check_mode)
-        except RefusedError as error:
-            raise AnsibleActionFail(str(error)) from None
+        stage, check = tasks.stage(arguments["stage"]), self._task.check_mode
+
+        # A handler runs only on the hosts that were notified, so the others have no look.
+        noted = (run_memory().take(f"look at {name}") for name in task_vars["ansible_play_batch"])
+        looks = [look for look in noted if look]
+        with as_task_failure():
+            group: Sequence[str] = ()
+            outside: Sequence[Look] = ()
+            if any(look["pending"] for look in looks) and not check:
+                group, outside = _other_members(Playbook(self, task_vars, arguments["inventory"]), stage, looks)
+            planned = turns(looks, stage.name, group, outside, check=check)
         return {**result, "changed": False, "turns": planned}
+
+
+def _other_members(playbook: Playbook, stage: tasks.Stage, looks: Sequence[Look]) -> tuple[list[str], list[Look]]:
+    """The names of all hosts whose service votes or elects a leader, and looks at those that have none yet."""
+    role = stage.quorum_role or stage.rolling_role
+    if role is None:
+        return [], []
+
+    cluster = playbook.gate.admission().cluster
+    members = {playbook.ansible_name(cluster, host) or host.name: host for host in cluster.with_role(role)}
+    looked_at = {look["host"] for look in looks}
+    names = {host.name: name for name, host in members.items() if name not in looked_at}
+    outside: list[Look] = []
+
+    def look_at(host: Host) -> None:
+        services = [
+            item for item in tasks.resources_of(stage, cluster, host, run.facts[host.name]) if isinstance(item, Service)
+        ]
+        outside.append({"host": names[host.name], "member": asdict(rolling.member(run.dry_run(host, services)))})
+
+    with playbook.gate.context(cluster, [cluster.host(name) for name in names]).run() as run:
+        run.gather()
+        run.on_hosts(stage.name, run.alive, look_at)
+    return list(members), outside
 
 
 def turns(

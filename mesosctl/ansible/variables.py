@@ -4,7 +4,8 @@
       proxy: {http: "http://proxy:3128", password: "{{ vault_proxy_password }}"}
     mesosctl_host: {zookeeper_id: 1}     # the keys of a host other than its address and roles
 
-The hosts come from the groups that are named like the roles. Each problem names the variable that it is in.
+The hosts come from the groups that are named like the roles, or as `mesosctl_groups` says. Each problem names the
+variable that it is in.
 """
 
 from __future__ import annotations
@@ -32,6 +33,7 @@ from mesosctl.tasks.components import COMPONENTS
 
 SETTINGS = "mesosctl_cluster"
 HOST = "mesosctl_host"
+GROUPS = "mesosctl_groups"
 NAME = "mesos"
 """The name of a cluster that has none."""
 _GROUPED = tuple(component for component in COMPONENTS if component.role in GIVEN_ROLES)
@@ -64,6 +66,25 @@ def host_name(inventory_name: str, variables: Variables) -> str:
     return str(_plain(own["name"] if isinstance(own, Mapping) and own.get("name") else inventory_name))
 
 
+def cluster_groups(groups: Mapping[str, Sequence[str]], renamed: object) -> dict[str, list[str]]:
+    """The hosts of the cluster's groups, under the usual names of those. `renamed` is the value of `mesosctl_groups`.
+
+    Raises InventoryError: a mistyped name would take a role from all its hosts.
+    """
+    if not isinstance(renamed, Mapping):
+        raise InventoryError("this is not a mapping", where=GROUPS, fix=f"{GROUPS}: {{zookeeper: mesos_zookeeper}}")
+
+    names = {component.group: component.group for component in _GROUPED}
+    for usual, own in renamed.items():
+        if usual not in names:
+            raise InventoryError("there is no such group", where=f"{GROUPS}.{usual}", fix=_groups())
+        if own and str(own) not in groups:
+            fix = 'correct the name, or write "" if no host has this role'
+            raise InventoryError(f"Ansible's inventory has no group {own}", where=f"{GROUPS}.{usual}", fix=fix)
+        names[usual] = str(own or "")
+    return {usual: [str(host) for host in groups.get(own, ())] for usual, own in names.items()}
+
+
 def declared(
     settings: object,
     groups: Mapping[str, Sequence[str]],
@@ -79,9 +100,9 @@ def declared(
     none of the groups: then it has no role. Relative paths start at `folder`. For `configured` see `Login`. Raises
     InventoryError with all problems.
     """
-    document = _document(settings, groups, variables, configured)
+    document = document_of(settings, groups, variables, configured)
     members = {name for component in _GROUPED for name in groups.get(component.group, ())}
-    alone = {} if host in members else {host_name(host, variables[host]): _address(host, variables[host])}
+    alone = {} if host in members else {host_name(host, variables[host]): address(host, variables[host])}
     loaded, places = _read(document, folder, alone)
     if loaded.cluster is None:
         raise _invalid(loaded, places)
@@ -104,7 +125,7 @@ def as_inventory(
     Secrets become references to variables of the environment, `MESOSCTL_` and the path of the key. Raises
     InventoryError: the secrets of invalid settings cannot be told from other values.
     """
-    document = _document(settings, groups, variables, configured)
+    document = document_of(settings, groups, variables, configured)
     loaded, places = _read(document, folder, {}, require_secrets=False)
     if loaded.cluster is None:
         raise _invalid(loaded, places)
@@ -132,13 +153,13 @@ def _invalid(loaded: Loaded, places: Places) -> InventoryError:
     return InventoryError(f"{plural(len(loaded.errors), 'error')} in Ansible's variables\n{problems}")
 
 
-def _document(
+def document_of(
     settings: object,
     groups: Mapping[str, Sequence[str]],
     variables: Mapping[str, Variables],
     configured: Mapping[str, str],
 ) -> dict[str, Any]:
-    """The document that an inventory file would contain."""
+    """The document that an inventory file would contain. Raises InventoryError."""
     if not isinstance(settings, Mapping):
         raise InventoryError("this is not a mapping", where=SETTINGS, fix=f"{SETTINGS}: {{proxy: …, zookeeper: …}}")
     for key in _HOST_KEYS:
@@ -184,7 +205,7 @@ def _host(
         raise InventoryError("the roles come from Ansible's groups", where=f"{HOST}.roles of {name}", fix=_groups())
 
     given = {key: value for key, value in own.items() if key != "name"}
-    host = {"address": _address(name, variables), "roles": list(roles), **given}
+    host = {"address": address(name, variables), "roles": list(roles), **given}
 
     own_ssh = given.get("ssh") or {}
     if isinstance(own_ssh, Mapping):  # otherwise reading the document reports it
@@ -194,7 +215,8 @@ def _host(
     return host
 
 
-def _address(name: str, variables: Variables) -> str:
+def address(name: str, variables: Variables) -> str:
+    """The address at which Ansible reaches a host."""
     return str(_plain(variables.get("ansible_host") or name))
 
 

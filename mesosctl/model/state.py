@@ -62,11 +62,6 @@ class ClusterState:
         return self.folder / ".imported"
 
     @property
-    def blank_hosts(self) -> Path:
-        """The entries of the hosts that the Ansible roles have found new, one a line, until there is a record."""
-        return self.folder / ".blank-hosts"
-
-    @property
     def borrowed_key(self) -> Path:
         """The public half of an operator's key that came with an import, and so belongs to another machine."""
         return self.folder / ".borrowed-key"

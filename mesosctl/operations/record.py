@@ -28,19 +28,14 @@ STEP = Step(_IDENTITY, partial(resources_of, _IDENTITY))
 
 
 def next_revision(
-    cluster: Cluster,
-    facts: Mapping[str, Facts],
-    components: Collection[str],
-    *,
-    write: bool,
-    reached: Collection[str] | None = None,
+    cluster: Cluster, facts: Mapping[str, Facts], components: Collection[str], *, write: bool
 ) -> Record | None:
     """The record for a run that applies these components; None if they do not concern it."""
     if not cluster.record or not (configures(components) or ("ssh_keys" in components and cluster.record.revision)):
         return None
     now = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime())
     author = Author(user=lock.owner(), machine=cache.machine(cluster, create=write), time=now)
-    return revision.revised(cluster, facts, author, configures=configures(components), reached=reached)
+    return revision.revised(cluster, facts, author, configures=configures(components))
 
 
 def configures(components: Collection[str]) -> bool:

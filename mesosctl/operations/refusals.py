@@ -17,19 +17,22 @@ class SafetyRefusal(RefusedError):
     ) -> None:
         self.refusals = refusals
         self._command = command
-        self._notes = [f"  {note}" for note in notes]
+        self.notes = list(notes)
         super().__init__(self.text(f"refused, {result}"))
 
     def text(self, headline: str) -> str:
         heading = f"{headline} (`mesosctl explain ID` has the details):"
-        return "\n".join([heading, *map(self._lines, self.refusals), *self._notes])
+        return "\n".join([heading, *map(self._lines, self.refusals), *(f"  {note}" for note in self.notes)])
 
     def _lines(self, refusal: Problem) -> str:
         lines = [f"  - {refusal} [{refusal.id}]", f"    {refusal.fix}"]
         if refusal.may_be_accepted and self._command:
-            # Not a line to copy: it would lack the arguments, and without --limit it would accept more.
-            lines.append(f"    to do it anyway, add --accept {refusal.id} to `mesosctl {self._command}`")
+            lines.append(f"    to do it anyway, {self.how_to_accept(refusal)}")
         return "\n".join(lines)
+
+    def how_to_accept(self, refusal: Problem) -> str:
+        # Not a line to copy: it would lack the arguments, and without --limit it would accept more.
+        return f"add --accept {refusal.id} to `mesosctl {self._command}`"
 
 
 def refuse(refusals: Iterable[Problem], accepted: Accepted | None = None, *, command: str = "") -> None:

@@ -5,18 +5,17 @@ from __future__ import annotations
 
 import ipaddress
 import subprocess
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from mesosctl.ansible.components import HostComponents
-from mesosctl.errors import ExitCode, RefusedError
-from mesosctl.inventory.load import load_inventory
+from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from tests.cluster.conftest import Cluster, srvr_mode
 from tests.cluster.labs import cluster_of, full, leftovers
+from tests.cluster.playbooks import ROLES, run
 from tests.conftest import LabFactory
 
 pytestmark = pytest.mark.slow
@@ -186,16 +185,6 @@ def test_package_sources_out_of_reach(ready: Cluster) -> None:
     assert ready.sh("h1", JAVA_STATUS) == "installed"
 
 
-def as_ansible_does(cluster: Cluster, host: str) -> HostComponents:
-    """Applies components on a host as the roles do, by another connection than mesosctl's own."""
-
-    def execute(program: str, on_line: Callable[[str], None]) -> None:
-        for line in cluster.lab.exec(host, ["sh", "-s"], stdin=program.encode()).stdout.decode().splitlines():
-            on_line(line)
-
-    return HostComponents(lambda: load_inventory(cluster.inventory), host, execute, lambda source, path: None)
-
-
 def test_software_that_is_in_the_way(ready: Cluster) -> None:
     ready.sh("h1", f"{FORGET_JAVA}; {RIVAL}")
     before = ready.sh("h1", "dpkg -l; cat /var/lib/mesosctl/manifest")
@@ -203,8 +192,7 @@ def test_software_that_is_in_the_way(ready: Cluster) -> None:
     said = ready.mesosctl("bootstrap", "--yes", expect=ExitCode.REFUSED).stderr
     assert "h1: installing default-jre-headless would remove rival" in said
     assert " ".join(accept) in said
-    with pytest.raises(RefusedError, match="would remove rival"):
-        as_ansible_does(ready, "h1").apply(["java"], write=True, diff=False, step_timeout=60)
+    assert "would remove rival" in run(["ansible-playbook", "site.yml"], ROLES, ready.environment(), works=False)
     plan = ready.mesosctl("plan", *accept, "--limit", "h1", expect=ExitCode.CHANGES_PENDING).stdout
     assert "install default-jre-headless and remove rival" in plan
     assert ready.sh("h1", "dpkg -l; cat /var/lib/mesosctl/manifest") == before

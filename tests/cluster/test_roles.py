@@ -13,6 +13,7 @@ from tests import proxies
 from tests.cluster.conftest import PROXY
 from tests.cluster.labs import cluster_of
 from tests.cluster.playbooks import ROLES, play, run
+from tests.cluster.test_bootstrap import restarting_in_turn
 from tests.conftest import LabFactory
 
 pytestmark = pytest.mark.slow
@@ -29,6 +30,14 @@ def test_the_roles_and_mesosctl_change_nothing_after_each_other(make_lab, tmp_pa
         site.edit(lambda document: document.update(limits={"nofile": 70000}))
         assert site.changed("bootstrap", "--yes")
         assert play(site) == dict.fromkeys(roles, 0)
+
+        own = tmp_path / "own.yml"
+        task = {"ansible.builtin.raw": "true", "changed_when": True, "notify": "Restart ZooKeeper"}
+        own.write_text(
+            yaml.safe_dump([{"hosts": "zookeeper", "gather_facts": False, "roles": ["zookeeper"], "tasks": [task]}])
+        )
+        with restarting_in_turn(site):
+            play(site, playbook=str(own))
 
         site.edit(lambda document: document.update(zookeeper={"settings": {"maxSessionTimeout": "soon"}}))
         playbook = tmp_path / "zookeeper.yml"
@@ -47,6 +56,7 @@ def test_own_ansible_inventory_gives_known_hosts_and_tells_of_secrets(make_lab: 
         proxies.certificate(tmp_path, "ca")
         variables = {
             "ansible_user": "root",
+            "mesosctl_host": {"address": "{{ ansible_facts.eth0.ipv4.address }}"},
             "ansible_ssh_private_key_file": str(site.lab.key),
             "ansible_ssh_common_args": f"-o UserKnownHostsFile={tmp_path}/known -o StrictHostKeyChecking=accept-new",
             "mesosctl_cluster": {"name": f"{site.lab.name}-ansible", "secure": True, "proxy": proxy},
@@ -55,7 +65,7 @@ def test_own_ansible_inventory_gives_known_hosts_and_tells_of_secrets(make_lab: 
         children = {group: {"hosts": {name: {}}} for group, name in groups.items()}
         own = tmp_path / "hosts.yml"
         own.write_text(yaml.safe_dump({"all": {"hosts": hosts, "vars": variables, "children": children}}))
-        environment = site.environment() | {"ANSIBLE_INVENTORY_ENABLED": "yaml"}
+        environment = site.environment() | {"ANSIBLE_INVENTORY_ENABLED": "yaml", "ANSIBLE_STRATEGY": "free"}
         playbook = ["ansible-playbook", "-i", str(own), "site.yml", "--tags"]
 
         screen = " ".join(run([*playbook, "ssh_keys,proxy"], ROLES, environment).split())
@@ -68,7 +78,9 @@ def test_own_ansible_inventory_gives_known_hosts_and_tells_of_secrets(make_lab: 
 
         export = tmp_path / "export.yml"
         task = {"mesosctl_inventory": {"path": str(site.inventory)}, "run_once": True}
-        export.write_text(yaml.safe_dump([{"hosts": "all", "gather_facts": False, "tasks": [task]}]))
+        export.write_text(
+            yaml.safe_dump([{"hosts": "all", "gather_facts": False, "strategy": "linear", "tasks": [task]}])
+        )
         plugins = {"ANSIBLE_ACTION_PLUGINS": str(ROLES.parent / "plugins/action")}
         run(["ansible-playbook", "-i", str(own), str(export)], ROLES, environment | plugins)
         site.edit(lambda document: document["proxy"].update(password="s3cret"))

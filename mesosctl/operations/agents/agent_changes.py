@@ -49,14 +49,6 @@ def refusals(context: Context) -> list[Problem]:
     return merged(problem for change in changed for problem in objections(context.cluster, change, agents))
 
 
-def refusals_without_master(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
-    """For the Ansible roles, which cannot find out how much of a resource is in use."""
-    reduced = [str(change) for change in differences(cluster, host, facts).other if change.kind == "resource"]
-    if reduced and (facts.mesos.tasks or agent_identity.holds_volumes(facts)):
-        text = f"its tasks and volumes may need what the agent would lose: {'; '.join(reduced)}"
-        yield Problem(IDENTITY, (host.name,), text, "make this change with `mesosctl bootstrap`, which asks the master")
-
-
 def refusals_before_upgrade(context: Context) -> Iterator[Problem]:
     """For a run that configures agents but leaves them another release, which may not take the change."""
     for host in context.limit.hosts:

@@ -67,7 +67,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
             proxy.review(context, overrides=context.preview)
 
     def preview(self, plan: BootstrapPlan, context: Context) -> BootstrapPlan:
-        plan = replace(plan, exposure=_exposure(context))
+        plan = replace(plan, exposure=exposure(context))
         if masters := _masters_to_tell(context):
             names = host_list([host.name for host in masters], 60)
             context.events.say(
@@ -119,7 +119,8 @@ def _refuse_edition_ahead_of_upgrade(context: Context) -> None:
         refuse(refusals, context.accepted)
 
 
-def _exposure(context: Context) -> str:
+def exposure(context: Context) -> str:
+    """The warning for new hosts without passwords; "" if there are none."""
     facts = context.facts
     selected = [host.name for host in context.limit.hosts if host.roles and host.name in facts]
     if all(facts[name].enabled for name in selected):

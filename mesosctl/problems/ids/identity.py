@@ -60,6 +60,12 @@ IDS = (
     ),
     declare(
         IdKind.REFUSAL,
+        "needs-bootstrap",
+        meaning="A playbook would give Marathon another principal on Apache Mesos, which the roles cannot complete.",
+        advice="Make the change with `mesosctl bootstrap`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
         "old-inventory",
         meaning="The inventory would undo a change of hosts or roles that was made from another control machine.",
         advice="Get the current inventory, or accept it.",

@@ -55,7 +55,6 @@ def keep(cluster: Cluster, record: Record) -> None:
         _add_lines(state.known_hosts, _unknown_keys(cluster, record, KnownHosts(state.known_hosts)))
         _add_lines(state.inventories, [os.path.realpath(cluster.path)])
         state.imported.unlink(missing_ok=True)
-        state.blank_hosts.unlink(missing_ok=True)
 
 
 def under_recorded_name(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster | None:

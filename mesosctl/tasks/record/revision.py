@@ -27,32 +27,25 @@ NAMES = {RECORD: "record of members and certificates", PASSWORDS: "passwords for
 _OVERTAKEN = "another run has changed the cluster since this one began; run it again"
 
 
-def revised(
-    cluster: Cluster,
-    facts: Mapping[str, Facts],
-    author: Author,
-    *,
-    configures: bool,
-    reached: Collection[str] | None = None,
-) -> Record:
+def revised(cluster: Cluster, facts: Mapping[str, Facts], author: Author, *, configures: bool) -> Record:
     """The next revision of a recalled cluster's record, or the present one if nothing changes.
 
-    Members and certificates only change in a run that `configures` hosts from the inventory. `reached` are the
-    hosts that are known to exist, by default those with `facts`.
+    Members and certificates only change in a run that `configures` hosts from the inventory.
     """
     record = cluster.record
     assert record
     revoked_keys = {*record.revoked_keys, *map(key_of, lines_of(ClusterState(cluster.state_dir).replaced_keys))}
     record = replace(record, revoked_keys=tuple(sorted(revoked_keys)))
     if configures:
-        record = _with_members(cluster, record, facts, author, facts.keys() if reached is None else reached)
+        record = _with_members(cluster, record, facts, author)
     if configures and cluster.vault:
         issued = _issued(cluster.vault, facts, {member.name for member in record.members})
         record = replace(record, issued=tuple(sorted(issued)), revoked=cluster.vault.revoked)
 
     latest = [copy for copy in recall.copies(cluster, facts) if copy.revision == record.revision]
-    is_stored = latest and all(copy == record for copy in latest)
-    return record if is_stored else replace(record, revision=record.revision + 1)
+    essential = _without_first_host_keys(record, latest[0]) if latest else record
+    is_stored = latest and all(copy == essential for copy in latest)
+    return essential if is_stored else replace(record, revision=record.revision + 1)
 
 
 def resources(cluster: Cluster, record: Record, host: Host, facts: Facts, *, configures: bool) -> list[Resource]:
@@ -79,10 +72,18 @@ def removed() -> list[Resource]:
     ]
 
 
-def _with_members(
-    cluster: Cluster, record: Record, facts: Mapping[str, Facts], author: Author, reached: Collection[str]
-) -> Record:
-    declared = members.declared(cluster, record, facts, reached)
+def _without_first_host_keys(record: Record, stored: Record) -> Record:
+    """A playbook records members without host keys. Trusting them later is no change to the cluster, so their keys
+    wait for a revision that has another reason."""
+    without_keys = {member.address for member in stored.members if not member.host_keys}
+    as_stored = (
+        replace(member, host_keys=()) if member.address in without_keys else member for member in record.members
+    )
+    return replace(record, members=tuple(as_stored))
+
+
+def _with_members(cluster: Cluster, record: Record, facts: Mapping[str, Facts], author: Author) -> Record:
+    declared = members.declared(cluster, record, facts, facts.keys())
     entries = {member.address for member in declared}
     changes = (
         change for change in members.changes(cluster, record, author) if change.address in entries or not change.after

@@ -23,7 +23,7 @@ class SurveyedRun:
     facts: Mapping[str, Facts]
     """Of those hosts, with the extras that the checks need."""
     servers: Mapping[str, Facts] | None = None
-    """Of the cluster's other servers; None if they cannot be asked, as in an Ansible role."""
+    """Of the cluster's other servers; None if they were not asked."""
     changes_members: bool = False
     """The run changes ZooKeeper's members one at a time, so only the first of these changes counts."""
 

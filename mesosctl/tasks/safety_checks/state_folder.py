@@ -1,7 +1,7 @@
 """Keeps two clusters from sharing a folder on the control machine, and with it their secrets.
 
-A command moves a cluster out of a namesake's folder before it comes here, unless the hosts that could tell are down. An
-Ansible role sees only one host, and moves none.
+A command moves a cluster out of a namesake's folder before it comes here, unless the hosts that could tell are down. A
+playbook moves none.
 """
 
 from __future__ import annotations

@@ -30,9 +30,6 @@ argument_specs:
         type: str
         required: true
         description: The stage of bootstrap that defines the order.
-      common_group:
-        type: str
-        description: The group whose hosts form a quorum, or elect a leader.
       common_start:
         type: bool
         default: false

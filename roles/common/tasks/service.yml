@@ -9,29 +9,12 @@
     shared: "{{ common_shared | default(omit) }}"
     start: "{{ common_start | default(false) }}"
     look: true
-  register: common_look
-  tags: [always]
-
-- name: Get the state of members outside this play
-  mesosctl_chapters:
-    inventory: "{{ common_inventory }}"
-    chapters: "{{ common_chapters }}"
-    host: "{{ item }}"
-    look: true
-  delegate_to: "{{ item }}"
-  loop: "{{ groups[common_group | default('')] | default([]) | difference(ansible_play_batch) }}"
-  run_once: true
-  ignore_errors: true # noqa: ignore-errors
-  ignore_unreachable: true
-  register: common_outside
   tags: [always]
 
 - name: Decide in which order the hosts restart it
   mesosctl_turns:
+    inventory: "{{ common_inventory }}"
     stage: "{{ common_stage }}"
-    group: "{{ common_group | default('') }}"
-    look: common_look
-    outside: "{{ common_outside.results }}"
   run_once: true
   register: common_order
   tags: [always]

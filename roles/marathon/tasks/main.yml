@@ -14,5 +14,4 @@
     common_step_timeout: "{{ marathon_step_timeout }}"
     common_chapters: [marathon_service]
     common_stage: marathons
-    common_group: marathon
     common_start: "{{ marathon_state == 'started' }}"

@@ -14,5 +14,4 @@
     common_step_timeout: "{{ mesos_ingress_step_timeout }}"
     common_chapters: [ingress_service]
     common_stage: ingress
-    common_group: mesos_ingress
     common_start: true

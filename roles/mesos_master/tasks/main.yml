@@ -14,5 +14,4 @@
     common_step_timeout: "{{ mesos_master_step_timeout }}"
     common_chapters: [mesos_master_service]
     common_stage: masters
-    common_group: mesos_master
     common_start: "{{ mesos_master_state == 'started' }}"

@@ -14,4 +14,3 @@
     common_step_timeout: "{{ zookeeper_step_timeout }}"
     common_chapters: [zookeeper_service]
     common_stage: zookeeper
-    common_group: zookeeper

@@ -202,9 +202,8 @@ class TestAnsibleRole:
         stage, variables = tasks.stage(component.stage), self.steps(component)[-1].get("vars", {})
         one_at_a_time = stage.quorum_role or stage.rolling_role
         assert variables.get("common_stage") == (stage.name if one_at_a_time or stage.canary else None)
-        assert variables.get("common_group") == (component.group if one_at_a_time else None)
 
     def test_it_is_removed_by_a_last_play_or_applied_to_every_host(self, component):
         plays = yaml.safe_load((ROOT / "roles" / "site.yml").read_text())
         [play] = [play for play in plays if component.group in [role["role"] for role in play.get("roles", [])]]
-        assert component.removed_by or play["hosts"] == "all"
+        assert component.removed_by or "groups.mesosctl_members" in play["hosts"]

@@ -39,7 +39,6 @@ from mesosctl.operations.agents.agent_changes import (
     change_of,
     objections,
     refusals_before_upgrade,
-    refusals_without_master,
 )
 from mesosctl.operations.recovery.restore import check_login
 from mesosctl.operations.upgrade.steps import beyond_versions
@@ -537,12 +536,6 @@ def test_an_empty_agent_must_also_be_drained_for_a_new_port(drained: bool, refus
 
 def with_memory(amount: str) -> Cluster:
     return cluster(AGENT, mesos=Mesos(agent=MesosAgent(resources={"mem": amount})))
-
-
-@pytest.mark.parametrize(("amount", "tasks", "refused"), [("64", TASKS, 1), ("64", (), 0), ("9000", TASKS, 0)])
-def test_the_roles_reduce_no_busy_agent(amount, tasks, refused):
-    facts = in_place(with_memory("8192"), "a1", tasks=tasks)
-    assert len(list(refusals_without_master(with_memory(amount), AGENT, facts))) == refused
 
 
 def test_an_earlier_release_never_meets_a_changed_agent():

@@ -1,0 +1,47 @@
+"""Refuses the changes that `bootstrap` makes between its stages (`operations.hooks`), and the roles cannot.
+
+ZooKeeper's TLS is not among them: a playbook takes it one phase further.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from mesosctl.model import Role
+from mesosctl.model.distribution import Capability
+from mesosctl.operations.context import Context
+from mesosctl.problems import Problem
+from mesosctl.tasks.marathon import principal
+from mesosctl.tasks.mesos.service import MASTER
+from mesosctl.tasks.safety_checks import zookeeper_members
+from mesosctl.tasks.safety_checks.check import SurveyedRun
+
+NEEDS_BOOTSTRAP = "needs-bootstrap"
+_WITH_BOOTSTRAP = (
+    "make this change with `mesosctl bootstrap`. The playbook mesosctl.cluster.inventory writes an inventory for it"
+)
+
+
+def refusals(context: Context, survey: SurveyedRun) -> Iterator[Problem]:
+    yield from _several_members(survey)
+    yield from _other_principal(context)
+
+
+def _several_members(survey: SurveyedRun) -> Iterator[Problem]:
+    """The runner has judged only the first of several changes, but the roles would make them all at once."""
+    if survey.changes_members:
+        for problem in zookeeper_members.refusals(survey.cluster, survey.ensembles):
+            yield replace(problem, fix=f"{_WITH_BOOTSTRAP}. Or change one server in each run")
+
+
+def _other_principal(context: Context) -> Iterator[Problem]:
+    cluster, facts = context.cluster, context.facts
+    marathons = tuple(host.name for host in context.limit.hosts if host.has(Role.MARATHON))
+    is_running = any(MASTER in host_facts.running for host_facts in facts.values())
+    if cluster.can(Capability.CHANGE_PRINCIPAL) or not (marathons and is_running):
+        return
+
+    if principal.former(cluster, facts) is not None:
+        what = "Marathon would get another principal, and Apache's masters would refuse it until all agents restart"
+        yield Problem(NEEDS_BOOTSTRAP, marathons, what, _WITH_BOOTSTRAP, may_be_accepted=True)

@@ -1,0 +1,62 @@
+"""The Ansible action `mesosctl_hosts`: takes the cluster through the gate, and says which hosts are its own.
+
+    - mesosctl_hosts:
+      run_once: true
+
+It returns `hosts`: for each host that site.yml may change, the groups that its plays are for. Their names are fixed,
+because the `hosts` of a play cannot read variables of the inventory, such as `mesosctl_groups`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from ansible.plugins.action import ActionBase
+
+from mesosctl.ansible import variables
+from mesosctl.ansible.failures import as_task_failure
+from mesosctl.ansible.inventory import GROUPS
+from mesosctl.ansible.playbook import Playbook
+
+MEMBERS = "mesosctl_members"
+PRESENT_AND_FORMER = "mesosctl_present_and_former"
+
+
+class ActionModule(ActionBase):  # type: ignore[misc]
+    """The action plugin, under the name that Ansible expects."""
+
+    _requires_connection = False
+
+    def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        result: dict[str, Any] = super().run(tmp, task_vars)
+        with as_task_failure():
+            playbook = self._as_seen_by_a_member(task_vars or {})
+            hosts = _groups_by_host(playbook)
+        return {**result, "changed": False, "hosts": hosts, "warnings": playbook.warnings}
+
+    def _as_seen_by_a_member(self, task_vars: Mapping[str, Any]) -> Playbook:
+        """The task runs on the inventory's first host, which may be unrelated and lack the cluster's variables."""
+        own = Playbook(self, task_vars, "")
+        first_members = (own.variables_of(names[0]) for names in own.groups.values() if names)
+
+        for host_variables in (*first_members, task_vars):
+            templar = self._templar.copy_with_new_env(available_variables=host_variables)
+            inventory = str(templar.template(host_variables["common_inventory"]) or "")
+            if inventory or variables.SETTINGS in host_variables:
+                return Playbook(self, host_variables, inventory)
+        return own
+
+
+def _groups_by_host(playbook: Playbook) -> dict[str, list[str]]:
+    playbook.require_members()
+    admission = playbook.gate.admission()
+    cluster = admission.cluster
+
+    groups = {}
+    for host in cluster.hosts:
+        of_roles = [f"mesosctl_{group}" for role, group in GROUPS.items() if host.has(role)]
+        groups[playbook.ansible_name(cluster, host)] = [MEMBERS, PRESENT_AND_FORMER, *of_roles]
+    for host in admission.former.values():
+        groups[playbook.ansible_name(cluster, host)] = [PRESENT_AND_FORMER]
+    return {name: of_host for name, of_host in groups.items() if name}

@@ -1,0 +1,67 @@
+"""Asks the masters through their own hosts. Ansible's connections run programs, but carry no tunnels."""
+
+from __future__ import annotations
+
+from mesosctl.clients import endpoints
+from mesosctl.clients.apis import ClusterApis
+from mesosctl.clients.master import Json, Master
+from mesosctl.engine import probe
+from mesosctl.errors import MesosctlError
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.vault import agent_principal
+from mesosctl.operations.context import Context
+from mesosctl.tasks.common import configuration_directory, local_http
+from mesosctl.tasks.mesos import logins
+from mesosctl.templates.filters import sh
+
+
+class ApisOnHosts(ClusterApis):
+    """What the checks ask of the leading master."""
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context.cluster)
+        self._context = context
+
+    def master(self) -> Master:
+        return _MasterOnHosts(self._context)
+
+
+class _MasterOnHosts(Master):
+    """It can only be read. Masters that do not lead answer with a redirection."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+
+    def _get(self, path: str) -> Json:
+        cluster = self._context.cluster
+        with self._context.on(*cluster.with_role(Role.MASTER)).run() as run:
+            answers = probe.ask(run, "master", lambda host: _request(cluster, host, path))
+
+        for answer in answers.values():
+            if isinstance(document := local_http.document_in(answer.first("answer")), dict):
+                return document
+        raise MesosctlError("no master leads")
+
+
+def _request(cluster: Cluster, host: Host, path: str) -> str:
+    """The password is passed in the environment, because other users can read command lines."""
+    login = endpoints.login(cluster, Role.MASTER)
+    request = local_http.get(
+        cluster.mesos.master.flags.get("ip", host.address),
+        str(cluster.mesos.master.port),
+        path,
+        tls=endpoints.url(cluster, host, Role.MASTER).startswith("https:"),
+        credential=local_http.basic('"$_login"') if login else "",
+    )
+    credential = f"{login.user}:{login.password}" if login else ""
+    return f'export _login={sh(credential)}\ntell answer "$({local_http.packed(request)})"\n'
+
+
+def refusing(context: Context, agent: Host) -> list[str]:
+    """Those of the context's masters that answer, and have no login for an agent."""
+    path = f"{configuration_directory(context.cluster)}/{logins.FILES[Role.MASTER]}"
+    name = f'"{agent_principal(agent.name)}"'
+
+    with context.run() as run:
+        answers = probe.ask(run, "logins", lambda host: f"grep -qsF {sh(name)} {sh(path)} || tell unknown yes\n")
+    return sorted(master for master, answer in answers.items() if answer.first("unknown"))

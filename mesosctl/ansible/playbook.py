@@ -1,0 +1,233 @@
+"""The running playbook as one of its tasks sees it: the declared cluster, Ansible's hosts, and the ways to them."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import secrets
+import time
+from collections.abc import Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from contextvars import copy_context
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+from ansible import constants
+from ansible.errors import AnsibleError, AnsibleUndefinedVariable
+from ansible.plugins.action import ActionBase
+from jinja2 import UndefinedError
+
+from mesosctl.ansible import variables
+from mesosctl.ansible.configured import login_options
+from mesosctl.ansible.gate import ACCEPT, Gate
+from mesosctl.ansible.memory import RunMemory
+from mesosctl.ansible.transport import AnsibleTransport, on_another_host
+from mesosctl.errors import InventoryError
+from mesosctl.inventory.load import load_inventory
+from mesosctl.model import Cluster, Host
+
+RUN_ID = f"{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}-{secrets.token_hex(3)}"
+"""Names the playbook's run: Ansible loads this module before it starts a process for each host and task."""
+UNDEFINED = (AnsibleUndefinedVariable, UndefinedError)
+
+
+def run_memory() -> RunMemory:
+    """It is in the private folder that Ansible removes when the playbook ends."""
+    return RunMemory(Path(constants.DEFAULT_LOCAL_TMP))
+
+
+class Playbook:
+    """`inventory` is the path of mesosctl's, or "" for the settings in `task_vars`. Methods raise MesosctlError."""
+
+    def __init__(self, action: ActionBase, task_vars: Mapping[str, Any], inventory: str) -> None:
+        self._action = action
+        self._task_vars = task_vars
+        self._inventory = Path(os.path.expandvars(inventory)).expanduser() if inventory else None
+        self._templar = action._templar.copy_with_new_env(available_variables=task_vars)
+        self._manager = action._task.get_variable_manager()
+        self.warnings: list[str] = []
+
+    @cached_property
+    def gate(self) -> Gate:
+        """Plays and roles may have different settings. Each declaration passes the gate once."""
+        accepted = self._templar.template(self._task_vars.get(ACCEPT, []))
+        ids = [str(name) for name in (accepted.split(",") if isinstance(accepted, str) else accepted) if name]
+        writes = not self._action._task.check_mode
+        return Gate(
+            read=self.cluster,
+            connect=self.transport,
+            is_selected=lambda cluster, host: self.ansible_name(cluster, host) in self._selected,
+            memory=self._memory.within(f"{writes} {ids}"),
+            warn=self.warnings.append,
+            run_id=RUN_ID,
+            accepted=ids,
+            writes=writes,
+            parallel=int(self._task_vars["ansible_forks"]),
+        )
+
+    # The declared cluster
+
+    def cluster(self, *, outsider: str = "") -> Cluster:
+        """The cluster as it is declared. An `outsider` is a host of Ansible that it gets without a role."""
+        if self._inventory:
+            return load_inventory(self._inventory)
+
+        host = outsider or next(iter(self._grouped), self._task_vars["inventory_hostname"])
+        declaration = variables.declared(
+            self._settings, self.groups, self._hostvars, host, self._folder, configured=self._login_options
+        )
+        self.warnings += declaration.warnings
+        return declaration.cluster
+
+    def is_member(self, name: str) -> bool:
+        """Whether the cluster is declared with this host of Ansible."""
+        if self._inventory:
+            return self.name_in_cluster(name) in self._listed
+        return name in self._grouped
+
+    def require_members(self) -> None:
+        """Without this, names that do not match would make a playbook succeed without doing anything."""
+        if any(map(self.is_member, self._everyone)):
+            return
+        if self._inventory:
+            fix = "use the same host names, or set mesosctl_host.name for each"
+            raise InventoryError("Ansible's inventory has none of these hosts", where=str(self._inventory), fix=fix)
+        fix = f"put hosts into the groups {', '.join(self.groups)}, or name your own groups in {variables.GROUPS}"
+        raise InventoryError("the cluster has no hosts", fix=fix)
+
+    def name_in_cluster(self, name: str) -> str:
+        with suppress(*UNDEFINED):  # it may need facts that only the cluster's hosts are asked for
+            return variables.host_name(name, self._hostvars[name])
+        return name
+
+    @cached_property
+    def groups(self) -> Mapping[str, Sequence[str]]:
+        """The hosts in the cluster's groups, under the usual names of the groups."""
+        renamed = self._templar.template(self._task_vars.get(variables.GROUPS, {}))
+        return variables.cluster_groups(self._task_vars["groups"], renamed)
+
+    @cached_property
+    def _grouped(self) -> Sequence[str]:
+        return list(dict.fromkeys(name for names in self.groups.values() for name in names))
+
+    @cached_property
+    def _listed(self) -> frozenset[str]:
+        return self._memory.once("hosts", lambda: frozenset(host.name for host in self.cluster().hosts))
+
+    @cached_property
+    def _memory(self) -> RunMemory:
+        if not self._inventory:
+            document = variables.document_of(self._settings, self.groups, self._hostvars, self._login_options)
+            declaration = json.dumps([str(self._folder), document]).encode()
+        elif self._inventory.is_file():
+            declaration = os.fsencode(self._inventory.absolute()) + self._inventory.read_bytes()
+        else:
+            declaration = os.fsencode(self._inventory)  # loading it says what is wrong
+        return run_memory().within(hashlib.sha256(declaration).hexdigest())
+
+    @property
+    def _folder(self) -> Path:
+        return Path(self._task_vars.get("inventory_dir") or Path.cwd())
+
+    @cached_property
+    def _login_options(self) -> Mapping[str, str]:
+        return login_options(self._action._task)
+
+    @cached_property
+    def _settings(self) -> object:
+        if variables.SETTINGS not in self._task_vars:
+            raise InventoryError(
+                "no settings: neither the variable mesosctl_cluster nor mesosctl_inventory is set",
+                fix="set mesosctl_cluster in group_vars/all.yml, or mesosctl_inventory to the path of an inventory",
+            )
+        return self.settings()
+
+    def settings(self) -> object:
+        """The value of `mesosctl_cluster`. If it or a host's variables need Ansible's facts, those are gathered."""
+        with suppress(*UNDEFINED):
+            return self._defined_settings()
+
+        for name, facts in run_memory().once(f"facts of {self._grouped}", self._gather_facts).items():
+            self._manager.set_host_facts(name, facts)
+        with_facts = self.variables_of(self._task_vars["inventory_hostname"])
+        self._templar = self._templar.copy_with_new_env(available_variables=with_facts)
+        return self._defined_settings()
+
+    def _defined_settings(self) -> object:
+        """Ansible fills in a variable only when it is read, so all of them are read here."""
+        settings = self._templar.template(self._task_vars.get(variables.SETTINGS, {}))
+        for name in self._grouped:
+            self._templar.template(self._hostvars[name].get(variables.HOST))
+        return settings
+
+    def _gather_facts(self) -> dict[str, Any]:
+        """Ansible's facts by host. Those that do not answer have none."""
+
+        def gather(action: ActionBase, host_variables: Mapping[str, Any]) -> Any:
+            with suppress(AnsibleError):
+                result = action._execute_module("ansible.legacy.setup", {}, task_vars=dict(host_variables))
+                action.cleanup(force=True)
+                return json.loads(json.dumps(result.get("ansible_facts")))
+            return None
+
+        with ThreadPoolExecutor(int(self._task_vars["ansible_forks"])) as pool:
+            gathering = {}
+            for name in self._grouped:
+                host_variables = self.variables_of(name)
+                action = on_another_host(self._action, host_variables)
+                gathering[name] = pool.submit(copy_context().run, gather, action, host_variables)
+        return {name: facts for name, future in gathering.items() if (facts := future.result())}
+
+    # Ansible's hosts
+
+    def transport(self, cluster: Cluster) -> AnsibleTransport:
+        def action_on(host: Host) -> ActionBase | None:
+            name = self.ansible_name(cluster, host)
+            return on_another_host(self._action, self.variables_of(name)) if name else None
+
+        return AnsibleTransport(action_on)
+
+    def ansible_name(self, cluster: Cluster, host: Host) -> str | None:
+        """Ansible's name for a present or former member; None if its inventory lacks the host."""
+        is_present = cluster.has_host(host.name) and cluster.host(host.name).entry == host.entry
+        if is_present:
+            return self._members.get(host.name)
+        return self._outsiders.get(host.entry) or self._outsiders.get(host.name)
+
+    def variables_of(self, name: str) -> Mapping[str, Any]:
+        """The variables that this task would have on a host. Unlike `hostvars`, they include those of the play."""
+        task, host = self._action._task, self._manager._inventory.get_host(name)
+        found: Mapping[str, Any] = self._manager.get_vars(play=task.get_play(), host=host, task=task)
+        return found
+
+    @cached_property
+    def _members(self) -> Mapping[str, str]:
+        return {self.name_in_cluster(name): name for name in self._everyone if self.is_member(name)}
+
+    @cached_property
+    def _outsiders(self) -> Mapping[str, str]:
+        """The hosts outside the cluster, by the names and addresses under which the record may know them."""
+        found = {}
+        for name in set(self._everyone) - set(self._members.values()):
+            found[self.name_in_cluster(name)] = name
+            with suppress(*UNDEFINED):
+                found[variables.address(name, self._hostvars[name])] = name
+        return found
+
+    @cached_property
+    def _selected(self) -> frozenset[str]:
+        """The hosts that `--limit` leaves, also those of other plays and batches."""
+        return frozenset(host.name for host in self._manager._inventory.get_hosts("all", ignore_restrictions=True))
+
+    @property
+    def _everyone(self) -> Sequence[str]:
+        names: Sequence[str] = self._task_vars["groups"]["all"]
+        return names
+
+    @property
+    def _hostvars(self) -> Mapping[str, Mapping[str, Any]]:
+        found: Mapping[str, Mapping[str, Any]] = self._task_vars["hostvars"]
+        return found

@@ -1,0 +1,1 @@
+../../roles/common/action_plugins/mesosctl_hosts.py
