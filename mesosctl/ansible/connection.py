@@ -7,8 +7,9 @@ cannot do that: it also hides diffs and refusals, and the debug output ignores i
 
 from __future__ import annotations
 
+import json
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -58,6 +59,16 @@ class BorrowedConnection:
                 raise MesosctlError(f"{path} could not be written: {done['stderr'].strip()}")
         finally:
             action._remove_tmp_path(folder)
+
+    def ansible_facts(self, variables: Mapping[str, Any]) -> Any:
+        """Ansible's facts as plain data, or None.
+
+        The environment is left out: it may have the proxy's password, and facts end up in caches.
+        """
+        arguments = {"gather_subset": ["all", "!env"]}
+        result = self._action._execute_module("ansible.legacy.setup", arguments, task_vars=dict(variables))
+        self._action.cleanup(force=True)
+        return json.loads(json.dumps(result.get("ansible_facts")))
 
     def _piped(self, program: str) -> dict[str, Any]:
         """The status and the output of a shell that reads a program from its standard input."""

@@ -18,14 +18,14 @@ def as_task_failure() -> Iterator[None]:
     """For the body of an action that evaluates variables or uses mesosctl."""
     try:
         # Two steps, because before version 2.19 a failed task shows the exception that was being handled.
-        with _values_hidden():
+        with values_hidden():
             yield
     except MesosctlError as error:
         raise AnsibleActionFail(str(error)) from None
 
 
 @contextmanager
-def _values_hidden() -> Iterator[None]:
+def values_hidden() -> Iterator[None]:
     """Ansible quotes a value that it cannot evaluate, and the mapping or the lines around it, even from a vault."""
     try:
         yield

@@ -22,6 +22,7 @@ from jinja2 import UndefinedError
 
 from mesosctl.ansible import variables
 from mesosctl.ansible.configured import login_options
+from mesosctl.ansible.connection import BorrowedConnection
 from mesosctl.ansible.gate import ACCEPT, Gate
 from mesosctl.ansible.memory import RunMemory
 from mesosctl.ansible.transport import AnsibleTransport, on_another_host
@@ -168,9 +169,7 @@ class Playbook:
 
         def gather(action: ActionBase, host_variables: Mapping[str, Any]) -> Any:
             with suppress(AnsibleError):
-                result = action._execute_module("ansible.legacy.setup", {}, task_vars=dict(host_variables))
-                action.cleanup(force=True)
-                return json.loads(json.dumps(result.get("ansible_facts")))
+                return BorrowedConnection(action).ansible_facts(host_variables)
             return None
 
         with ThreadPoolExecutor(int(self._task_vars["ansible_forks"])) as pool:

@@ -18,7 +18,8 @@ from ansible.executor.task_executor import TaskExecutor
 from ansible.plugins.action import ActionBase
 
 from mesosctl.ansible.connection import BorrowedConnection
-from mesosctl.errors import MesosctlError
+from mesosctl.ansible.failures import values_hidden
+from mesosctl.errors import InventoryError, MesosctlError
 from mesosctl.model import Host
 from mesosctl.transport import Completed, Connection, TransportError
 
@@ -38,7 +39,10 @@ class AnsibleTransport:
         with self._one_at_a_time:
             context = self._task_context.copy()
             try:
-                action = context.run(self._action_on, host)
+                with values_hidden():
+                    action = context.run(self._action_on, host)
+            except InventoryError as error:
+                raise TransportError("ssh-config", error.what, host=host.name, fix=error.fix) from None
             except AnsibleError as error:
                 raise TransportError("ssh-config", error.message, host=host.name) from None
             if action is None:

@@ -90,3 +90,10 @@ argument_specs:
           address:
             type: str
             description: 'Where the other hosts reach it. Default: C(ansible_host), or its name in Ansible.'
+      mesosctl_groups:
+        type: dict
+        description: 'Other names for the groups, such as C({zookeeper: servers}). With C(""), no host has
+          that role.'
+      mesosctl_accept:
+        type: list
+        description: The ids of the refusals to override.

@@ -362,3 +362,10 @@ argument_specs:
             type: list
             description: 'In place of C(mesos.agent.disks). Example: C([{path: /mnt/db, type: mount}, {path:
               /srv/volumes, type: path, size: 200GB}]).'
+      mesosctl_groups:
+        type: dict
+        description: 'Other names for the groups, such as C({zookeeper: servers}). With C(""), no host has
+          that role.'
+      mesosctl_accept:
+        type: list
+        description: The ids of the refusals to override.

@@ -77,3 +77,10 @@ argument_specs:
           host_keys:
             type: list
             description: 'Pinned SSH host keys. Default: those that C(mesosctl hosts trust) stored.'
+      mesosctl_groups:
+        type: dict
+        description: 'Other names for the groups, such as C({zookeeper: servers}). With C(""), no host has
+          that role.'
+      mesosctl_accept:
+        type: list
+        description: The ids of the refusals to override.

@@ -190,3 +190,10 @@ argument_specs:
             type: int
             description: 'ZooKeeper''s persistent id (myid) of the host; never change or reuse one. Range:
               1-255. Example: C(1).'
+      mesosctl_groups:
+        type: dict
+        description: 'Other names for the groups, such as C({zookeeper: servers}). With C(""), no host has
+          that role.'
+      mesosctl_accept:
+        type: list
+        description: The ids of the refusals to override.

@@ -13,8 +13,9 @@ from typing import Any
 
 import yaml
 
+from mesosctl.ansible.gate import ACCEPT
+from mesosctl.ansible.variables import GROUPS, NAME, SETTINGS
 from mesosctl.ansible.variables import HOST as HOST_VARIABLE
-from mesosctl.ansible.variables import NAME, SETTINGS
 from mesosctl.inventory.editions import EDITIONS, LATEST
 from mesosctl.inventory.spec import HOST, INVENTORY
 from mesosctl.inventory.spec_lists import LISTS
@@ -104,6 +105,12 @@ def _entry_point(role: str) -> dict[str, Any]:
         "options": {
             SETTINGS: {"type": "dict", "description": "The settings of the cluster.", "options": shared},
             HOST_VARIABLE: {"type": "dict", "description": "The settings of one host.", "options": own},
+            GROUPS: {
+                "type": "dict",
+                "description": 'Other names for the groups, such as C({zookeeper: servers}). With C(""), no host has '
+                "that role.",
+            },
+            ACCEPT: {"type": "list", "description": "The ids of the refusals to override."},
         },
     }
 

@@ -60,6 +60,12 @@ def test_only_one_module_uses_ansibles_connection() -> None:
     assert [name for name, text in SOURCES.items() if calls.search(text)] == ["connection.py"]
 
 
+def test_every_action_hides_the_values_in_its_failures() -> None:
+    actions = {name: text for name, text in SOURCES.items() if "class ActionModule(" in text}
+    assert actions
+    assert [name for name, text in actions.items() if "with as_task_failure()" not in text] == []
+
+
 @pytest.mark.parametrize(
     "log",
     [
