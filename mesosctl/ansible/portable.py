@@ -39,8 +39,8 @@ def add_logins(document: Document, logins: Mapping[str, Login]) -> None:
     shared = document.get("ssh") or {}
     for name, login in logins.items():
         ssh = document["hosts"][name]["ssh"]
-        for key, path in login.files().items():
-            ssh.setdefault(key, path)
+        for key, file in login.files().items():
+            ssh.setdefault(key, file)
 
     for key, option in PASSWORDS.items():
         hosts_by_password: dict[str, list[str]] = {}
