@@ -38,11 +38,17 @@ class ActionModule(ActionBase):  # type: ignore[misc]
 
         warnings = list(exported.warnings)
         if changed and (names := portable.variables_in(exported.text)):
-            warnings.append(f"{path} contains no secrets. Before you use it, export {', '.join(names)}")
+            warnings.append(f"{path} refers to its secrets. Before you use it, export {', '.join(names)}")
         return {**result, "changed": changed, "path": str(path), "warnings": warnings}
 
     def _exported(self, task_vars: dict[str, Any], path: Path) -> variables.Exported:
         playbook = Playbook(self, task_vars, "")
+
+        # The task runs on the inventory's first host, which may be unrelated and lack the cluster's variables.
+        members = [name for names in playbook.groups.values() for name in names]
+        if members and variables.SETTINGS not in task_vars:
+            playbook = Playbook(self, playbook.variables_of(members[0]), "")
+
         return variables.as_inventory(
             playbook.settings(),
             playbook.groups,
