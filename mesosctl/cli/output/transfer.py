@@ -43,7 +43,7 @@ def meter(title: str, expected: int | None) -> Iterator[Callable[[int], None]]:
 def pause_length(copies_locally: bool) -> str:
     """For how long a plan says that an instance will be stopped. The room is measured when its turn has come."""
     if copies_locally:
-        return "for a copy on its host, or without ample room there for the whole transfer"
+        return "for a copy on its host (for the whole transfer if the disk lacks room)"
     return "for the whole transfer"
 
 
