@@ -139,6 +139,33 @@ def test_after_an_interruption_nothing_starts_until_a_second_run_has_filled_all_
     assert cluster.app(app)["labels"] == {}
 
 
+def test_an_app_for_which_no_agent_is_left_waits_until_its_constraints_are_changed(cluster: Site) -> None:
+    cluster.apply(database("/pinned/db"))
+    cluster.write("/pinned/db", "saved")
+    cluster.run("app update /pinned/db instances=0 --stable 0")
+    cluster.marathon.change("PUT", "/v2/apps/pinned/db", {"constraints": [["hostname", "IS", "lost"]]})
+    cluster.marathon.until_deployed()
+    cluster.run("backup pinned.backup --volumes")
+    cluster.destroy("/pinned")
+
+    assert "'constraints=[]'" in cluster.run("restore pinned.backup --app /pinned", ExitCode.FAILED)
+    cluster.run("app update /pinned/db 'constraints=[]' --stable 0")
+    cluster.run("restore pinned.backup --app /pinned")
+    assert cluster.rows("/pinned/db") == ["saved"]
+
+
+def test_an_app_that_keeps_crashing_on_its_data_starts_at_once_on_the_backups(cluster: Site) -> None:
+    slow = {"backoffSeconds": 3000, "maxLaunchDelaySeconds": 3600}
+    cluster.apply(
+        database("/crashing/db", cmd="while ! grep -qs damaged data/rows; do sleep 0.2; done; exit 1", **slow)
+    )
+    cluster.run("backup crashing.backup --volumes")
+    cluster.write("/crashing/db", "damaged")
+    cluster.marathon.until(lambda: not cluster.tasks("/crashing/db"))
+
+    assert "is running again" in cluster.run("restore crashing.backup --app /crashing/db --replace-volume")
+
+
 def test_a_damaged_file_changes_nothing(cluster: Site) -> None:
     cluster.apply(database("/five/db"))
     cluster.run("backup five.backup --volumes")
@@ -174,9 +201,12 @@ def test_the_secrets_of_each_release_are_encrypted_with_this_clusters_key(cluste
 
 @pytest.mark.parametrize("release", recorded.releases("volumes.backup"))
 def test_the_volumes_of_each_release_come_back_in_another_cluster(cluster: Site, release: str) -> None:
-    cluster.run(f"restore {recorded.FOLDER / release / 'volumes.backup'} --app /reserved --app /switched")
-    assert all(rows.startswith("row\n") for app in ("/reserved", "/switched") for rows in cluster.rows(app))
+    """The recorded apps write their row at each start, so only one with another definition shows that it was filled."""
+    cluster.apply(database("/switched", instances=0))
+    file = recorded.FOLDER / release / "volumes.backup"
+    assert "app scale /switched 1" in cluster.run(f"restore {file} --app /reserved --app /switched --replace-volume")
     assert cluster.tasks("/reserved")
+    assert (cluster.rows("/switched"), cluster.tasks("/switched")) == (["row\n"], set())
 
 
 def test_a_vip_that_now_serves_other_data_is_refused_before_any_secret_is_set(cluster: Site) -> None:
@@ -199,14 +229,15 @@ def test_on_apache_mesos_an_app_arrives_and_what_it_held_is_set_aside(tmp_path: 
         assert "--accept gained-rights" in apache.run(f"restore {saved} --app /switched", ExitCode.REFUSED)
         assert not apache.app("/switched")
         apache.run(f"restore {saved} --app /switched --accept gained-rights")
-        assert apache.rows("/switched")[0].startswith("row\n")
+        assert apache.tasks("/switched")
 
-        apache.write("/switched", "saved")
+        orders = apache.volumes("/switched")[0] / "orders"
+        orders.write_text("saved")
         apache.run("backup own.backup --volumes")
-        apache.write("/switched", "damaged")
+        orders.write_text("damaged")
         assert "will be set aside" in apache.run("restore own.backup --app /switched --replace-volume")
-        assert apache.rows("/switched")[0].startswith("saved")
-        assert "damaged" in [path.read_text() for path in tmp_path.glob("agent/volumes/previous/*/*/data/rows")]
+        assert orders.read_text() == "saved"
+        assert "damaged" in [path.read_text() for path in tmp_path.glob("agent/volumes/previous/*/*/data/orders")]
 
     refused = tmp_path / "strict/refused"
     assert set(refused.read_text().splitlines() if refused.exists() else ()) <= strict_mesos.PROBED
