@@ -158,8 +158,8 @@ class VersionHistory:
         unfinished = self._versions_with("cancelled")
         has_volumes = specs.has_volumes(self._present)
         grew_and_failed: list[Spec] = []
-        for later, name in pairwise([None, *self.names]):
-            if has_volumes and later and later in self.failed:
+        for later, name in pairwise(["", *self.names]):
+            if has_volumes and later in self.failed:
                 failed = self.definition(later)
                 was_undone = later in unfinished or not _same(self._present, failed)
                 if was_undone and has_larger_volumes(failed, self.definition(name)):
