@@ -27,6 +27,7 @@ FEATURES = {
         "cluster/test_one_database",
         "cluster/test_small_disk",
         "cluster/test_volume_backup",
+        "integration/test_busy_backup",
         "integration/test_full_disks",
         "integration/test_local_copy",
         "integration/test_restore_apps",

@@ -18,16 +18,17 @@ from tests.waiting import ends_of_logs, wait_until_started
 
 _CLASSES = "/usr/share/java/zookeeper.jar:/usr/share/java/zookeeper-jute.jar:/usr/share/java/*"
 _SERVER = "org.apache.zookeeper.server.ZooKeeperServerMain"
-_JAVA_OPTIONS = ("-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
+_JAVA_OPTIONS = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
 """The server lives too briefly for the optimizing compiler to pay off."""
 
 
 class ZooKeeper:
     """A standalone server; its data are in `folder` and survive `kill`."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, heap_mb: int = 256) -> None:
         needs.require("java", "/usr/share/java/zookeeper.jar")
         self._folder = folder
+        self._heap_mb = heap_mb
         self._process: subprocess.Popen[bytes] | None = None
         self.port = free_port()
 
@@ -50,7 +51,7 @@ class ZooKeeper:
         )
         with (self._folder / "zookeeper.log").open("ab") as log:
             classes = class_path(cluster, assumed("debian")) if cluster else _CLASSES
-            command = ["java", *_JAVA_OPTIONS, "-cp", classes, _SERVER, str(configuration)]
+            command = ["java", f"-Xmx{self._heap_mb}m", *_JAVA_OPTIONS, "-cp", classes, _SERVER, str(configuration)]
             self._process = subprocess.Popen(command, stdout=log, stderr=log)
         wait_until_started(self._process, self._serves, lambda: ends_of_logs(self._folder))
 
