@@ -48,7 +48,7 @@ def test_the_lock_of_a_killed_run_is_taken_over(drifted: Cluster) -> None:
     process.communicate()
     assert killed
     assert holder(drifted, "h1") == killed, "nobody gave it back"
-    drifted.mesosctl("bootstrap", "--yes")
+    drifted.mesosctl("bootstrap", "--yes", "--limit", "prepare")  # the next test repairs the agents
     assert holder(drifted, "h1") == ""
 
 
