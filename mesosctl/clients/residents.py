@@ -53,8 +53,17 @@ class Residents:
 
     def list(self) -> Sequence[Resident]:
         """Raises ResidentsUnsupported."""
+        return self._listing().instances
+
+    def can_add_on_host(self) -> bool:
         try:
-            return decoded(self._marathon.request("GET", PATH), ResidentList, self._marathon.url).instances
+            return self._listing().adds_on_host
+        except ResidentsUnsupported:
+            return False
+
+    def _listing(self) -> ResidentList:
+        try:
+            return decoded(self._marathon.request("GET", PATH), ResidentList, self._marathon.url)
         except NotFound:
             what = "this Marathon cannot stop or move a single instance with its volumes"
             fix = "that needs the bundled runtime of this release: mesosctl upgrade"
@@ -62,9 +71,13 @@ class Residents:
 
     # Holds.
 
-    def add(self, app: str, reason: str, seconds: float | None = LEASE_SECONDS) -> Resident:
-        """A new instance that is suspended and held. It gets volumes, which the app uses when it is next scaled up."""
-        document = self._marathon.request("POST", PATH, {"app": app, "reason": reason, "seconds": seconds})
+    def add(self, app: str, reason: str, seconds: float | None = LEASE_SECONDS, *, host: str = "") -> Resident:
+        """A new instance that is suspended and held. It gets volumes, which the app uses when it is next scaled up.
+
+        They are on the agent with the hostname `host`, or on any.
+        """
+        call = {"app": app, "reason": reason, "seconds": seconds} | ({"host": host} if host else {})
+        document = self._marathon.request("POST", PATH, call)
         return decoded(document, Resident, self._marathon.url)
 
     def hold(self, instance: str, reason: str, seconds: float | None = None) -> None:

@@ -31,9 +31,11 @@ def test_the_data_of_a_destroyed_app_come_back(tmp_path: Path) -> None:
         assert (volume["app"], volume["state"]) == ("/db", "live")
         marathon.until(lambda: not reserved(programs) and not Path(volume["path"]).exists())
 
-    with site(tmp_path, "--volume_retention=7days") as programs, alone(tmp_path, programs, *FLAGS) as marathon:
+    agent_flags = ("--volume_retention=7days", "--hostname=127.0.0.1")
+    with site(tmp_path, *agent_flags) as programs, alone(tmp_path, programs, *FLAGS) as marathon:
         document = {
             "name": "trash",
+            "hosts_file": False,
             # No host key is known, so nothing logs in: these commands can do without SSH.
             "hosts": {"h1": {"address": "127.0.0.1", "roles": ["zookeeper", "master", "marathon", "agent"]}},
             "mesos": {"master": {"port": programs.master_port}, "agent": {"port": programs.agent_port}},
@@ -48,9 +50,15 @@ def test_the_data_of_a_destroyed_app_come_back(tmp_path: Path) -> None:
         (entry,) = mesosctl("volume list")["volumes"]
         assert (entry["host"], entry["app"], entry["state"]) == ("h1", "/db", "trashed")
         mesosctl("volume restore /db -y")
-        marathon.change("POST", "/v2/apps", DATABASE)
+
+        # With a second agent in the inventory, the app has to be taken to its data.
+        (tmp_path / "db.json").write_text(json.dumps(DATABASE))
+        second_agent = {"h2": {"address": "127.0.0.2", "roles": ["agent"]}}
+        inventory.write_text(yaml.safe_dump({**document, "hosts": {**document["hosts"], **second_agent}}))
+        mesosctl(f"app run {tmp_path / 'db.json'} --stable 0")
+        inventory.write_text(yaml.safe_dump(document))
         tasks = another(marathon, programs, tasks)
-        marathon.until_deployed()
+        assert not marathon.get("/v2/apps/db").json["app"].get("constraints")
 
         destroy()
         marathon.change("POST", "/v2/apps", DATABASE)

@@ -123,8 +123,8 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
             after = f" Next: mesosctl app scale {plan.app} N" if plan.app else ""
             echo(f"The data have been restored.{after}")
         else:
-            where = f", with {plan.constraint} so that it starts there" if plan.constraint else ""
-            echo(f"The data are waiting on {plan.entry.host}. Next: run {plan.app or 'the framework'}{where}")
+            step = f"`mesosctl app apply FILE`, which creates {plan.app} there" if plan.app else "run the framework"
+            echo(f"The data are waiting on {plan.entry.host}. Next: {step}")
 
     def document(self, plan: VolumeRestoration | None, outcome: Outcome | None) -> Fields:
         if not plan:

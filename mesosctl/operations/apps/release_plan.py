@@ -44,6 +44,8 @@ class ReleasePlan(AppsPlan):
     old_secrets: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """The apps that keep their instances although these have old values, with the names of the secrets."""
     secret_undo: SecretUndo = SecretUndo()
+    places: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    """The apps and pods that restored data are waiting for, with the hostnames of those agents."""
 
     @property
     def released(self) -> list[SpecChange]:
@@ -117,7 +119,7 @@ def completed(
     plan = replace(plan, verdict=_as_sent(plan.verdict, plan.of_kind(ChangeKind.NONE)))
     if plan.refusal:
         return replace(plan, warnings=tree.warnings)
-    trashed = TrashedData.ask(connection, plan.of_kind(ChangeKind.CREATE))
+    trashed = TrashedData.ask(connection, plan.released, accepted)
     verdict = structs.replace(plan.verdict, mistakes=(*plan.verdict.mistakes, *trashed.mistakes()))
     plan = replace(plan, verdict=verdict, refusal=admission.refusal(verdict, accepted, sources, command=command))
     if plan.refusal:
@@ -139,6 +141,7 @@ def completed(
             *trashed.warnings(connection.command),
         ),
         old_secrets=old_secrets,
+        places=trashed.places(),
         secret_undo=SecretUndo.plan(connection.marathon, restarted),
     )
 

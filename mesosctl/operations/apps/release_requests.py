@@ -22,6 +22,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.diff import differences
 from mesosctl.inspection.apps.kept_volumes import keeping_volumes
 from mesosctl.inspection.apps.waiting import WaitGoal, snapshots
+from mesosctl.operations.apps import trashed_data
 from mesosctl.operations.apps.events import RollbackResult
 from mesosctl.operations.apps.plans import ChangeKind, SpecChange
 from mesosctl.operations.apps.release_plan import GroupChange, ReleasePlan
@@ -47,6 +48,8 @@ class ReleaseRequests:
         self._groups: list[GroupChange] = []
         self._prepared: set[str] = set()
         """Those that were created without instances."""
+        self._with_data: set[str] = set()
+        """Those that may have been given restored data."""
         self.sent: list[Sent] = []
         self.results: dict[str, RollbackResult] = {}
         self.undoing: list[Deployment] = []
@@ -57,13 +60,20 @@ class ReleaseRequests:
         return bool(self._groups or self._prepared or self.sent)
 
     def prepare(self) -> None:
-        """Change the groups, and create whatever has volumes without instances."""
+        """Change the groups, and create whatever has volumes without instances. Restored data get their volumes."""
         for group in self._plan.groups:
             self._marathon.set_dependencies(group.id, group.after, force=self._force)
             self._groups.append(group)
-        for change in () if self._creates_only else self._plan.of_kind(ChangeKind.CREATE):
-            if specs.has_volumes(change.after) and specs.instances_of(change.after):
+
+        for change in self._plan.of_kind(ChangeKind.CREATE):
+            starts_with_volumes = specs.has_volumes(change.after) and specs.instances_of(change.after)
+            if change.id in self._plan.places or (starts_with_volumes and not self._creates_only):
                 self._create_suspended(change)
+
+        for change in self._plan.released:
+            if hostnames := self._plan.places.get(change.id):
+                self._with_data.add(change.id)
+                trashed_data.reserve(self._marathon, change, hostnames)
 
     def send(self, changes: Sequence[SpecChange]) -> Iterator[Sent]:
         """Begin the deployments of one wave."""
@@ -86,7 +96,11 @@ class ReleaseRequests:
                     if change.id not in self.results:
                         self.results[change.id] = self._undo(change, deployment)
         for change in self._plan.released:
-            if change.id in self._prepared and change.id not in self.results:  # it never had an instance, nor a volume
+            if change.id not in self._prepared or change.id in self.results:
+                continue
+            if change.id in self._with_data:
+                self.results[change.id] = RollbackResult.SUSPENDED
+            else:  # it never had an instance, nor a volume
                 with suppress(NotFound):
                     self.undoing.append(specs.destroy(self._marathon, change.after, force=True))
                 self.results[change.id] = RollbackResult.DESTROYED
@@ -97,7 +111,8 @@ class ReleaseRequests:
                     self._marathon.set_dependencies(group.id, group.before or ())
 
     def _send_apps(self, apps: Sequence[SpecChange]) -> Deployment:
-        if self._creates_only and len(apps) == 1:  # unlike a PUT, this fails if someone has just created it
+        is_single_new_app = self._creates_only and len(apps) == 1 and apps[0].id not in self._prepared
+        if is_single_new_app:  # unlike a PUT, this fails if someone has just created it
             return self._marathon.create(apps[0].after, force=self._force)
         return self._marathon.replace_apps([change.after for change in apps], force=self._force)
 

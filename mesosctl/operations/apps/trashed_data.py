@@ -1,23 +1,35 @@
-"""Notices that a new app or pod would start on an empty volume, although an agent's trash has data for it."""
+"""Takes a new app or pod to the data that `volume restore` has left for it, and notices others in the agents' trash.
+
+Marathon does not know where restored data wait. So the app is created without instances, and gets its volumes on those
+agents before it is scaled up. A constraint would do that too, but would also keep the volumes from ever moving.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 
 from mesosctl.clients import specs
+from mesosctl.clients.errors import Forbidden
+from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.placement import allowed_hostnames
+from mesosctl.clients.residents import Residents, ResidentTimeout
 from mesosctl.clients.trash import StoredVolume, id_prefix
+from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.kept_volumes import volume_names
 from mesosctl.model import Role
-from mesosctl.operations.apps.plans import SpecChange
+from mesosctl.operations.apps.plans import ChangeKind, SpecChange
 from mesosctl.shared.marathon_model.answers.verdict import Finding
 from mesosctl.support.text import duration
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.transport import server_time
 
 WAITING_DATA = "waiting-data"
+RESERVE_SECONDS = 45.0
+"""How long an agent may take to create the volumes. Less than the lease of a hold, which is not renewed."""
+_REASON = "the return of restored data"
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,26 +40,45 @@ class TrashedData:
     entries: Sequence[StoredVolume] = ()
     hostnames: Mapping[str, str] = field(default_factory=dict)
     """The names under which the agents register, by their hosts."""
+    resumed: Sequence[SpecChange] = ()
+    """An interrupted release may have created them, and not given them their volumes yet."""
+    can_place: bool = True
+    """False if Marathon cannot create volumes on a given agent, or if the operator does not insist on the data."""
 
     @classmethod
-    def ask(cls, connection: ClusterConnection, created: Sequence[SpecChange]) -> TrashedData:
-        with_volumes = [change for change in created if specs.has_volumes(change.after)]
-        if not (with_volumes and connection.cluster):
+    def ask(
+        cls, connection: ClusterConnection, changes: Sequence[SpecChange], accepted: Collection[str] = ()
+    ) -> TrashedData:
+        with_volumes = [change for change in changes if specs.has_volumes(change.after)]
+        created = [change for change in with_volumes if change.kind is ChangeKind.CREATE]
+        resumed = [change for change in with_volumes if change.resumes]
+        if not ((created or resumed) and connection.cluster):
             return cls()
+
         cluster = connection.cluster
+        entries = [entry for agent in connection.trash().holdings() for entry in agent.trash]
+        needs_placing = WAITING_DATA not in accepted and any(entry.claim for entry in entries)
         return cls(
-            created=with_volumes,
-            entries=[entry for agent in connection.trash().holdings() for entry in agent.trash],
+            created=created,
+            entries=entries,
             hostnames={host.name: agent_hostname(cluster, host) for host in cluster.with_role(Role.AGENT)},
+            resumed=resumed,
+            can_place=needs_placing and Residents(connection.marathon).can_add_on_host(),
         )
 
+    def places(self) -> dict[str, list[str]]:
+        """The agents on which apps and pods must get their volumes, because they might otherwise miss their data."""
+        if not self.can_place:
+            return {}
+        straying = (change for change in (*self.created, *self.resumed) if self._may_stray(change))
+        return {change.id: hostnames for change in straying if (hostnames := self._within_reach(change))}
+
     def mistakes(self) -> Iterator[Finding]:
-        """Marathon does not know where restored data wait, so only a constraint takes the app to them."""
+        places = self.places()
         for change in self.created:
             waiting = self._waiting_for(change.id)
             yield from _under_other_names(change, waiting)
-            with_data = sorted({self.hostnames[entry.host] for entry in waiting})
-            if waiting and set(allowed_hostnames(change.after, self.hostnames.values())) - set(with_data):
+            if self._may_stray(change) and change.id not in places:
                 entries = ", ".join(f"{entry.entry} on {entry.host}" for entry in waiting)
                 yield Finding(
                     code=WAITING_DATA,
@@ -55,7 +86,9 @@ class TrashedData:
                     field="/",
                     message=f"restored data are waiting for it ({entries}), but it may start on another agent, "
                     "with an empty volume",
-                    fix=f"add the constraint {_constraint(with_data)}",
+                    fix=_for_first_start(self._with_data(change))
+                    if self._within_reach(change)
+                    else f"change its constraints, which exclude {', '.join(self._with_data(change))}",
                 )
 
     def warnings(self, suggest: Callable[[str, str], str]) -> Iterator[str]:
@@ -71,6 +104,50 @@ class TrashedData:
 
     def _waiting_for(self, id: str) -> list[StoredVolume]:
         return [entry for entry in self.entries if entry.claim.startswith(id_prefix(id))]
+
+    def _with_data(self, change: SpecChange) -> list[str]:
+        return sorted({self.hostnames[entry.host] for entry in self._waiting_for(change.id)})
+
+    def _within_reach(self, change: SpecChange) -> list[str]:
+        return allowed_hostnames(change.after, self._with_data(change))
+
+    def _may_stray(self, change: SpecChange) -> bool:
+        """Whether data wait for it, and its constraints allow an agent without any."""
+        with_data = set(self._with_data(change))
+        return bool(with_data and set(allowed_hostnames(change.after, self.hostnames.values())) - with_data)
+
+
+def reserve(marathon: MarathonClient, change: SpecChange, hostnames: Sequence[str]) -> None:
+    """Give a suspended app or pod an instance on each of these agents, as far as it needs further ones.
+
+    The agents put the waiting data into the new volumes. Raises MesosctlError.
+    """
+    residents = Residents(marathon, RESERVE_SECONDS)
+    for resident in residents.list():
+        if (resident.app, resident.held_for) == (change.id, _REASON):  # left by an interrupted release
+            residents.release(resident.id, _REASON)
+
+    present = [resident.site.host for resident in residents.list() if resident.app == change.id and resident.site]
+    missing = max(0, max(1, specs.instances_of(change.after)) - len(present))
+    for hostname in [name for name in hostnames if name not in present][:missing]:
+        _reserve_on(residents, change.id, hostname)
+
+
+def _reserve_on(residents: Residents, id: str, hostname: str) -> None:
+    what = f"{id} cannot get a volume on {hostname}, where restored data are waiting for it"
+    try:
+        added = residents.add(id, _REASON, host=hostname)
+    except Forbidden:
+        raise MesosctlError(what, fix=f"run this as an admin, or {_for_first_start([hostname])}") from None
+
+    try:
+        residents.wait(added.id, lambda resident: resident.site is not None, "placed")
+    except ResidentTimeout:
+        fix = "see that this agent is up, has room and meets the app's constraints (mesosctl nodes), and run this again"
+        raise MesosctlError(what, fix=fix) from None
+    finally:
+        with suppress(MesosctlError):  # the lease will end it
+            residents.release(added.id, _REASON)
 
 
 def _under_other_names(change: SpecChange, waiting: Sequence[StoredVolume]) -> Iterator[Finding]:
@@ -88,6 +165,7 @@ def _under_other_names(change: SpecChange, waiting: Sequence[StoredVolume]) -> I
             )
 
 
-def _constraint(hostnames: Sequence[str]) -> str:
+def _for_first_start(hostnames: Sequence[str]) -> str:
     operator = "IS" if len(hostnames) == 1 else "LIKE"
-    return f'["hostname", "{operator}", "{"|".join(hostnames)}"]'
+    constraint = f'["hostname", "{operator}", "{"|".join(hostnames)}"]'
+    return f"add the constraint {constraint}, and remove it once the app has started, or its volume can never move"

@@ -15,7 +15,6 @@ from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import Context
 from mesosctl.shared.disk_space import TOO_FULL
 from mesosctl.support.text import host_list, plural
-from mesosctl.tasks.mesos.flags import agent_flags
 
 LIST = "mesosctl volume list shows the trash"
 
@@ -28,8 +27,6 @@ class VolumeRestoration(Plan):
     claim: str = ""
     app: str = ""
     """The app or pod that gets the data; "" for another framework."""
-    constraint: str = ""
-    """What the app needs in order to start on the entry's host; "" if there is no other agent."""
     unclaimed: Sequence[StoredVolume] = ()
     """Entries that were waiting for the same volume."""
 
@@ -61,9 +58,8 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
             app = entry.app
         candidates = named or [volume for volume in live if app and volume.app == app]
         if self.next_volume or not candidates:
-            has_choice = app and len(context.cluster.with_role(Role.AGENT)) > 1
-            return self._claim(entry, app, holdings, _constraint(context.cluster, entry) if has_choice else "")
-        volume = self._volume(entry, candidates, context.cluster)
+            return self._claim(entry, app, holdings)
+        volume = self._volume(entry, candidates)
         self._refuse_harm(entry, volume)
         return VolumeRestoration(question=f"Restore {entry.entry}?", entry=entry, volume=volume, app=app)
 
@@ -87,7 +83,7 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
             )
         return entries[0]
 
-    def _claim(self, entry: StoredVolume, app: str, holdings: Sequence[Holdings], constraint: str) -> VolumeRestoration:
+    def _claim(self, entry: StoredVolume, app: str, holdings: Sequence[Holdings]) -> VolumeRestoration:
         """Marathon gives each volume a new id. Of another framework, the same id is expected again."""
         if entry.app and app and "#" not in app:
             claim = f"{id_prefix(app)}{volume_name(entry)}#"
@@ -105,11 +101,10 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
             volume=None,
             claim=claim,
             app=app,
-            constraint=constraint,
             unclaimed=[other for other in others if (other.host, other.disk) == (entry.host, entry.disk)],
         )
 
-    def _volume(self, entry: StoredVolume, candidates: Sequence[StoredVolume], cluster: Cluster) -> StoredVolume:
+    def _volume(self, entry: StoredVolume, candidates: Sequence[StoredVolume]) -> StoredVolume:
         """Choose among the volumes of the app: the one with the entry's name, on the entry's disk."""
         namesakes = [volume for volume in candidates if volume_name(volume) == volume_name(entry)] or candidates
         nearby = [volume for volume in namesakes if (volume.host, volume.disk) == (entry.host, entry.disk)]
@@ -125,8 +120,8 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
             raise RefusedError(
                 f"the data cannot leave {entry.disk} on {entry.host}, and {owner} has its volume {place}",
                 fix=f"copy them: `mesosctl volume export {entry.entry} FILE`, then `mesosctl volume import`.\n"
-                "  Or add --next, so that its next volume there gets them. To move the app there, destroy it, and\n"
-                f"  run it again with {_constraint(cluster, entry)}",
+                "  Or add --next, so that its next volume there gets them. To move the app there, destroy it,\n"
+                f"  run `mesosctl volume restore {entry.entry}`, and apply its file",
             )
         return nearby[0]
 
@@ -199,11 +194,6 @@ def entries_named(name: str, holdings: Sequence[Holdings]) -> list[StoredVolume]
     keeps = any(agent.retention for agent in holdings)
     fix = LIST if keeps else "the agents keep no destroyed volumes; set `volume_retention: 7days` for the future"
     raise MesosctlError(f"the trash has no entry {name}, and no volume of an app {absolute(name)}", fix=fix)
-
-
-def _constraint(cluster: Cluster, entry: StoredVolume) -> str:
-    """What keeps an app on the host of an entry."""
-    return f'"constraints": [["hostname", "IS", "{agent_flags(cluster, cluster.host(entry.host))["hostname"]}"]]'
 
 
 def measured_holdings(context: Context) -> list[Holdings]:

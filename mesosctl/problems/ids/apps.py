@@ -72,7 +72,8 @@ IDS = (
         "waiting-data",
         meaning="A new app or pod may start on another agent than the one where `volume restore` has left data for it. "
         "It would get an empty volume.",
-        advice="Add the constraint on `hostname`, or the volume's name, that the message shows.",
+        advice="Let its constraints allow that agent, and give the volume the name that the message shows. A Marathon "
+        "before 0.6, or Apache's, needs a constraint on `hostname`: remove it once the app has started.",
     ),
     declare(
         IdKind.CAUSE,

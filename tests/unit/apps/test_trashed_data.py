@@ -12,22 +12,33 @@ HOSTNAMES = {"a1": "a1.example", "a2": "a2.example", "a3": "a3.example"}
 OLD, RESTORED = trashed("old"), trashed("good", claim="db#data#")
 
 
-def trash(*entries, hostnames=HOSTNAMES, **fields):
+def trash(*entries, hostnames=HOSTNAMES, can_place=True, **fields):
     change = SpecChange(id="/db", kind=ChangeKind.CREATE, after={"id": "/db", **fields})
-    return TrashedData([change], entries, hostnames)
+    return TrashedData([change], entries, hostnames, can_place=can_place)
 
 
 def warnings(data):
     return list(data.warnings(lambda words, group: f"mesosctl {group} {words}"))
 
 
-@pytest.mark.parametrize(
-    "constraints", [None, [["hostname", "UNIQUE"]], [["hostname", "IS", "a2.example"]], [["rack", "IS", "a1.example"]]]
-)
-def test_an_app_that_may_miss_its_restored_data_is_a_mistake(constraints):
-    (mistake,) = trash(OLD, RESTORED, constraints=constraints).mistakes()
+@pytest.mark.parametrize("constraints", [None, [["hostname", "UNIQUE"]], [["rack", "IS", "a1.example"]]])
+def test_an_app_gets_its_volume_where_restored_data_wait(constraints):
+    data = trash(OLD, RESTORED, constraints=constraints)
+    assert data.places() == {"/db": ["a1.example"]}
+    assert list(data.mistakes()) == []
+
+
+def test_so_does_one_that_an_interrupted_release_has_created():
+    created = trash(RESTORED)
+    assert replace(created, created=(), resumed=created.created).places() == {"/db": ["a1.example"]}
+
+
+def test_constraints_that_exclude_the_restored_data_are_a_mistake():
+    data = trash(OLD, RESTORED, constraints=[["hostname", "IS", "a2.example"]])
+    (mistake,) = data.mistakes()
     assert "(good on a1)" in mistake.message
-    assert '["hostname", "IS", "a1.example"]' in mistake.fix
+    assert "exclude a1.example" in mistake.fix
+    assert data.places() == {}
 
 
 @pytest.mark.parametrize(
@@ -48,13 +59,15 @@ def test_an_app_that_may_miss_its_restored_data_is_a_mistake(constraints):
 def test_nothing_is_said_if_no_data_can_be_missed(data):
     assert list(data.mistakes()) == []
     assert warnings(data) == []
+    assert data.places() == {}
 
 
-def test_the_suggested_constraint_covers_all_hosts_with_restored_data():
+def test_an_earlier_marathon_needs_a_constraint_only_for_the_first_start():
     entries = RESTORED, replace(RESTORED, host="a3")
-    (mistake,) = trash(*entries).mistakes()
-    assert '["hostname", "LIKE", "a1.example|a3.example"]' in mistake.fix
-    assert not list(trash(*entries, constraints=[["hostname", "LIKE", "a1.example|a3.example"]]).mistakes())
+    (mistake,) = trash(*entries, can_place=False).mistakes()
+    assert '["hostname", "LIKE", "a1.example|a3.example"], and remove it' in mistake.fix
+    constrained = trash(*entries, can_place=False, constraints=[["hostname", "LIKE", "a1.example|a3.example"]])
+    assert not list(constrained.mistakes())
 
 
 def test_data_that_nobody_has_restored_get_a_warning():

@@ -148,6 +148,15 @@ def test_an_added_instance_gets_volumes_without_a_task_and_serves_the_next_scale
     assert [volume_of(task) for task in site.effects.tasks()] == [placed.volumes[0].id]
 
 
+@pytest.mark.parametrize("host", ["a1", "a2"])
+def test_an_added_instance_gets_its_volumes_on_the_host_that_is_named(host: str) -> None:
+    site = deployed(instances=0)
+    app = site.marathon.apps["/db"]
+    site.marathon.residents.add(site.marathon.new_instance_id(app), app, Hold("restore", host=host))
+    settle(site)
+    assert hosts_with_volumes(site) == [host]
+
+
 def test_a_reservation_that_the_master_lost_is_made_again() -> None:
     site = deployed()
     site.marathon.residents.move(only(site))
@@ -293,7 +302,7 @@ async def test_calls_for_what_has_no_volumes_or_with_wrong_fields_are_refused(ap
     await api("POST", "/v2/apps", {"id": "/web", "cmd": "run"})
     await api.settle()
     (instance,) = api.context.marathon.instances()
-    assert (await api("GET", "/v2/volumes")).json == {"instances": []}
+    assert (await api("GET", "/v2/volumes")).json == {"instances": [], "addsOnHost": True}
     assert (await api("POST", f"/v2/volumes/{instance.id}/hold", {"reason": "export"})).status == 404
     assert (await api("POST", "/v2/volumes", {"app": "/web", "reason": "import"})).status == 409
     assert (await api("POST", "/v2/volumes", {"app": "/none", "reason": "import"})).status == 404

@@ -53,7 +53,7 @@ def test_a_restore_finds_its_volume(mesosctl, agents, words, volumes, change):
     [
         ("db", [live(empty=False)], "--replace"),
         ("db --replace", [live(used_by=("db.1",))], "app scale /db 0"),
-        ("db", [live(host="a2")], '["hostname", "IS", "a1"]'),
+        ("db", [live(host="a2")], "`mesosctl volume restore e1`, and apply its file"),
         ("db", [live(disk="/disks/b")], "on another disk"),
         ("db", [live(), live(number=2)], f"--to '{live(number=2).id}'"),
         ("db", [trashed("e2")], "e2 (data on a1)"),

@@ -27,6 +27,7 @@ class _AddCall(_Call, frozen=True):
     app: str
     reason: _Name
     seconds: _Seconds | None = None
+    host: _OptionalName = ""
 
 
 class _HoldCall(_Call, frozen=True):
@@ -78,7 +79,7 @@ class ResidentRoutes:
 
     async def list(self, request: web.Request) -> web.Response:
         residents = self._context.marathon.residents
-        views = ResidentList(tuple(map(residents.view, residents.all())))
+        views = ResidentList(tuple(map(residents.view, residents.all())), adds_on_host=True)
         await self._context.writer.flush()  # clients delete data on the strength of this, so the next leader must agree
         return answer(request, views)
 
@@ -90,7 +91,7 @@ class ResidentRoutes:
         if not app.resident:
             raise ApiError(409, f"App '{app.id}' has no persistent volumes")
         instance_id = marathon.new_instance_id(app)
-        marathon.residents.add(instance_id, app, Hold(call.reason, call.seconds))
+        marathon.residents.add(instance_id, app, Hold(call.reason, call.seconds, call.host))
         return await self._stored(request, instance_id)
 
     async def hold(self, request: web.Request) -> web.Response:

@@ -605,7 +605,7 @@ class Launcher:
 def _may_go_to(instance: Instance, agent: TaskAgent) -> bool:
     """Whether a spare site may be on this agent. Hosts are compared, because a host can return as a new agent."""
     if instance.move is None:
-        return True
+        return instance.hold is None or instance.hold.host in ("", agent.host)
     is_its_own = instance.agent is not None and instance.agent.host == agent.host
     return not is_its_own and instance.move.host in ("", agent.host)
 

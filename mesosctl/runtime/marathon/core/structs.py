@@ -166,6 +166,8 @@ class Hold(msgspec.Struct, frozen=True):
     reason: str
     seconds: float | None = None
     """How long it lasts unless it is renewed; None: until it is released."""
+    host: str = ""
+    """The only agent on which an instance without volumes may get them; "" for any."""
 
 
 class Relocation(msgspec.Struct, frozen=True):

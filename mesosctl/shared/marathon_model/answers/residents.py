@@ -69,5 +69,7 @@ class Resident(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """That name; "" before its first launch, and from releases before 0.6."""
 
 
-class ResidentList(msgspec.Struct, frozen=True):
+class ResidentList(msgspec.Struct, frozen=True, rename="camel"):
     instances: tuple[Resident, ...]
+    adds_on_host: bool = False
+    """Whether a client can choose the agent of an instance that it adds. Releases before 0.6 lack that."""

@@ -23,7 +23,7 @@ def host_paths(spec: RunSpec) -> Iterator[Notice]:
         is_data = not path.endswith(".sock") and not any(map(PurePosixPath(path).is_relative_to, _NOT_DATA))
         if path.startswith("/") and is_data:
             message = f"what is written to {path} stays behind when an instance restarts on another agent"
-            fix = "unless all agents share that path, use a persistent volume or the constraint [hostname, IS, HOST]"
+            fix = "unless all agents share that path, use a persistent volume, which stays with its instance"
             yield Notice(Code.UNPINNED_HOST_PATH, field, message, fix)
 
 
