@@ -26,7 +26,7 @@ from mesosctl.operations.parts import package_removals
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.setup import proxy
 from mesosctl.problems.accepted import Accepted
-from mesosctl.resources.program import Mode
+from mesosctl.resources.program import STATE_DIR, Mode
 from mesosctl.resources.types import Command, Resource, Service, is_shared
 from mesosctl.settings.mask import Mask
 from mesosctl.support.text import host_list
@@ -39,6 +39,7 @@ from mesosctl.tasks.record import cache, revision
 from mesosctl.tasks.safety_checks import authority, identity
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.zookeeper import tls
+from mesosctl.templates.filters import sh
 
 LOCK_SECONDS = 1800
 """How long a host's lock lasts if its run disappears."""
@@ -83,7 +84,8 @@ class Part:
 
 
 def _restart_request(service: str) -> Command:
-    return Command(name=f"request to restart {service}", check="false", apply="true", notify=(service,))
+    is_noted = f"[ -e {sh(f'{STATE_DIR}/dirty/{service}')} ]"
+    return Command(name=f"request to restart {service}", check=is_noted, apply="true", notify=(service,))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -17,7 +17,6 @@ import pytest
 import yaml
 
 from mesosctl.ansible.variables import NAME
-from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from mesosctl.model.state import state_home
 from tests.cluster.conftest import Cluster
@@ -232,7 +231,8 @@ def test_an_idle_agent_that_leaves_its_group_loses_its_service(site: Repository)
 
 def test_what_an_earlier_release_gave_an_unrelated_host_can_be_taken_back(site: Repository, tmp_path: Path) -> None:
     """Follows docs/reference/earlier-releases.md."""
-    [untouched] = site.files("h3")
+    site.cluster.sh("h3", "systemctl start docker")
+    untouched = site.files("h3"), site.process_of("h3", "docker")
     archive = subprocess.check_output(["git", "archive", BEFORE_THE_GROUPS, "mesosctl", "roles"], cwd=ROLES.parent)
     subprocess.run(["tar", "-x", "-C", tmp_path], input=archive, check=True)
     hosts = site.folder / "hosts"
@@ -241,6 +241,7 @@ def test_what_an_earlier_release_gave_an_unrelated_host_can_be_taken_back(site: 
     hosts.write_text(present.replace("[zookeeper]", "[databases]") + children)
     site.ansible("ansible-playbook", str(tmp_path / "roles/site.yml"), "--limit", "h3", PYTHONPATH=str(tmp_path))
     hosts.write_text(present)
+    assert "BEGIN mesosctl nodes" in site.cluster.sh("h3", "cat /root/.ssh/authorized_keys")
 
     search = ["ansible", "all:!mesos_servers:!mesos_agent", "-m", "raw", "-a", "ls /var/lib/mesosctl/manifest || true"]
     assert site.ansible(*search).count("\n/var/lib/mesosctl/manifest") == 2, "h3, and the former agent"
@@ -248,7 +249,6 @@ def test_what_an_earlier_release_gave_an_unrelated_host_can_be_taken_back(site: 
     stray = {"address": site.cluster.lab.host("h3").address, "roles": ["agent"]}
     site.cluster.edit(lambda document: document["hosts"].update(h3={**stray, "ssh": document["hosts"]["h1"]["ssh"]}))
     site.cluster.mesosctl("hosts", "trust", "--yes")
-    site.cluster.mesosctl("reset", "--limit", "h3", "--yes-really", NAME, expect=ExitCode.OK)
+    site.cluster.mesosctl("reset", "--limit", "h3", "--yes-really", NAME)
 
-    assert site.files("h3") == [untouched]
-    assert site.process_of("h3", "docker") != "0" or "docker" not in untouched
+    assert (site.files("h3"), site.process_of("h3", "docker")) == untouched
