@@ -147,7 +147,9 @@ def answers(requests: Sequence[Request], *, may_fail: tuple[type[KazooException]
     """The answer to each request; None for one that failed with one of these errors."""
     received: list[Any] = []
     for start in range(0, len(requests), AT_ONCE):
-        for path, result in [(path, ask(path)) for ask, path in requests[start : start + AT_ONCE]]:
+        sent = [(path, ask(path)) for ask, path in requests[start : start + AT_ONCE]]
+        sent[-1][1].wait()  # answers come in order, so an error leaves no request outstanding
+        for path, result in sent:
             try:
                 received.append(result.get())
             except may_fail:
