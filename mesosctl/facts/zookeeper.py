@@ -94,6 +94,9 @@ class ZooKeeperFacts:
     processes: tuple[ZooKeeperProcess, ...] = ()
     without_snapshot: frozenset[str] = frozenset()
     """Directories whose `version-2` has neither a snapshot nor the note that it needs none."""
+    acl_ids: frozenset[str] = field(default=frozenset(), repr=False)
+    """The logins of a secured cluster that its data have ever belonged to, as `USER:DIGEST`. They are only searched for
+    where mesosctl's server is not installed."""
 
     @property
     def data_dir(self) -> str:
@@ -166,6 +169,7 @@ def read(answer: PrintedValues) -> ZooKeeperFacts:
         size_mb=int(answer.first("zookeeper_size") or 0),
         processes=tuple(_process(text) for text in answer.all("zookeeper_process")),
         without_snapshot=frozenset(answer.all("zookeeper_no_snapshot")),
+        acl_ids=frozenset(answer.all("zookeeper_acl_id")),
     )
 
 

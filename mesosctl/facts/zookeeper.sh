@@ -145,6 +145,11 @@ if [ -n "$zk_data" ] || [ -e "$zk_file" ] || [ -L "$zk_file" ]; then
 	if [ -n "$_data" ] && [ -n "$zk_data" ] && [ "$_data $_log" != "$zk_data $zk_log" ]; then
 		tell zookeeper_size "$(du -smLc "$_data/version-2" "$_log/version-2" 2>/dev/null | sed -n 's/[^0-9]*total$//p')"
 	fi
+	# Data that a reset has kept. mesos is the user of security/secured.py.
+	if [ -n "$zk_data" ] && ! recorded "started zookeeper"; then
+		LC_ALL=C grep -zashoE 'mesos:[A-Za-z0-9+/]{27}=' "$zk_data"/version-2/* "$zk_log"/version-2/log.* |
+			tr '\0' '\n' | sort -u | sed "s/^/$n zookeeper_acl_id /"
+	fi
 	[ ! -e "$S/dirty/zookeeper" ] || tell zookeeper_pending 1
 	if [ -f "$S/manifest" ]; then
 		sed -n -e "s#^\(created\|original\) \(.*/myid\|$zk_conf/[a-z]*store\.pem\|$zk_conf/zoo\.cfg\(\.next\)\{0,1\}\)\$#$n zookeeper_record \1 \2#p" \

@@ -21,9 +21,10 @@ from mesosctl.problems import Problem
 from mesosctl.support.text import host_list, plural, some
 from mesosctl.tasks.marathon.service import framework
 from mesosctl.tasks.mesos.service import AGENT
-from mesosctl.tasks.safety_checks.zookeeper_members import RESTORE, emptied
+from mesosctl.tasks.safety_checks.zookeeper_members import RESTORE
 from mesosctl.tasks.status import majority
-from mesosctl.tasks.zookeeper.members import server_data
+from mesosctl.tasks.zookeeper import minority
+from mesosctl.tasks.zookeeper.members import emptied, server_data
 
 LOST_DATA, NO_QUORUM = "zookeeper-data", "no-quorum"
 FRAMEWORK_NODE = f"/registry/{zlib.crc32(b'framework') % 64:02x}/framework"
@@ -34,7 +35,8 @@ CONNECT_SECONDS = 10
 
 
 def diagnose(cluster: Cluster, facts: Mapping[str, Facts], unreachable: Collection[str]) -> tuple[Problem, ...]:
-    return tuple(filter(None, (lost_quorum(cluster, facts, unreachable), lost_data(cluster, facts))))
+    no_quorum = lost_quorum(cluster, facts, unreachable) or too_few_with_data(cluster, facts, unreachable)
+    return tuple(filter(None, (no_quorum, lost_data(cluster, facts))))
 
 
 def serving(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Host]:
@@ -58,6 +60,13 @@ def lost_quorum(cluster: Cluster, facts: Mapping[str, Facts], unreachable: Colle
         f"bring the hosts back. If they are permanently lost: mesosctl recover quorum {' '.join(silent)}",
         title="ZooKeeper has lost its quorum",
     )
+
+
+def too_few_with_data(cluster: Cluster, facts: Mapping[str, Facts], unreachable: Collection[str]) -> Problem | None:
+    """Enough servers can be reached for a quorum, but only with those that were reinstalled or emptied."""
+    servers = minority.find(cluster, facts)
+    were_all_asked = servers and set(servers.silent) <= set(unreachable)
+    return servers.problem(cluster) if servers and were_all_asked else None
 
 
 def lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | None:

@@ -32,10 +32,10 @@ from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.mesos.agent import DOCKER_STOPPED, NOT_MOUNTED
 from mesosctl.tasks.mesos.master import Masters, MasterState
 from mesosctl.tasks.monitoring.certificate_expiry import renewal
-from mesosctl.tasks.safety_checks import zookeeper_members, zookeeper_split
+from mesosctl.tasks.safety_checks import authority, zookeeper_members, zookeeper_split
 from mesosctl.tasks.status import Health
 from mesosctl.tasks.zookeeper.component import Ensemble, EnsembleVerdict
-from mesosctl.tasks.zookeeper.members import server_data
+from mesosctl.tasks.zookeeper.members import emptied, server_data
 
 EXPIRES_SOON = timedelta(days=14)
 BOOTSTRAP = "mesosctl bootstrap"
@@ -74,12 +74,14 @@ def diagnose(
     """The causes, those that explain others first. `certificates` are those that the hosts have installed."""
     now = now or datetime.now(UTC)
     lost, checks = status.disasters or list(_lost_data(cluster, facts)), list(_checks(findings))
+    reverted = list(_reverted(cluster, facts))
     declared = list(_certificates(cluster, now))
     causes = [
         *lost,
         *checks,
+        *reverted,
         *_ensembles(cluster, facts),
-        *_problems(status, _hosts(lost), checks),
+        *_problems(status, _hosts([*lost, *reverted]), checks),
         *declared,
         *_installed(certificates or {}, _hosts(declared), now),
         *_paths(cluster, facts),
@@ -132,10 +134,15 @@ def _with_command(cause: Problem) -> Problem:
 def _lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """ZooKeeper servers without the data that they had."""
     kept = any(server_data(cluster, host_facts).commits for host_facts in facts.values())
-    for directory, names in zookeeper_members.emptied(cluster, facts).items():
+    for directory, names in emptied(cluster, facts).items():
         evidence = f"{directory} is empty" + ("; other servers have the data" if kept else "")
         fix = f"{BOOTSTRAP}, then mesosctl start-cluster" if kept else zookeeper_members.RESTORE
         yield Problem("zookeeper-data", tuple(names), evidence, fix, title="ZooKeeper has lost its data")
+
+
+def _reverted(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    if hosts := authority.behind(cluster, facts):
+        yield Problem(authority.RETIRED_SECRETS, hosts, authority.BEHIND, BOOTSTRAP, title="outdated secrets")
 
 
 def _checks(findings: Iterable[Problem]) -> Iterator[Problem]:

@@ -2,6 +2,7 @@
 
 Commands are taken from the fix as it was printed. Where it asks for an edit or for work on a host, the test first
 asserts that it says so. The tests run in this order on one secured cluster, from the first contact to a disaster.
+Those at the end have a second cluster, with three servers.
 """
 
 from __future__ import annotations
@@ -10,6 +11,9 @@ import ipaddress
 import json
 import re
 import shutil
+import subprocess
+import sys
+from contextlib import contextmanager
 
 import pytest
 
@@ -17,12 +21,14 @@ from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from tests.advice import commands_in
 from tests.cluster.labs import full, initialized
-from tests.cluster.workload import WEB, Workload
+from tests.cluster.snapshots import lab_with_snapshots
+from tests.cluster.workload import DATABASE, WEB, Workload
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 
 ROLES = {"h1": "zookeeper master marathon agent", "h2": "agent"}
+SERVERS = {"h1": "zookeeper master marathon agent", "h2": "zookeeper master", "h3": "zookeeper master marathon"}
 MESOS = "/usr/local/etc/mesos"
 LOG_IN = ("exec", "--limit", "h2", "true")
 BOOTSTRAP = ("bootstrap", "--yes")
@@ -251,6 +257,28 @@ def test_a_backup_brings_back_zookeepers_data(running, workload, tmp_path):
         assert_healthy(running)
 
 
+def test_a_destroyed_app_finds_its_restored_volume_without_a_constraint(running, workload, tmp_path):
+    app = {**DATABASE, "id": "/notes", "cmd": "echo started >>data/notes && exec sleep 100005", "constraints": []}
+    file = tmp_path / "notes.json"
+    file.write_text(json.dumps(app))
+
+    def notes(host):
+        return running.sh(host, "cat /var/lib/mesos/agent/volumes/roles/*/*/notes 2>/dev/null || :").split()
+
+    for host in ROLES:  # Marathon would choose one of them anyway
+        workload.run({**app, "constraints": [["hostname", "IS", host]]})
+        eventually(lambda host=host: notes(host))
+        running.mesosctl("app", "destroy", "/notes", "--yes")
+        eventually(lambda: any(volume["state"] == "trashed" for volume in running.report("volume", "list")["volumes"]))
+
+        follow(running, running.mesosctl("volume", "restore", "/notes", "--yes").stdout, FILE=str(file))
+        assert notes(host) == ["started", "started"]
+
+        running.mesosctl("app", "destroy", "/notes", "--yes")
+        eventually(lambda host=host: not notes(host))
+        running.mesosctl("volume", "purge", "--all", "--yes")
+
+
 def test_an_app_that_waits_for_a_drained_agent_starts(running, workload):
     workload.run({**WEB, "id": "/pinned", "instances": 1, "constraints": [["hostname", "IS", "h2"]]})
     running.mesosctl("drain", "h2", "--yes")
@@ -288,3 +316,135 @@ def test_a_host_loses_its_agent_after_a_drain(running, workload):
     running.assign(h2="ingress")
     running.mesosctl(*BOOTSTRAP)
     assert list(workload.tasks("/second").values()) == ["h1", "h1"]
+
+
+@pytest.fixture(scope="module")
+def snapshots(state_home):
+    with lab_with_snapshots("servers", 3) as snapshots:
+        snapshots.take("new", "h2", "h3")
+        yield snapshots
+
+
+@pytest.fixture(scope="module")
+def three(snapshots, tmp_path_factory):
+    cluster = initialized(snapshots.lab, SERVERS, tmp_path_factory.mktemp("servers") / "inventory.yaml")
+    cluster.mesosctl(*BOOTSTRAP)
+    cluster.mesosctl("start-cluster")
+    return cluster
+
+
+@pytest.fixture(scope="module")
+def apps(three):
+    return Workload(three)
+
+
+@contextmanager
+def on_a_clone(cluster, folder, monkeypatch):
+    """A control machine that has the inventory, and trusts the hosts."""
+    with monkeypatch.context() as elsewhere:
+        elsewhere.setenv("MESOSCTL_STATE", str(folder))
+        cluster.mesosctl("hosts", "trust", "--yes")
+        yield
+
+
+def test_a_server_that_returns_to_a_snapshot_gets_the_current_secrets(three, apps, snapshots):
+    snapshots.take("before the rotation", "h3")
+    three.mesosctl("secure", "--rotate", "--yes")
+
+    with apps.surviving():
+        snapshots.revert("before the rotation", "h3")
+        assert "mesosctl doctor" in three.mesosctl("status", expect=ExitCode.FAILED).stdout
+        three.mesosctl("plan", expect=ExitCode.CHANGES_PENDING)
+        assert commands_in(three.mesosctl("recover", "secrets", "--yes").stdout) == [["bootstrap"]]
+
+        failed = three.report("start-cluster", expect=ExitCode.FAILED)["hosts"]["h3"]["failure"]
+        assert failed["cause"] == "retired-secrets"
+        fix = cause(three, "retired-secrets")
+        assert commands_in(fix) == commands_in(failed["fix"])
+
+        follow(three, fix, "--yes")
+        assert_healthy(three)
+
+
+def test_two_reinstalled_servers_copy_the_data_of_the_third(three, apps, snapshots):
+    inventory = three.inventory.read_text()
+
+    with apps.surviving():
+        snapshots.revert("new", "h2", "h3")
+        eventually(lambda: three.status()["disasters"])
+        refused = (("plan",), BOOTSTRAP, ("start-cluster",), ("recover", "without-backup", "--yes"))
+        fixes = [
+            cause(three, "zookeeper-data"),
+            three.status()["disasters"][0]["fix"],
+            *(refusal(three, "zookeeper-data", *command) for command in refused),
+            refusal(three, "host-not-lost", "recover", "quorum", "h2", "h3", "--yes"),
+        ]
+        assert [commands_in(fix) for fix in fixes] == [[["recover", "quorum"]]] * len(fixes)
+
+        what_next = three.mesosctl(*commands_in(fixes[0])[0], "--yes").stdout.partition("Next:")[2]
+        follow(three, what_next, "--yes")
+        follow(three, what_next, step=1)
+        assert_healthy(three)
+
+    assert three.inventory.read_text() == inventory
+
+
+def starts_of_the_database(cluster):
+    return cluster.sh("h1", "find /var/lib/mesos/agent/volumes -name starts -exec cat {} +").split()
+
+
+def reset_and_install_again(cluster, install):
+    """Afterwards the database runs on the data that it had."""
+    starts = starts_of_the_database(cluster)
+    cluster.mesosctl("reset", "--yes-really", cluster.lab.name)
+
+    install()
+    eventually(lambda: len(starts_of_the_database(cluster)) > len(starts))
+    assert starts_of_the_database(cluster)[: len(starts)] == starts
+
+
+def test_a_clone_installs_a_cluster_again_after_a_reset(three, apps, tmp_path, monkeypatch):
+    set_secret = [sys.executable, "-m", "mesosctl", "secret", "set", "token"]
+    subprocess.run(set_secret, input=b"sesame", env=three.environment(), check=True)
+    secret = {"secrets": {"token": {"source": "token"}}, "env": {"TOKEN": {"secret": "token"}}}
+    apps.run({**WEB, **secret, "id": "/keyed", "instances": 1, "cmd": 'test "$TOKEN" = sesame && exec sleep 100004'})
+
+    def install():
+        with on_a_clone(three, tmp_path / "clone", monkeypatch):
+            follow(three, cause(three, "not-installed"), "--yes")
+            three.mesosctl("start-cluster")
+            eventually(lambda: three.sh("h1", "pgrep -fx 'sleep 100004' || :"))
+            assert_healthy(three)
+
+    reset_and_install_again(three, install)
+    three.mesosctl(*BOOTSTRAP)  # the machine that has reset it still manages it
+
+
+def test_data_that_one_server_has_kept_without_their_passwords_are_not_lost(three, apps, tmp_path, monkeypatch):
+    file = str(tmp_path / "export")
+
+    def install():
+        for name in SERVERS:
+            three.sh(name, "rm /var/lib/mesosctl/passwords.json")  # the reset of an earlier release does
+        for name in ("h2", "h3"):
+            three.sh(name, "rm -r /var/lib/zookeeper/version-2")
+
+        with on_a_clone(three, tmp_path / "clone", monkeypatch):
+            fix = refusal(three, "zookeeper-login", "plan")
+            assert refusal(three, "zookeeper-login", *BOOTSTRAP) == fix
+
+        follow(three, fix, *PASSPHRASE, FILE=file)
+        with on_a_clone(three, tmp_path / "clone", monkeypatch):
+            follow(three, fix, *PASSPHRASE, "--yes", step=1, FILE=file)
+            follow(three, refusal(three, "zookeeper-data", *BOOTSTRAP), "--yes")
+            three.mesosctl(*BOOTSTRAP)
+            three.mesosctl("start-cluster")
+
+    reset_and_install_again(three, install)
+
+
+def test_a_reset_of_the_data_leaves_no_secrets(three):
+    three.mesosctl("reset", "--yes-really", three.lab.name)
+    three.mesosctl("reset", "--data", "--yes-really", three.lab.name)
+    for name in SERVERS:
+        three.sh(name, f"test ! -e /var/lib/mesosctl/passwords.json && test ! -e {MESOS}/secret-keys")

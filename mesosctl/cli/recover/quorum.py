@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -17,15 +17,17 @@ from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, RefusedError
 from mesosctl.model import Role, learned
+from mesosctl.operations.backup.server_files import ServerState
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.recovery.orphaned_workloads import LOST_VOLUMES
 from mesosctl.operations.recovery.recover_quorum import Rebuild, RebuildRefusal, RecoverQuorum
+from mesosctl.operations.recovery.refill_servers import Refill, RefillRefusal, RefillServers
 from mesosctl.support.text import host_list, plural
 
 
 @click.command(short_help="Rebuild ZooKeeper after most of its servers are permanently lost.")
 @documented("recover quorum")
-@click.argument("hosts", nargs=-1, required=True, metavar="HOST...")
+@click.argument("hosts", nargs=-1, metavar="[HOST...]")
 @inventory_only_option
 @click.option(
     "--accept",
@@ -45,8 +47,14 @@ def quorum(
     machine or another host still reaches one. They leave the inventory with all their roles, and are cut off in case
     they return. The survivors' data are copied first. Tasks keep running, unless those data lack them. If it is
     interrupted, run it again.
+
+    If the servers were only reinstalled or emptied, name no HOST. They stay in the cluster, and copy the survivors'
+    data.
     """
     session = Session(inventory, options)
+    if not hosts:
+        return session.perform(RefillServers(), RefillView(session), yes=yes, dry_run=dry_run, accepted=accept)
+
     with reporting_errors(lambda: {"cluster": session.cluster.name, "lost_hosts": list(hosts)}):
         operation = RecoverQuorum(session.cluster, hosts)
     return session.perform(operation, RebuildView(session, hosts), yes=yes, dry_run=dry_run, accepted=accept)
@@ -90,13 +98,50 @@ class RebuildView(ClusterView[Rebuild, Outcome]):
         return refusal.plan if isinstance(refusal, RebuildRefusal) else None
 
 
+@dataclass
+class RefillView(ClusterView[Refill, Outcome]):
+    needs_operator = True
+
+    def show_plan(self, plan: Refill, *, dry_run: bool) -> None:
+        show_list(f"{self.cluster.name} will regain its quorum:", _refill_lines(plan))
+
+    def show_outcome(self, plan: Refill, outcome: Outcome) -> None:
+        echo("\nZooKeeper has a quorum again. Next: `mesosctl bootstrap`, then `mesosctl start-cluster`")
+
+    def document(self, plan: Refill | None, outcome: Outcome | None) -> Fields:
+        fields: Fields = {"lost_hosts": []}
+        if plan:
+            fields |= {
+                "resumed": False,
+                "newest": plan.newest,
+                "zookeeper_members": [host.name for host in self.cluster.with_role(Role.ZOOKEEPER)],
+                **losses_document(plan.losses),
+            }
+        return fields
+
+    def refused_plan(self, refusal: RefusedError) -> Refill | None:
+        return refusal.plan if isinstance(refusal, RefillRefusal) else None
+
+
+def _refill_lines(plan: Refill) -> Iterator[str]:
+    yield (
+        f"ZooKeeper will be set up on {host_list(plan.servers.needed, 60)}, and copy the data of {plan.newest} (last "
+        f"transaction: {_positions(plan.survivors)})"
+    )
+    yield f"changes that only {host_list((*plan.servers.empty, *plan.servers.silent), 60)} had will be gone"
+    yield from loss_lines(plan.losses)
+
+
+def _positions(survivors: Mapping[str, ServerState]) -> str:
+    return ", ".join(f"{name} at {state.zxid:#x}" for name, state in survivors.items())
+
+
 def _members(plan: Rebuild, role: Role) -> list[str]:
     return [host.name for host in plan.after.with_role(role)]
 
 
 def _lines(plan: Rebuild) -> Iterator[str]:
-    positions = ", ".join(f"{name} at {state.zxid:#x}" for name, state in plan.survivors.items())
-    yield f"ZooKeeper will be rebuilt from the data of {plan.newest} (last transaction: {positions})"
+    yield f"ZooKeeper will be rebuilt from the data of {plan.newest} (last transaction: {_positions(plan.survivors)})"
     yield "changes that only the lost servers had will be gone"
     if not plan.resumed:
         yield f"each survivor will first copy its data to {plan.after.zookeeper.data_dir}/{plan.copy_name}"

@@ -57,6 +57,8 @@ class SecretsRecoveryView(ClusterView[RecoveryPlan, Rotated]):
         name, path = self.cluster.name, ClusterState(self.cluster.state_dir).secrets
         if not plan.pending:
             tell(f"Nothing to recover: this machine has the certificates and passwords of {name}.")
+            if plan.behind:
+                tell(f"Those on {host_list(plan.behind, 60)} are from before a rotation. Next: mesosctl bootstrap")
             return
         if plan.recovered:
             hosts = plan.recovered.hosts

@@ -181,8 +181,8 @@ def reset(
     """Undo everything that mesosctl changed on the hosts.
 
     Stops the services that mesosctl started, removes what it installed, and restores files as they were before. Data
-    and logs are kept unless --data is given. The operator's SSH key is removed last, and kept if there is no other way
-    to log in.
+    and logs are kept unless --data is given, and with them the passwords and keys that open them. The operator's SSH
+    key is removed last, and kept if there is no other way to log in.
     """
     session = Session(inventory, options, stages=STAGE_NAMES)
     cluster = session.cluster.name

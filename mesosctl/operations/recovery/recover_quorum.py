@@ -122,7 +122,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         resumed = any(set(context.facts[host.name].zookeeper.peers) == members for host in servers)
         if not resumed:  # afterwards the lost hosts are cut off, and there is no way back
             refuse(self._signs_of_life(context))
-        survivors = _states(after.on(*servers))
+        survivors = server_states(after.on(*servers))
         state = next(iter(survivors.values())).data(after.cluster)
         is_or_are = "Is" if len(self._lost) == 1 else "Are"
         rebuilding = after.accepting(*OVERRIDDEN)
@@ -204,6 +204,8 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             for reached in set(answers[name].all("reached")):
                 witnesses[reached].append(name)
         fix = "switch it off, or start its ZooKeeper to regain the quorum. Two ensembles would both run the apps"
+        if any(host.name not in logins.failures for host in self._lost):
+            fix += ". If it was only reinstalled or emptied, it can stay: mesosctl recover quorum"
         refusals = [
             Problem("host-not-lost", (name,), f"it can still be reached from {host_list(reaching, 60)}", fix)
             for name, reaching in witnesses.items()
@@ -226,7 +228,7 @@ def _knocks(cluster: Cluster, lost: Sequence[Host]) -> str:
     return script("operations/recovery/recover_quorum.sh", {"knocks": "\n".join(lines)})
 
 
-def _states(servers: Context) -> dict[str, ServerState]:
+def server_states(servers: Context) -> dict[str, ServerState]:
     """The data of the servers that have any, the newest first. Raises MesosctlError."""
     states = {}
     with servers.run() as run:

@@ -51,6 +51,8 @@ class RecoveryPlan(Plan):
     """This machine has secrets that are not the cluster's."""
     unreachable: Sequence[str] = ()
     """The rotation has to wait for these hosts."""
+    behind: Sequence[str] = ()
+    """If there is nothing to recover, the hosts that have older secrets than this machine."""
 
 
 class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
@@ -78,7 +80,7 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
             current = vault.with_successor(replace(current, hosts={}), cluster)
             context = context.with_cluster(secured(cluster, current)).completed()
         if current and not current.rotating:
-            return RecoveryPlan(pending=False)
+            return RecoveryPlan(pending=False, behind=authority.behind(cluster, context.facts))
         plan = RecoveryPlan(question=f"Recover the secrets of {cluster.name}?", unreachable=unreachable)
         if not unreachable:
             rotating = context.accepting(secure.FRAMEWORKS, "zookeeper-login")

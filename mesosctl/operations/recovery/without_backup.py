@@ -19,6 +19,7 @@ from mesosctl.operations.parts import services
 from mesosctl.operations.preconditions import reachable
 from mesosctl.operations.recovery import orphaned_workloads
 from mesosctl.operations.recovery.restore import check_login
+from mesosctl.operations.refusals import refuse
 
 AGAIN = "Run the same command again."
 
@@ -47,6 +48,7 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
         is_lost, servers = disasters.lost_data(cluster, context.facts), disasters.serving(cluster, context.facts)
         current, abandoned = disasters.stored_frameworks(cluster, servers) if servers else ("", set())
         if not is_lost and not abandoned:
+            refuse(disasters.diagnose(cluster, context.facts, context.ledger.unreachable))
             raise RefusedError(
                 "there is no sign that ZooKeeper has lost its data; nothing was changed",
                 fix="mesosctl start-cluster starts what is stopped, and mesosctl doctor says what else is wrong",

@@ -4,6 +4,9 @@ A workflow with `Mode(revert=True)` goes through its steps backwards: agents end
 data is deleted if that was requested, and the components are undone, the operator's way to log in last. Finally
 mesosctl's own notes on the host are deleted, once they are empty.
 
+Data that stay keep what opens them: the masters' copy of the passwords, and the key of the apps' secrets. So any
+control machine can install the cluster again.
+
 The components undo what the inventory declares now. What a host still has from former roles and settings is known from
 the notes on it: see `_earlier`.
 """
@@ -35,10 +38,12 @@ from mesosctl.support.text import host_list
 from mesosctl.tasks import Stage, identity, selinux
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
+from mesosctl.tasks.marathon import secret_keys
 from mesosctl.tasks.packages.tools import KEPT
 from mesosctl.tasks.record import cache, revision
 from mesosctl.tasks.ssh import accounts
 from mesosctl.tasks.status import majority
+from mesosctl.tasks.zookeeper.members import server_data
 
 TASKS = Stage("tasks", "Tasks of the agents", ())
 FORMER = Stage("former", "Services of removed roles", ())
@@ -69,7 +74,9 @@ class Reset(Operation[ResetPlan, Outcome]):
         kept = locked_out(context)
         also = ", and delete the data" if self.data else ""
         question = f"To undo all this{also}, type the name of the cluster"
-        plan = planned(context, steps(context.limit, data=self.data, keep_access=kept), question, revert=True)
+        keep_secrets = not self.data and _leaves_state_behind(context)
+        undone = steps(context.limit, data=self.data, keep_access=kept, keep_secrets=keep_secrets)
+        plan = planned(context, undone, question, revert=True)
         holdings = at_stake(context) if context.limit.stages is None else ()
         return ResetPlan(**replace(plan, answer=context.cluster.name).fields(), keep_access=kept, holdings=holdings)
 
@@ -119,16 +126,28 @@ def _orphaned_tasks(context: Context) -> list[Problem]:
     return [Problem("last-server", tuple(servers), what, fix, may_be_accepted=True)]
 
 
+def _leaves_state_behind(context: Context) -> bool:
+    """Whether a whole ensemble with data is reset. A server that leaves a living cluster must not keep its secrets."""
+    cluster = context.cluster
+    servers = cluster.with_role(Role.ZOOKEEPER)
+    if any(host not in context.limit.hosts for host in servers):
+        return False
+
+    surveyed = [context.facts[host.name] for host in servers if host.name in context.facts]
+    is_whole_ensemble = all(len(facts.zookeeper.peers) <= len(servers) for facts in surveyed)
+    return is_whole_ensemble and any(server_data(cluster, facts).commits for facts in surveyed)
+
+
 def _note_kept_keys(report: Report, hosts: frozenset[str]) -> None:
     for name in hosts - report.failures.keys():
         report.hosts[name].notes.append(KEY_KEPT)
 
 
-def steps(limit: Limit, *, data: bool, keep_access: frozenset[str]) -> list[Step]:
+def steps(limit: Limit, *, data: bool, keep_access: frozenset[str], keep_secrets: bool = False) -> list[Step]:
     """The steps of a reset, in the order of a bootstrap.
 
-    `keep_access` names the hosts where the operator's key stays, because there is no other way in. Raises UsageError
-    for data of hosts whose services may still run.
+    `keep_access` names the hosts where the operator's key stays, because there is no other way in. `keep_secrets`
+    spares what opens the data. Raises UsageError for data of hosts whose services may still run.
     """
     if data and limit.stages is not None:
         raise UsageError("--data cannot be combined with stages", fix="leave the stages out of --limit")
@@ -144,7 +163,7 @@ def steps(limit: Limit, *, data: bool, keep_access: frozenset[str]) -> list[Step
             Step(FORMER, _former),
             Step(TASKS, _tasks),
         ]
-    return reverted
+    return list(map(_sparing_secrets, reverted)) if keep_secrets else reverted
 
 
 def refuse(cluster: Cluster, limit: Limit) -> None:
@@ -167,6 +186,16 @@ def _sparing(step: Step, keep_access: frozenset[str]) -> Step:
             return [item for item in declared if not _way_in(item)]
         # The first resource is undone last: the login's own block has to go together with the host's notes on it.
         return [accounts.all_removed(cluster), *declared] if "ssh_keys" in step.stage.components else declared
+
+    return Step(step.stage, resources)
+
+
+def _sparing_secrets(step: Step) -> Step:
+    def resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
+        spared = {item.id for item in secret_keys.resources(cluster, host, facts)}
+        if facts.record.passwords:
+            spared |= {revision.removed_file(revision.PASSWORDS).id, _folder_of_notes().id}
+        return [item for item in step.resources(cluster, host, facts) if item.id not in spared]
 
     return Step(step.stage, resources)
 
@@ -261,15 +290,14 @@ def _releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _notes(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """The folder with the notes, which is deleted once everything is undone. Users are never removed, so notes on them
-    do not count."""
-    return [
-        Command(
-            name=f"folder {STATE_DIR}",
-            check=f"[ -d {STATE_DIR} ] && ! grep -qsv '^user ' {STATE_DIR}/manifest",
-            apply="false",
-            revert=f"rm -rf {STATE_DIR}",
-        ),
-        identity.removed(),
-        *revision.removed(),
-    ]
+    return [_folder_of_notes(), identity.removed(), *map(revision.removed_file, revision.NAMES)]
+
+
+def _folder_of_notes() -> Resource:
+    """It is deleted once everything is undone. Users are never removed, so notes on them do not count."""
+    return Command(
+        name=f"folder {STATE_DIR}",
+        check=f"[ -d {STATE_DIR} ] && ! grep -qsv '^user ' {STATE_DIR}/manifest",
+        apply="false",
+        revert=f"rm -rf {STATE_DIR}",
+    )

@@ -2,12 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+
+from mesosctl.engine.step import Step
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host
 from mesosctl.model.report import HostFailure
 from mesosctl.operations.base import Operation, Outcome, Plan, planned
 from mesosctl.operations.context import Context
 from mesosctl.operations.parts.services import not_installed, outline, start_steps
 from mesosctl.operations.preconditions import no_disaster
 from mesosctl.resources.program import APPLY
+from mesosctl.resources.types import Resource
+from mesosctl.tasks.safety_checks import authority
 
 
 class StartCluster(Operation[Plan, Outcome]):
@@ -16,7 +24,9 @@ class StartCluster(Operation[Plan, Outcome]):
     action = "start-cluster"
 
     def plan(self, context: Context) -> Plan:
-        return planned(context, start_steps(), "")
+        # The services of these hosts would only be waited for in vain.
+        reverted = authority.behind(context.cluster, context.facts)
+        return planned(context, [_without(step, reverted) for step in start_steps()], "")
 
     def check(self, plan: Plan, context: Context) -> None:
         if context.is_whole:
@@ -24,9 +34,19 @@ class StartCluster(Operation[Plan, Outcome]):
 
     def apply(self, plan: Plan, context: Context) -> Outcome:
         report = context.execute(plan.steps, APPLY, final=True)
+        reverted = authority.behind(context.cluster, context.facts)
+
         for host in context.limit.hosts:
             if report.interrupted or report.hosts[host.name].failure:
                 continue
+            if host.name in reverted:
+                report.hosts[host.name].failure = HostFailure(
+                    cause=authority.RETIRED_SECRETS,
+                    message=f"nothing was started: {authority.BEHIND}",
+                    fix="`mesosctl bootstrap` gives it the current ones; then run this again",
+                )
+                continue
+
             facts = context.facts[host.name]
             declared = [item for step in plan.steps for item in outline(step.stage, context.cluster, host, facts)]
             if names := not_installed(declared, facts):
@@ -36,3 +56,10 @@ class StartCluster(Operation[Plan, Outcome]):
                     fix="start-cluster installs nothing: run `mesosctl bootstrap` first",
                 )
         return Outcome(report=report)
+
+
+def _without(step: Step, names: Collection[str]) -> Step:
+    def resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
+        return [] if host.name in names else step.resources(cluster, host, facts)
+
+    return replace(step, resources=resources)

@@ -36,6 +36,14 @@ IDS = (
     declare(
         IdKind.FAILURE, "not-installed", meaning="The service has not been installed yet. Run `mesosctl bootstrap`."
     ),
+    *(
+        declare(
+            kind,
+            "retired-secrets",
+            meaning="The host has certificates and passwords from before a rotation. Run `mesosctl bootstrap`.",
+        )
+        for kind in (IdKind.FAILURE, IdKind.CAUSE)
+    ),
     declare(IdKind.FAILURE, "no-master", meaning="The service needs a leading master, and there is none."),
     declare(
         IdKind.FAILURE,

@@ -8,7 +8,8 @@ IDS = (
         "zookeeper-data",
         meaning="Data of a server are gone, and the rest could elect a leader without the last changes; or those of "
         "all servers are.",
-        advice="Mount the disk or restore the directory first. If all data are lost, [restore a backup, or continue "
+        advice="Mount the disk or restore the directory first. If most servers are empty, run [`recover quorum`]"
+        "(../recovery.md#most-zookeeper-servers-are-lost). If all data are lost, [restore a backup, or continue "
         "without one](../recovery.md#zookeeper-has-lost-its-data).",
     ),
     declare(
@@ -35,8 +36,9 @@ IDS = (
     declare(
         IdKind.REFUSAL,
         "zookeeper-login",
-        meaning="With different `zookeeper.credentials`, Mesos and Marathon could not change their data.",
-        advice="Keep the credentials.",
+        meaning="With different `zookeeper.credentials`, or without the passwords of the data that a `reset` has kept, "
+        "Mesos and Marathon could not change their data.",
+        advice="Keep the credentials, or get the passwords with `state import`.",
     ),
     declare(
         IdKind.REFUSAL,
@@ -96,7 +98,7 @@ IDS = (
         IdKind.CAUSE,
         "zookeeper-data",
         "no-quorum",
-        meaning="ZooKeeper has lost its data, or most of its servers cannot be reached.",
+        meaning="ZooKeeper has lost its data, or most of its servers are empty or cannot be reached.",
     ),
     declare(IdKind.CAUSE, "no-session", meaning="A ZooKeeper server reports a mode, but serves no client."),
     declare(

@@ -64,12 +64,9 @@ def resources(cluster: Cluster, record: Record, host: Host, facts: Facts, *, con
     return desired
 
 
-def removed() -> list[Resource]:
+def removed_file(path: str) -> Resource:
     """For `reset`."""
-    return [
-        Command(name=name, check=f"[ -e {path} ]", apply="false", revert=f"rm -f {path}")
-        for path, name in NAMES.items()
-    ]
+    return Command(name=NAMES[path], check=f"[ -e {path} ]", apply="false", revert=f"rm -f {path}")
 
 
 def _without_first_host_keys(record: Record, stored: Record) -> Record:

@@ -45,6 +45,8 @@ def _members(survey: SurveyedRun) -> Iterable[Problem]:
     cluster, facts = survey.cluster, survey.ensembles
     if split := list(zookeeper_split.refusals(cluster, facts)):
         return split  # the other rule would take the stray server for the ensemble, and advise to join it
+    if outvoted := list(zookeeper_members.after_reset(cluster, facts, survey.facts)):
+        return outvoted
     changes = members.changes(cluster, facts) if survey.changes_members else ()
     return zookeeper_members.refusals(changes[0].after if changes else cluster, facts)
 

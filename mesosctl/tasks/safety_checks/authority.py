@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
+from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OBTAIN, OBTAIN_KEY, Authority, Vault, authorities
@@ -19,6 +20,8 @@ CLUSTER_SECURED = "cluster-secured"
 CLUSTER_SECRETS = "cluster-secrets"
 HOST_AUTHORITY = "host-authority"
 AUTHORITY_KEY = "authority-key"
+RETIRED_SECRETS = "retired-secrets"
+BEHIND = "it has certificates and passwords from before a rotation, as after a return to a snapshot"
 _NO_KEY = "this machine does not have the key of the cluster's certificate authority"
 URGENT = timedelta(days=14)
 """The renewal of a certificate that ends sooner than this cannot wait for another control machine."""
@@ -42,6 +45,17 @@ def refusals(cluster: Cluster, trusted: Trusted) -> Iterator[Problem]:
             )
 
 
+def behind(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, ...]:
+    """The hosts that use secrets which a rotation has replaced. None if all servers do: then this machine is the one
+    that differs from the cluster."""
+    retired = cluster.vault.retired if cluster.vault else ()
+    in_use = {name: host.identity.authorities[0] for name, host in facts.items() if host.identity.authorities}
+    hosts = tuple(name for name, authority in in_use.items() if authority.fingerprint in retired)
+
+    has_current_server = any(host.name in in_use and host.name not in hosts for host in identity.servers(cluster))
+    return hosts if has_current_server else ()
+
+
 def out_of_date(cluster: Cluster, trusted: Trusted) -> Problem | None:
     """What this machine lacks to manage a secured cluster; None if nothing."""
     own = set(authorities(cluster.mesos.tls.ca or "")) if cluster.mesos.tls else set()
@@ -62,6 +76,9 @@ def _outdated_vault(cluster: Cluster, vault: Vault, own: set[Authority], trusted
     deciding = of_servers or list(trusted.values())
     is_known = any(own.intersection(of_host) for of_host in deciding)
     related = [of_host for of_host in trusted.values() if own.intersection(of_host)]
+    if any(_is_current(vault, of_host) for of_host in deciding):
+        # A host that has returned to the middle of a finished rotation is behind this machine, not ahead of it.
+        related = [of_host for of_host in related if not any(known.fingerprint in vault.retired for known in of_host)]
     if is_known and all(_is_current(vault, of_host) for of_host in related):
         return None
 

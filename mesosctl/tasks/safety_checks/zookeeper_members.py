@@ -5,7 +5,7 @@ Missing information counts against the run: a server that does not answer does n
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
@@ -13,7 +13,8 @@ from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
 from mesosctl.support.text import some
 from mesosctl.tasks.status import majority
-from mesosctl.tasks.zookeeper.members import ensembles, majorities_meet, server_data, unread
+from mesosctl.tasks.zookeeper import minority
+from mesosctl.tasks.zookeeper.members import emptied, ensembles, is_set_up, majorities_meet, server_data, unread
 
 RESTORE = "mesosctl restore FILE restores a backup, and keeps its tasks. Without one: mesosctl recover without-backup"
 
@@ -45,21 +46,31 @@ def _members(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
             )
             return
         stay = [members[number] for number in old & new]
-        lost = [host for host in stay if host.name in facts and not _is_set_up(cluster, facts[host.name])]
+        lost = [host for host in stay if host.name in facts and not is_set_up(cluster, facts[host.name])]
         all_serve = all(
             facts[host.name].zookeeper.mode in ("leader", "follower")
             for host in stay
             if host.name in facts and host not in lost
         )
-        if lost and (len(lost) > 1 or not all_serve):
-            yield Problem(
-                "zookeeper-data",
-                (),
-                f"the data of {', '.join(sorted(host.name for host in lost))} is gone, and not all other servers "
-                "are in the quorum: an election now could lose committed data",
-                "bring the other servers back into the quorum first, then restore one empty server at a time",
-            )
+        if lost and (len(lost) >= majority(len(old)) or not all_serve):
+            yield _without_data(cluster, facts, sorted(host.name for host in lost))
             return
+
+
+def _without_data(cluster: Cluster, facts: Mapping[str, Facts], lost: Sequence[str]) -> Problem:
+    """Empty servers may join only an ensemble that has a leader."""
+    if servers := minority.find(cluster, facts):
+        return servers.problem(cluster)
+
+    others = ",".join(host.name for host in cluster.with_role(Role.ZOOKEEPER) if host.name not in lost)
+    return Problem(
+        "zookeeper-data",
+        (),
+        f"the data of {', '.join(lost)} is gone, and not all other servers are in the quorum: an election now could "
+        "lose committed data",
+        f"bring the other servers back into the quorum first: `mesosctl start-cluster --limit {others}`, then run this "
+        "again. If they cannot form one, `mesosctl doctor` says what to do",
+    )
 
 
 def _unfinished(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
@@ -106,26 +117,25 @@ def _nothing_found(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Pro
         )
 
 
-def emptied(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, list[str]]:
-    """The hosts whose ZooKeeper ran before and has no data now, by the directory that is empty.
+def after_reset(cluster: Cluster, facts: Mapping[str, Facts], selected: Collection[str]) -> Iterator[Problem]:
+    """Data that a reset has kept name no members. If only few servers have them, the others must not start together."""
+    servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
+    kept = [name for name in servers if name in facts and server_data(cluster, facts[name]).commits]
+    if not kept or any(facts[name].zookeeper.config != "absent" for name in kept):
+        return
 
-    A directory with `myid` alone may be that of a server whose first start failed. It counts if an agent has
-    registered, which proves that ZooKeeper has had data. A server that serves has them in its memory.
-    """
-    was_used = any(of_host.mesos.agent and of_host.mesos.agent.started for of_host in facts.values())
-    hosts_by_directory: dict[str, list[str]] = {}
-    for host in cluster.with_role(Role.ZOOKEEPER):
-        host_facts = facts.get(host.name)
-        if not host_facts or not host_facts.zookeeper.started:
-            continue
-        data = server_data(cluster, host_facts)
-        if not data.holds_data or (
-            was_used and not data.commits and not data.unread and not host_facts.zookeeper.serves
-        ):
-            hosts_by_directory.setdefault(host_facts.zookeeper.data_dir or cluster.zookeeper.data_dir, []).append(
-                host.name
-            )
-    return hosts_by_directory
+    empty = [name for name in servers if name in selected and name not in kept]
+    quorum = majority(len(servers))
+    if len(empty) >= quorum:
+        first = ",".join([*kept, *empty][:quorum])
+        yield Problem(
+            "zookeeper-data",
+            tuple(empty),
+            f"only {some(kept, 'servers')} kept ZooKeeper's data, and these empty servers could elect a leader that "
+            "erases them",
+            f"install a bare majority first: `mesosctl bootstrap --limit {first}`, then run this again",
+            may_be_accepted=True,
+        )
 
 
 def before_start(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:
@@ -134,19 +144,10 @@ def before_start(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:
     names = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
     if set(names) - facts.keys():
         return []
-    kept = [name for name in names if server_data(cluster, facts[name]).commits]
-    if not kept:
+    if not any(server_data(cluster, facts[name]).commits for name in names):
         return list(_nothing_found(cluster, facts))
-    empty = [name for hosts in emptied(cluster, facts).values() for name in hosts]
-    if len(empty) < majority(len(names)) or any(facts[name].zookeeper.serves for name in kept):
-        return []
-    first = ",".join([*kept, *empty][: majority(len(names))])
-    what = f"their data are gone: they could elect a leader without {some(kept, 'hosts')}, and erase its data too"
-    fix = (
-        f"stop ZooKeeper there, then start a bare majority first: `mesosctl start-cluster --limit {first}`, then "
-        "`mesosctl start-cluster`"
-    )
-    return [Problem("zookeeper-data", tuple(empty), what, fix)]
+    servers = minority.find(cluster, facts)
+    return [servers.problem(cluster)] if servers and len(servers.empty) >= servers.quorum else []
 
 
 def _one_step(old: set[int], new: set[int]) -> str:
@@ -196,12 +197,6 @@ def _joining(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
                 f"set zookeeper_id: {max(old | members.keys()) + 1}",
             )
             return
-
-
-def _is_set_up(cluster: Cluster, facts: Facts) -> bool:
-    """Whether the server has been started before and has its data."""
-    data = server_data(cluster, facts)
-    return data.snapshots or data.logs
 
 
 def _list(numbers: set[int]) -> str:

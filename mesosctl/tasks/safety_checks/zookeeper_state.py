@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import hashlib
 from collections.abc import Iterator, Mapping
 
@@ -12,13 +13,19 @@ from mesosctl.model.vault import OBTAIN
 from mesosctl.problems import Problem
 from mesosctl.support.text import bracketed, some
 from mesosctl.tasks.common import has_made_login, zookeeper_logins
+from mesosctl.tasks.safety_checks import authority
+from mesosctl.tasks.status import majority
+
+_LOCKED_OUT = "could not change their data: no master would lead, and Marathon would not start"
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     owners = _owners(facts)
     if owners and cluster.with_role(Role.ZOOKEEPER):
         yield from _other_ensemble(cluster, facts, owners)
-        yield from _other_login(cluster, owners)
+        yield from _other_login(cluster, facts)
+    elif cluster.with_role(Role.ZOOKEEPER):
+        yield from _kept_data(cluster, facts)
 
 
 def _owners(facts: Mapping[str, Facts]) -> list[Configured]:
@@ -44,17 +51,51 @@ def _other_ensemble(cluster: Cluster, facts: Mapping[str, Facts], owners: list[C
         )
 
 
-def _other_login(cluster: Cluster, owners: list[Configured]) -> Iterator[Problem]:
+def _other_login(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """The login of a host that has returned to a snapshot says nothing about the data, unless those have too."""
+    reverted = authority.behind(cluster, facts)
+    servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
+    with_old_data = [name for name in servers if name in reverted and _has_data(facts[name])]
+    have_data_returned = len(with_old_data) >= majority(len(servers))
+    witnesses = {name: of_host for name, of_host in facts.items() if have_data_returned or name not in reverted}
+
     logins = {hashlib.sha256(login.encode()).hexdigest() for login in zookeeper_logins(cluster)}
-    if any(owner.login not in ("", *logins) for owner in owners):
+    if all(owner.login in ("", *logins) for owner in _owners(witnesses)):
+        return
+
+    what = f"Mesos and Marathon would log in to ZooKeeper as a different user, and {_LOCKED_OUT}"
+    fix = _way(cluster)
+    if have_data_returned and len(with_old_data) < len(servers):
+        what = f"most ZooKeeper servers ({some(with_old_data, 'servers')}) have data from before a rotation: {what}"
+        fix = f"switch them off, and continue with the later data: mesosctl recover quorum {' '.join(with_old_data)}"
+    yield Problem("zookeeper-login", (), what, fix, may_be_accepted=True)
+
+
+def _kept_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """After a reset no master is left to show its login, but the data name those that they belong to."""
+    ours = set(map(_acl_id, zookeeper_logins(cluster)))
+    named = {host.name: facts[host.name].zookeeper.acl_ids for host in cluster.hosts if host.name in facts}
+    if locked := tuple(name for name, ids in named.items() if ids and ours.isdisjoint(ids)):
+        obtain = (
+            "run `mesosctl state export FILE` on a machine that managed that cluster, and `mesosctl state import FILE` "
+            "here; a backup can be imported too"
+        )
+        if not has_made_login(cluster):
+            obtain = "declare `secure: true` or `zookeeper.credentials` as that cluster did"
         yield Problem(
             "zookeeper-login",
-            (),
-            "Mesos and Marathon would log in to ZooKeeper as a different user, and could not change their data: no "
-            "master would lead, and Marathon would not start",
-            _way(cluster),
+            locked,
+            "ZooKeeper still has the data of an earlier installation, whose password this machine lacks. Mesos and "
+            f"Marathon {_LOCKED_OUT}",
+            f"to keep the apps, {obtain}. To delete them and their volumes instead: mesosctl reset --data",
             may_be_accepted=True,
         )
+
+
+def _acl_id(login: str) -> str:
+    """How ZooKeeper's digest scheme stores `user:password`."""
+    digest = hashlib.sha1(login.encode(), usedforsecurity=False).digest()
+    return f"{login.partition(':')[0]}:{base64.b64encode(digest).decode()}"
 
 
 def _way(cluster: Cluster) -> str:

@@ -156,3 +156,31 @@ def server_data(cluster: Cluster, facts: Facts) -> DataDirectory:
     data = server.directory(server.data_dir or cluster.zookeeper.data_dir)
     log = server.directory(server.log_dir or cluster.zookeeper.data_log_dir or cluster.zookeeper.data_dir)
     return log if log.commits else data
+
+
+def is_set_up(cluster: Cluster, facts: Facts) -> bool:
+    """Whether the server has been started before and has its data."""
+    data = server_data(cluster, facts)
+    return data.snapshots or data.logs
+
+
+def emptied(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, list[str]]:
+    """The hosts whose ZooKeeper ran before and has no data now, by the directory that is empty.
+
+    A directory with `myid` alone may be that of a server whose first start failed. It counts if an agent has
+    registered, which proves that ZooKeeper has had data. A server that serves has them in its memory.
+    """
+    was_used = any(of_host.mesos.agent and of_host.mesos.agent.started for of_host in facts.values())
+    hosts_by_directory: dict[str, list[str]] = {}
+    for host in cluster.with_role(Role.ZOOKEEPER):
+        host_facts = facts.get(host.name)
+        if not host_facts or not host_facts.zookeeper.started:
+            continue
+        data = server_data(cluster, host_facts)
+        if not data.holds_data or (
+            was_used and not data.commits and not data.unread and not host_facts.zookeeper.serves
+        ):
+            hosts_by_directory.setdefault(host_facts.zookeeper.data_dir or cluster.zookeeper.data_dir, []).append(
+                host.name
+            )
+    return hosts_by_directory

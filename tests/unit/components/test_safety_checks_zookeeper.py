@@ -130,6 +130,7 @@ def test_one_lost_server_comes_back_while_all_others_serve() -> None:
     five = [1, 2, 3, 4, 5]
     three = {number: member(number, five) for number in (1, 2, 3)}
     assert refused(five, {**three, 4: member(4, five, "silent"), 5: NEW}) == ["zookeeper-data"]
+    assert refused(five, {**three, 4: NEW, 5: NEW}) == []
 
 
 @pytest.mark.parametrize("mode", ["silent", "idle"])
@@ -138,6 +139,17 @@ def test_empty_servers_do_not_outvote_one_that_is_down(mode: str) -> None:
     emptied = {number: without_data(number, members) for number in (2, 3)}
     assert refused(members, {1: member(1, members, mode), **emptied}) == ["zookeeper-data"]
     assert refused(members, {1: member(1, members, mode), 2: member(2, members, mode), 3: NEW}) == ["zookeeper-data"]
+
+
+def test_empty_servers_do_not_outvote_the_data_that_a_reset_has_kept() -> None:
+    kept = replace(NEW, zookeeper=ZooKeeperFacts(directories={DATA: WRITTEN}))
+    assert refused([1, 2, 3], {1: kept, 2: kept, 3: NEW}) == []
+    assert refused([1, 2, 3], {1: NEW, 2: NEW, 3: kept}) == ["zookeeper-data"]
+
+    facts = {"z1": NEW, "z2": NEW, "z3": kept}
+    (refusal,) = zookeeper_members.after_reset(cluster([1, 2, 3]), facts, facts)
+    assert "--limit z3,z1" in refusal.fix
+    assert not list(zookeeper_members.after_reset(cluster([1, 2, 3]), facts, ["z3", "z1"]))
 
 
 def test_a_host_that_is_down_is_no_loss() -> None:

@@ -16,7 +16,7 @@ from mesosctl.operations.access import users
 from mesosctl.operations.backup import volumes as volume_backup
 from mesosctl.operations.base import Operation, Plan
 from mesosctl.operations.hosts import remove, unlock
-from mesosctl.operations.recovery import recover_quorum, recover_vault, without_backup
+from mesosctl.operations.recovery import recover_quorum, recover_vault, refill_servers, without_backup
 from mesosctl.operations.recovery.apps import operation as restore_apps
 from mesosctl.operations.storage import volume_transfer, volumes
 from mesosctl.operations.upgrade import features, forward
@@ -123,6 +123,7 @@ ROWS = (
     Row(f"restore file {PHRASE} -y", "of a backup without `/plain`", with_a_newer_app),
     Row(f"restore file --app /db --replace-volume {PHRASE} -y", prepare=refilling("/db")),
     Row("recover quorum m2 m3 -y", prepare=planned(recover_quorum.RecoverQuorum, is_answering=False)),
+    Row("recover quorum -y", prepare=planned(refill_servers.RefillServers, is_answering=False)),
     Row("recover without-backup -y", prepare=planned(without_backup.WithoutBackup, is_answering=False)),
     Row("recover secrets -y", prepare=planned(recover_vault.RecoverSecrets, recover_vault.RecoveryPlan())),
     Row("volume export /db db.tar -y", prepare=planned(volume_transfer.ExportVolume)),

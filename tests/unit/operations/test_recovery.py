@@ -210,8 +210,10 @@ def test_new_servers_have_lost_nothing_while_one_has_data_or_no_agent_has_run(ho
 def test_two_emptied_servers_do_not_start_together(mesosctl, hosts):
     empty_the_servers(hosts, numbers=[1, 2])
     hosts["m3"].facts = server(3, "idle")
-    assert diagnosis(hosts) == ()
-    assert "start-cluster --limit m3,m1" in mesosctl("start-cluster", 4).err
+    (disaster,) = diagnosis(hosts)
+    assert (disaster.id, disaster.hosts) == ("zookeeper-data", ("m1", "m2"))
+    for line in ("start-cluster", "start-cluster --limit m1,m2,m3", "plan", "recover without-backup -y"):
+        assert "`mesosctl recover quorum`" in mesosctl(line, 4).err, line
 
 
 def test_old_tasks_in_the_files_of_a_stopped_agent_are_no_disaster(hosts):
@@ -391,6 +393,52 @@ def test_a_survivor_that_lags_releases_volumes_only_with_consent(mesosctl, hosts
     assert NEW_VOLUME in mesosctl(f"{RECOVER} -y", 4).err
     assert hosts.written == []
     assert "1 task of /db will end" in mesosctl(f"{RECOVER} -y --accept lost-volumes").out
+
+
+@pytest.fixture
+def reinstalled(hosts, survivors):
+    """m3 to m5 are up again, as new."""
+    for name in ("m3", "m4", "m5"):
+        hosts[name].facts, hosts[name].is_up = assumed("debian"), True
+
+
+def test_only_as_many_reinstalled_servers_start_as_the_survivors_need(mesosctl, hosts, reinstalled):
+    before = Path("inventory.yaml").read_text()
+    assert "copy the data of m2" in mesosctl("recover quorum -y").out
+    assert {name for name, host in hosts.items() if "service zookeeper" in host.resources} == {"m1", "m2", "m3"}
+    assert Path("inventory.yaml").read_text() == before
+
+
+def test_a_refill_continues_with_a_server_that_is_configured_and_not_started(mesosctl, hosts, reinstalled):
+    hosts["m3"].facts = server(3, "silent", servers=5, directories=ONLY_MYID, pending=True)
+    mesosctl("recover quorum -y")
+    assert "service zookeeper" in hosts["m3"].resources
+
+
+def test_a_refill_changes_no_members(mesosctl, hosts, reinstalled):
+    write_inventory(4)
+    assert "other members" in mesosctl("recover quorum -y", 4).err
+
+
+def test_reinstalled_servers_are_not_refilled_at_the_cost_of_a_volume_or_a_check(mesosctl, hosts, reinstalled):
+    assert "ownership" in assert_each_check_stops("recover quorum -y", mesosctl, hosts)
+    hosts.written.clear()
+    hosts["a1"].facts = agent({TASK: "F1", NEW_TASK: "F1"}, (VOLUME, NEW_VOLUME))
+    assert NEW_VOLUME in mesosctl("recover quorum -y", 4).err
+    assert hosts.written == []
+
+
+def test_a_silent_server_may_have_later_changes_than_the_survivors(hosts, reinstalled):
+    hosts["m5"].is_up = False
+    (disaster,) = diagnosis(hosts)
+    assert disaster.fix.startswith("bring back m5")
+
+
+def test_no_server_is_refilled_if_that_is_not_the_trouble(mesosctl, hosts, survivors):
+    assert f"mesosctl {RECOVER}" in mesosctl("recover quorum -y", 4).err
+    hosts["m3"].is_up = True
+    assert "mesosctl start-cluster" in mesosctl("recover quorum -y", 4).err
+    assert hosts.written == []
 
 
 def test_the_operator_confirms_that_the_hosts_are_off(mesosctl, hosts, survivors, monkeypatch):

@@ -1,0 +1,138 @@
+"""`recover quorum` without hosts: regains the quorum after most ZooKeeper servers were reinstalled or emptied.
+
+They stay members, and copy the survivors' data. Only those that complete a quorum are set up here, as
+`tasks.zookeeper.minority` explains. Once there is a leader, the rest is an ordinary `bootstrap`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+
+from mesosctl import tasks
+from mesosctl.engine.step import Step
+from mesosctl.errors import RefusedError
+from mesosctl.inspection import disasters
+from mesosctl.model import Role
+from mesosctl.operations.backup import trees
+from mesosctl.operations.backup.recovery_steps import run_steps, stop
+from mesosctl.operations.backup.server_files import ServerState
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun
+from mesosctl.operations.context import Context
+from mesosctl.operations.parts import services
+from mesosctl.operations.recovery import orphaned_workloads
+from mesosctl.operations.recovery.orphaned_workloads import Losses
+from mesosctl.operations.recovery.recover_quorum import AGAIN, server_states
+from mesosctl.operations.refusals import SafetyRefusal, refuse
+from mesosctl.problems import Problem
+from mesosctl.support.text import host_list
+from mesosctl.tasks.zookeeper import minority
+from mesosctl.tasks.zookeeper.minority import Minority
+
+OVERRIDDEN = ("zookeeper-data", "zookeeper-members")
+"""The second takes an empty server that is configured, and not started yet, for an interrupted change of members."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Refill(Plan):
+    servers: Minority
+    survivors: Mapping[str, ServerState]
+    """The servers that have data, the newest first."""
+    losses: Losses
+
+    @property
+    def newest(self) -> str:
+        return next(iter(self.survivors))
+
+
+class RefillRefusal(SafetyRefusal):
+    """The recovery would release the volumes that its `plan` lists."""
+
+    def __init__(self, plan: Refill, refusals: Sequence[Problem]) -> None:
+        self.plan = plan
+        super().__init__(refusals, "recover quorum")
+
+
+class RefillServers(Operation[Refill, Outcome]):
+    action = "recover quorum"
+    accepts_with = ""
+
+    def plan(self, context: Context) -> Refill:
+        cluster = context.cluster
+        servers = _diagnosed(context)
+        _require_same_members(context, servers)
+        survivors = server_states(_on(context, servers.survivors))
+        state = next(iter(survivors.values())).data(cluster)
+        workloads = orphaned_workloads.ask(context)
+
+        return Refill(
+            question=f"Continue with the data of {host_list(servers.survivors, 60)}?",
+            changes=[
+                PlannedRun(_on(context, servers.needed), _installation()),
+                PlannedRun(_on(context, (*servers.survivors, *servers.needed)), _start()),
+            ],
+            servers=servers,
+            survivors=survivors,
+            losses=orphaned_workloads.of(context, workloads, state, trees.framework_id(state)),
+        )
+
+    def check(self, plan: Refill, context: Context) -> None:
+        losses = plan.losses.refusals(f"the data of {plan.newest} may lack the last changes")
+        if refused := [loss for loss in losses if not context.accepted.covers(loss)]:
+            raise RefillRefusal(plan, refused)
+
+    def impact(self, plan: Refill, context: Context) -> Impact:
+        return Impact(is_watched=False)  # Marathon cannot answer, and no task is touched
+
+    def apply(self, plan: Refill, context: Context) -> Outcome:
+        servers = plan.servers
+        run_steps(_on(context, servers.empty), stop("zookeeper"), AGAIN)  # those that only lost a disk may be running
+        run_steps(_on(context, servers.needed), _installation(), AGAIN)
+        run_steps(_on(context, (*servers.survivors, *servers.needed)), _start(), AGAIN)
+        return Outcome()
+
+
+def _diagnosed(context: Context) -> Minority:
+    """Raises RefusedError if the ensemble's trouble is another one."""
+    cluster, facts = context.cluster, context.facts
+    if servers := minority.find(cluster, facts):
+        return servers
+
+    refuse(disasters.diagnose(cluster, facts, context.ledger.unreachable))
+    raise RefusedError(
+        "ZooKeeper does not need empty servers to regain its quorum; nothing was changed",
+        fix="`mesosctl bootstrap` sets up a reinstalled server, and `mesosctl start-cluster` starts stopped ones",
+    )
+
+
+def _require_same_members(context: Context, servers: Minority) -> None:
+    declared = {host.zookeeper_id for host in context.cluster.with_role(Role.ZOOKEEPER)}
+    for name in servers.survivors:
+        peers = context.facts[name].zookeeper.peers
+        if peers.keys() != declared:
+            members = ", ".join(peer.address for peer in peers.values())
+            raise RefusedError(
+                f"its ZooKeeper has other members ({members}) than the inventory; nothing was changed",
+                where=name,
+                fix="declare exactly those, and run this again. The members can change once there is a quorum",
+            )
+
+
+def _on(context: Context, names: tuple[str, ...]) -> Context:
+    return context.on(*map(context.cluster.host, names)).accepting(*OVERRIDDEN)
+
+
+def _installation() -> list[Step]:
+    """Nothing of Mesos, whose version may differ from the survivors'. `bootstrap` knows how to upgrade."""
+    stages = (
+        tasks.stage("access"),
+        tasks.stage("prepare"),
+        replace(tasks.stage("packages"), components=("tools", "java", "zookeeper_package")),
+        replace(tasks.stage("configure"), components=("identity", "zookeeper")),
+    )
+    return [Step(stage, partial(tasks.resources_of, stage)) for stage in stages]
+
+
+def _start() -> list[Step]:
+    return [services.started(tasks.stage("zookeeper"))]

@@ -1,0 +1,82 @@
+"""Recognizes an ensemble whose data are left on too few servers for a quorum, because the others are empty.
+
+Empty servers vote like any other. A majority of them could elect a leader without the survivors, who would then drop
+their data to follow it. `recover quorum` avoids that: it starts only as many as the survivors need for a quorum, so
+that no election is held without all of those.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Role
+from mesosctl.model.distribution import Capability
+from mesosctl.problems import Problem
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import host_list
+from mesosctl.tasks.status import majority
+from mesosctl.tasks.zookeeper.members import emptied, is_set_up, server_data
+
+
+@frozen(kw_only=True)
+class Minority:
+    """The servers of such an ensemble, by name."""
+
+    survivors: tuple[str, ...]
+    empty: tuple[str, ...]
+    silent: tuple[str, ...]
+    """They cannot be reached, and may have later changes than the survivors."""
+    quorum: int
+
+    @property
+    def needed(self) -> tuple[str, ...]:
+        """The empty servers that complete a quorum."""
+        return self.empty[: self.quorum - len(self.survivors)]
+
+    def problem(self, cluster: Cluster) -> Problem:
+        what = (
+            f"{host_list(self.empty, 60)} {'has' if len(self.empty) == 1 else 'have'} lost ZooKeeper's data. They are "
+            f"still on {host_list(self.survivors, 60)}, but a quorum needs {self.quorum} servers, and empty ones could "
+            "elect a leader that erases them"
+        )
+        return Problem(
+            "zookeeper-data", self.empty, what, self._way_out(cluster), title="ZooKeeper has lost its quorum"
+        )
+
+    def _way_out(self, cluster: Cluster) -> str:
+        masters = {host.name for host in cluster.with_role(Role.MASTER)}
+        has_lost_log = masters and len(masters - set(self.empty)) < cluster.mesos.quorum
+        if has_lost_log and not cluster.can(Capability.REGISTRY_IN_ZOOKEEPER):
+            # Apache's masters would not regain the quorum of their replicated log either.
+            lost = (*self.empty, *self.silent)
+            return f"switch {host_list(lost, 60)} off, and continue without: mesosctl recover quorum {' '.join(lost)}"
+
+        copy = f"`mesosctl recover quorum` copies the data of {host_list(self.survivors, 60)}"
+        if self.silent:
+            return f"bring back {host_list(self.silent, 60)}, which may have later changes. Otherwise {copy}"
+        return f"if a disk is not mounted, mount it. Otherwise {copy}"
+
+
+def find(cluster: Cluster, facts: Mapping[str, Facts]) -> Minority | None:
+    """None unless the empty servers are both necessary and enough for a quorum. Servers without facts are silent."""
+    servers = cluster.with_role(Role.ZOOKEEPER)
+    reached = [host for host in servers if host.name in facts]
+    survivors = [host.name for host in reached if server_data(cluster, facts[host.name]).commits]
+    if not survivors or any(facts[host.name].zookeeper.serves for host in reached):
+        return None
+
+    # A server that the survivors do not know is about to join, and has lost nothing.
+    known = {number for name in survivors for number in facts[name].zookeeper.peers}
+    wiped = {name for names in emptied(cluster, facts).values() for name in names}
+    empty = [
+        host.name
+        for host in reached
+        if host.zookeeper_id in known and (host.name in wiped or not is_set_up(cluster, facts[host.name]))
+    ]
+
+    quorum = majority(len(servers))
+    if not len(survivors) < quorum <= len(survivors) + len(empty):
+        return None
+    silent = tuple(host.name for host in servers if host.name not in facts)
+    return Minority(survivors=tuple(survivors), empty=tuple(empty), silent=silent, quorum=quorum)
