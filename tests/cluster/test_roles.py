@@ -15,6 +15,7 @@ from tests.cluster.labs import cluster_of
 from tests.cluster.playbooks import ROLES, play, run
 from tests.cluster.test_bootstrap import restarting_in_turn
 from tests.conftest import LabFactory
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 
@@ -38,6 +39,13 @@ def test_the_roles_and_mesosctl_change_nothing_after_each_other(make_lab, tmp_pa
         )
         with restarting_in_turn(site):
             play(site, playbook=str(own))
+
+        handler_on_h2 = ["ansible-playbook", str(own), "--limit", "h2"]
+        site.sh("h3", "systemctl stop zookeeper")
+        assert "would cost the quorum" in run(handler_on_h2, ROLES, site.environment(), works=False)
+        site.sh("h3", "systemctl start zookeeper")
+        eventually(lambda: all(site.modes().values()))
+        assert play(site, "--limit", "h2", "--tags", "zookeeper")["h2"] == 1, "the next run makes that restart"
 
         site.edit(lambda document: document.update(zookeeper={"settings": {"maxSessionTimeout": "soon"}}))
         playbook = tmp_path / "zookeeper.yml"
