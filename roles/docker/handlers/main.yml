@@ -6,6 +6,7 @@
   vars:
     common_inventory: "{{ docker_inventory }}"
     common_step_timeout: "{{ docker_step_timeout }}"
-    common_chapters: [docker_repository, docker]
-    common_stage: packages
+    # This component has the engine's restart, and `common_shared` selects nothing else of it.
+    common_chapters: [proxy]
+    common_stage: prepare
     common_shared: true

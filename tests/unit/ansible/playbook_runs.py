@@ -47,10 +47,10 @@ class PlaybookRun:
             writes=not check,
         )
 
-    def task(self, host: str, names: Sequence[str], *, start: bool = False) -> Done:
+    def task(self, host: str, names: Sequence[str], part: Part | None = None) -> Done:
         on_host = HostComponents(gate=self.gate, name=host, execute=Mock(), put=Mock())
         mode = Mode(write=self.gate.writes)
-        return on_host.apply(Request(components=names, mode=mode, step_timeout=60, part=Part(start=start)))
+        return on_host.apply(Request(components=names, mode=mode, step_timeout=60, part=part or Part()))
 
 
 @pytest.fixture

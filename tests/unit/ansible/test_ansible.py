@@ -116,15 +116,6 @@ def test_only_the_play_that_changes_nothing_is_for_all_hosts() -> None:
     assert all(play["hosts"].startswith("{{ groups.mesosctl_") for play in others)
 
 
-@pytest.mark.parametrize("path", sorted(ROLES.glob("*/handlers/main.yml")), ids=lambda path: path.parents[1].name)
-def test_a_handler_restarts_in_the_order_of_its_role(path: Path) -> None:
-    [handler] = yaml.safe_load(path.read_text())
-    of_role = yaml.safe_load((path.parents[1] / "tasks/main.yml").read_text())[-1]["vars"]
-    assert handler["ansible.builtin.include_tasks"].endswith("/common/tasks/restart.yml")
-    assert handler["vars"]["common_stage"] == of_role["common_stage"]
-    assert set(handler["vars"]["common_chapters"]) <= set(of_role["common_chapters"])
-
-
 @pytest.mark.needs(needs.ANSIBLE)
 @pytest.mark.parametrize("role", NAMES)
 def test_a_role_with_turns_refuses_the_free_strategy_in_its_first_task(role: str) -> None:

@@ -7,8 +7,11 @@ from itertools import cycle
 from pathlib import Path
 
 import pytest
+import yaml
 
+from mesosctl import tasks
 from mesosctl.ansible import masters
+from mesosctl.ansible.components import Part
 from mesosctl.ansible.memory import RunMemory
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import assumed
@@ -20,7 +23,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.resources.types import Service
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.safety_checks import zookeeper_members
-from tests.unit.ansible.playbook_runs import INVENTORY, first_tasks, playbook
+from tests.unit.ansible.playbook_runs import INVENTORY, ROLES, first_tasks, playbook
 from tests.unit.operations.every_operation import cluster, control_machine, hosts, master
 from tests.unit.refusing_checks import DANGER
 
@@ -168,11 +171,31 @@ def test_a_new_agent_is_not_started_while_a_master_would_refuse_it(refusing, sta
     monkeypatch.setattr(masters, "refusing", lambda context, agent: refusing)
     run = playbook(limit=["a1"])
 
-    run.task("a1", ["mesos_agent_service"], start=True)
+    run.task("a1", ["mesos_agent_service"], Part(start=True))
 
     [service] = [item for item in hosts["a1"].resources.values() if isinstance(item, Service)]
     assert service.start is starts
     assert any("run the whole playbook" in warning for warning in run.warnings) is not starts
+
+
+@pytest.mark.parametrize(
+    ("role", "host", "service"),
+    [
+        ("zookeeper", "m1", "zookeeper"),
+        ("mesos_master", "m1", "mesos-master"),
+        ("marathon", "m1", "marathon"),
+        ("mesos_agent", "a1", "mesos-agent"),
+        ("docker", "a1", "docker"),
+    ],
+)
+def test_a_handler_requests_the_restart_of_its_service_in_the_order_of_its_stage(role, host, service, playbook, hosts):
+    [handler] = yaml.safe_load((ROLES / role / "handlers/main.yml").read_text())
+    names, stage = handler["vars"]["common_chapters"], tasks.stage(handler["vars"]["common_stage"])
+
+    playbook().task(host, names, Part(shared=handler["vars"].get("common_shared"), requests_restart=True))
+
+    assert [request.notify for request in hosts[host].resources.values()] == [(service,)]
+    assert set(names) <= set(stage.components)
 
 
 def test_a_playbook_names_the_cluster_and_check_mode_does_not(playbook):
