@@ -14,7 +14,6 @@ from mesosctl.cli.layout import show_list
 from mesosctl.cli.output.tasks_and_volumes import byte_size, described, to_trash, volume_document
 from mesosctl.cli.output.verdict import findings_document, show_warnings
 from mesosctl.cli.screen import Fields, echo
-from mesosctl.clients import specs
 from mesosctl.operations.backup.contents import Contents, SavedVolume
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.recovery.apps.comeback import Comeback, Obstacle
@@ -103,7 +102,7 @@ def _comeback_lines(comeback: Comeback) -> Iterator[str]:
     if comeback.obstacle:
         yield click.style(f"{subject} scaled to 0, because {_OBSTACLES[comeback.obstacle]}", fg="yellow")
     else:
-        yield f"{subject} with {plural(specs.instances_of(comeback.definition), 'instance')}"
+        yield f"{subject} with {plural(comeback.instances, 'instance')}"
     for port in comeback.taken_ports:
         yield click.style(f"{comeback.id} will get another service port, because {port} is taken", fg="yellow")
 
@@ -151,12 +150,12 @@ def _previous_line(previous: PreviousData) -> str:
 
 def _next_step(app: AppPlan) -> str:
     id = app.saved.id
-    scale = f"mesosctl app scale {id} {specs.instances_of(app.saved.definition)}"
+    scale = f"mesosctl app scale {id} {app.saved.spec.instances}"
     if app.obstacle is Obstacle.NO_DATA:
         return f"{id} has no data yet. Next: `mesosctl volume restore` or `volume import` if you have any, then {scale}"
     if app.obstacle is Obstacle.OTHER_MESOS:
         return f"{id} is scaled to 0. Next: apply a corrected definition"
-    is_idle = not specs.instances_of(app.definition) and specs.instances_of(app.saved.definition)
+    is_idle = not app.instances and app.saved.spec.instances
     return f"{id} is scaled to 0. Next: {scale}" if app.refill and is_idle else ""
 
 

@@ -62,6 +62,10 @@ class Comeback:
         return str(self.definition["id"])
 
     @property
+    def instances(self) -> int:
+        return specs.instances_of(self.definition)
+
+    @property
     def suspended(self) -> Spec:
         labels = {**specs.labels_of(self.definition), specs.SUSPENDED: BY_RESTORE}
         if self.is_never_root:

@@ -56,6 +56,10 @@ class AppPlan:
     """None if no volume will be filled."""
 
     @property
+    def instances(self) -> int:
+        return specs.instances_of(self.definition)
+
+    @property
     def obstacle(self) -> Obstacle | None:
         return self.comeback.obstacle if self.comeback else None
 
