@@ -29,7 +29,7 @@ patiently() {
 	shift
 	while :; do
 		_out=$("$@" 2>&1) && return
-		[ $? != 124 ] || _late=" within $limit seconds"
+		[ $? != 124 ] || _late=" within $limit seconds (--step-timeout)"
 		holder "$_out" || return 1
 		if [ "$(date +%s)" -ge $_until ]; then
 			cause=package-lock

@@ -184,8 +184,8 @@ add_with_companions() {
 	for _name in $companions; do record "package $_name" || unwritten "$1" $S/manifest; done
 	early="${early-} $companions"
 	add "$1" "$2" "$3 $companions" "$4" && return
+	[ -z "$_late" ] || not_added "$1" "$2" "$3 $companions"
 	for _name in $(missing "$2" "$companions"); do forget "$1" "package $_name"; done
-	[ -z "$_late" ] || not_added "$1" "$2" "$3"
 	return 1
 }
 

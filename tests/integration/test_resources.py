@@ -705,6 +705,16 @@ def test_a_later_package_that_cannot_be_installed_fails_its_own_resource(box: Bo
 
 
 @ONE_SHELL
+def test_a_transaction_that_takes_too_long_names_all_its_packages(box: Box, source: None) -> None:
+    box.sh("printf '#!/bin/sh\\nexit 124\\n' | install /dev/stdin /usr/local/bin/apt-get")  # as `timeout` ends
+    failed = box.run([OURS, early("other")], APPLY, step_timeout=5).failed
+    box.sh("rm /usr/local/bin/apt-get")
+    assert failed
+    assert failed.message.startswith("cannot install ours other within 5 seconds (--step-timeout)")
+    assert "package" not in box.sh("cat /var/lib/mesosctl/manifest")
+
+
+@ONE_SHELL
 def test_packages_that_others_need_are_not_removed(box: Box, source: None) -> None:
     assert box.statuses([OURS], APPLY) == ["changed"]
     box.sh("apt-get -y install needy")
