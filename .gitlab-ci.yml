@@ -4,6 +4,7 @@
 # runner needs sudo and the programs in docs/local.md#vagrant; or set MESOSCTL_VAGRANT_BOX to the address of a box.
 vagrant:
   tags: [vagrant]
+  resource_group: vagrant # one at a time: the machines have fixed addresses
   variables:
     MESOSCTL_INVENTORY: inventory.vagrant.yaml
     VAGRANT_DEFAULT_PROVIDER: libvirt
@@ -13,21 +14,33 @@ vagrant:
     - pip install .
     - |
       if [ -z "${MESOSCTL_VAGRANT_BOX:-}" ] && ! vagrant box list | grep '^mesosctl-vagrant '; then
-        sudo .venv/bin/python vagrant/build.py libvirt
+        sudo python3 vagrant/build.py libvirt
       fi
   script:
     - vagrant up
     - mesosctl bootstrap --yes
     - mesosctl start-cluster
+    - mesosctl example web | mesosctl app apply -
     - mesosctl verify --junit report.xml
     - mesosctl plan
   after_script:
+    - if [ "$CI_JOB_STATUS" != success ]; then vagrant/logs.sh || true; fi
     - vagrant destroy --force
   artifacts:
     when: always
-    paths: [report.xml]
+    paths: [report.xml, build/logs]
     reports:
       junit: report.xml
+
+# Lint, types and unit tests, on any runner with the Docker executor, such as GitLab's own.
+unit-tests:
+  image: python:3.11-bookworm
+  rules:
+    - if: $CI_PIPELINE_SOURCE != "schedule"
+  script:
+    - useradd --create-home tester
+    - chown -R tester .
+    - runuser --user tester -- make test
 
 # The test suite (CONTRIBUTING.md). It needs a runner with the shell executor, as root on Debian 12, with the tag debian-12.
 .suite:

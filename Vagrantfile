@@ -1,12 +1,14 @@
-# The machines of inventory.vagrant.yaml, for the providers libvirt, virtualbox and docker. See docs/local.md#vagrant.
+# The machines of the inventory in MESOSCTL_INVENTORY, or of inventory.vagrant.yaml, for the providers libvirt, virtualbox
+# and docker. See docs/local.md#vagrant.
 
 require_relative "vagrant/box"
 require_relative "vagrant/docker_network"
+require_relative "vagrant/failure"
 require_relative "vagrant/host_key"
 require_relative "vagrant/machines"
 require_relative "vagrant/provision"
 
-inventory_file = File.expand_path(ENV.fetch("MESOSCTL_VAGRANT_INVENTORY", "inventory.vagrant.yaml"), __dir__)
+inventory_file = Machines.inventory(__dir__)
 machines = Machines.read(inventory_file)
 release = ENV.fetch("MESOSCTL_VAGRANT_RELEASE", "bookworm") # or trixie, Debian 13
 box = ENV["MESOSCTL_VAGRANT_BOX"].then { |value| value unless value == "" }
@@ -40,7 +42,7 @@ Vagrant.configure("2") do |config|
       end
 
       machine.vm.provider "docker" do |docker|
-        docker.image = "mesosctl-vagrant:#{release}" # made by vagrant/build.py
+        docker.image = Box.image(release)
         docker.has_ssh = true
         docker.volumes = ["/var/lib/docker"]
         docker.stop_timeout = 30
@@ -57,8 +59,8 @@ Vagrant.configure("2") do |config|
       machine.trigger.before :up do |trigger|
         trigger.name = "The box"
         trigger.ruby do |_, vm|
-          Box.require_runnable(vm.provider_name, box) unless vm.id
-          Box.require_built(vm, release, __dir__) if vm.provider_name == :libvirt
+          obstacle = Box.obstacle(vm, release, box, __dir__) unless vm.id
+          raise Failure, obstacle if obstacle
         end
       end
       machine.trigger.before :up do |trigger|

@@ -15,6 +15,7 @@ build_ignore:
   - ".*"
   - "*.egg-info"
   - "*.json"
+  - "*.xml"
   - "*.yaml"
   - CONTRIBUTING.md
   - Makefile

@@ -1,16 +1,18 @@
 """Makes what the Vagrantfile starts machines from. Run as root:
 
     python3 vagrant/build.py docker     the image of the provider docker; for Debian 13: docker trixie
-    python3 vagrant/build.py libvirt    a box for the provider libvirt, from the same file system; also libvirt trixie
+    python3 vagrant/build.py libvirt    a box for the provider libvirt; for Debian 13: libvirt trixie
 
-Both have what a bootstrap installs already in them, like the hosts of `mesosctl lab`, whose image they are made of. The
-box has one disk of 10 GB with an ext4 file system; GRUB starts it from the gap before the first partition.
+Any Python 3.11 or newer will do. The image already has the packages that a bootstrap installs, like the hosts of
+`mesosctl lab`. The box is a bare server, so that a bootstrap has to install them. It has one disk of 10 GB with an ext4
+file system; GRUB starts it from the gap before the first partition.
 """
 
 from __future__ import annotations
 
 import json
 import os
+import shlex
 import shutil
 import subprocess
 import sys
@@ -21,16 +23,25 @@ from functools import partial
 from pathlib import Path
 from typing import IO
 
+if sys.version_info < (3, 11):  # noqa: UP036
+    sys.exit("error: building needs Python 3.11 or newer; name one instead of python3, such as python3.11")
+
+# sudo does not find the Python that pipx made for mesosctl. The modules below need only the standard library, so they
+# come from this checkout, in which root must leave no files.
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+sys.dont_write_bytecode = True
+
 from mesosctl.distribution.debian import Release
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.lab import ImageKind
-from mesosctl.lab.docker import DockerEngine
+from mesosctl.lab.docker import INSTALL, DockerEngine
 from mesosctl.lab.image import ensure
 from mesosctl.lab.state import locked
 
-FILES = Path(__file__).parent / "image"
-BOXES = Path(__file__).parents[1] / "build"
+FILES = Path(__file__).resolve().parent / "image"
+BOXES = Path(__file__).resolve().parents[1] / "build"
 IMAGE = "mesosctl-vagrant"
+BARE = f"{IMAGE}-bare"
 MACHINE = f"{IMAGE}-machine"
 GRUB = Path("/usr/lib/grub/i386-pc")
 GIGABYTES = 10
@@ -47,12 +58,14 @@ PROGRAMS = {"mke2fs": "e2fsprogs", "sfdisk": "fdisk", "grub-mkimage": "grub-comm
 
 def docker_image(docker: DockerEngine, release: Release = Release.BOOKWORM) -> None:
     """Make the image of the provider docker in the engine that Vagrant talks to."""
-    if not docker.answers():
-        raise RefusedError("no Docker engine answers", fix="install docker.io, start it, and run this as root")
-    with locked("labs", lambda: tell("waiting for a lab to come up")):
-        base = ensure(docker, ImageKind.BAKED, tell, release)
-        build(docker, "docker", f"{IMAGE}:{release}", base)
+    with_vagrants_user(docker, ImageKind.BAKED, release, f"{IMAGE}:{release}")
     tell(f"the image {IMAGE}:{release} is ready; next: {selection(release)}vagrant up --provider=docker")
+
+
+def with_vagrants_user(docker: DockerEngine, kind: ImageKind, release: Release, tag: str) -> None:
+    """Make the image `tag`: one of the lab's images, with the user that Vagrant logs in as."""
+    with locked("labs", lambda: tell("waiting for a lab to come up")):
+        build(docker, "docker", tag, ensure(docker, kind, tell, release))
 
 
 def box_file(release: Release) -> Path:
@@ -63,9 +76,9 @@ def box_file(release: Release) -> Path:
 def libvirt_box(docker: DockerEngine, release: Release = Release.BOOKWORM) -> None:
     """Make the box of the provider libvirt."""
     check_programs()
-    docker_image(docker, release)
+    with_vagrants_user(docker, ImageKind.PLAIN, release, BARE)
     tell("installing a kernel")
-    build(docker, "libvirt", MACHINE, f"{IMAGE}:{release}")
+    build(docker, "libvirt", MACHINE, BARE)
     box = box_file(release)
     BOXES.mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory(dir=BOXES) as name:
@@ -84,6 +97,17 @@ def libvirt_box(docker: DockerEngine, release: Release = Release.BOOKWORM) -> No
 def selection(release: Release) -> str:
     """The variable that makes the Vagrantfile use a release, to be put before a command."""
     return "" if release is Release.BOOKWORM else f"MESOSCTL_VAGRANT_RELEASE={release} "
+
+
+def running_engine() -> DockerEngine:
+    """The Docker engine that Vagrant talks to. Raises RefusedError if this user or this machine cannot build."""
+    if os.geteuid() != 0:
+        raise RefusedError("building needs root", fix=f"sudo python3 {shlex.join(sys.argv)}")
+
+    docker = DockerEngine()
+    if not shutil.which("docker") or not docker.answers():
+        raise RefusedError("no Docker engine answers", fix=f"{INSTALL}, and start the engine")
+    return docker
 
 
 def check_programs() -> None:
@@ -191,7 +215,7 @@ def main(arguments: list[str]) -> int:
         print(__doc__, file=sys.stderr)
         return 64
     try:
-        work(DockerEngine())
+        work(running_engine())
     except MesosctlError as error:
         print(f"error: {error}", file=sys.stderr)
         return error.exit_code

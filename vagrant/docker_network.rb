@@ -3,19 +3,10 @@
 
 require "ipaddr"
 
+require_relative "failure"
+
 module DockerNetwork
   LOCK = Mutex.new # machines come up side by side
-
-  class Failed < Vagrant::Errors::VagrantError
-    def initialize(said)
-      @said = said
-      super()
-    end
-
-    def error_message
-      "Docker does not make the network for the machines: #{@said}"
-    end
-  end
 
   def self.name(address)
     "mesosctl-vagrant-#{subnet(address)}"
@@ -26,7 +17,8 @@ module DockerNetwork
     LOCK.synchronize do
       next if docker("network", "inspect", name(address)).exit_code.zero?
       done = docker("network", "create", "--subnet=#{subnet(address)}/24", name(address))
-      raise Failed, done.stderr unless done.exit_code.zero?
+      next if done.exit_code.zero?
+      raise Failure, "Docker does not make the network for the machines: #{done.stderr}"
     end
   end
 

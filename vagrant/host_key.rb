@@ -1,17 +1,8 @@
 # Lets mesosctl trust a machine that is up by the key that the machine itself names, asked over Vagrant's own connection.
 
+require_relative "failure"
+
 module HostKey
-  class Untrusted < Vagrant::Errors::VagrantError
-    def initialize(said)
-      @said = said
-      super()
-    end
-
-    def error_message
-      "mesosctl does not trust the machine's SSH key:\n#{@said}"
-    end
-  end
-
   # Runs `mesosctl hosts trust`, or says how to where there is no mesosctl. A machine made anew has a new key: it takes
   # the old one's place.
   def self.trust(machine, name, inventory)
@@ -22,7 +13,9 @@ module HostKey
       return
     end
     done = Vagrant::Util::Subprocess.execute(*command, env: Vagrant.original_env)
-    raise Untrusted, done.stdout + done.stderr unless done.exit_code.zero?
+    unless done.exit_code.zero?
+      raise Failure, "mesosctl does not trust the machine's SSH key:\n#{done.stdout}#{done.stderr}"
+    end
     machine.ui.info("mesosctl trusts the machine's SSH key.")
   end
 

@@ -15,10 +15,35 @@ module Machines
   LISTS = %w[masters zookeepers zookeeper agents slaves marathons marathon ingresses ingress monitors monitoring].freeze
   ENTRY = /\A(?:(?<name>[^=]+)=)?(?:(?<user>.+)@)?(?<address>[^:@]+)(?::\d+)?\z/
 
-  # Reads what mesosctl reads: anchors and merge keys, values that YAML takes for dates, and no key `ssh` at all.
-  def self.read(file)
+  # The inventory's path. `folder` is the Vagrantfile's; MESOSCTL_INVENTORY is relative to the working directory, as it
+  # is for mesosctl.
+  def self.inventory(folder)
+    own, shared = ENV.values_at("MESOSCTL_VAGRANT_INVENTORY", "MESOSCTL_INVENTORY").map(&:to_s)
+    default = File.join(folder, "inventory.vagrant.yaml")
+    return File.expand_path(own, folder) unless own.empty?
+    return default if shared.empty?
+    return File.expand_path(shared) if for_vagrant?(shared)
+
+    # Machines with the addresses of a real cluster would hide its hosts, and replace their keys in mesosctl's state.
+    warn "Using #{File.basename(default)}, because #{shared} in MESOSCTL_INVENTORY does not log in with Vagrant's key.\n" \
+         "To make its hosts all the same, set MESOSCTL_VAGRANT_INVENTORY; see docs/local.md#vagrant."
+    default
+  end
+
+  def self.for_vagrant?(file)
+    parse(file).dig("ssh", "key").to_s.include?("insecure_private_key")
+  end
+
+  # Takes what mesosctl takes: anchors and merge keys, and values that YAML takes for dates.
+  def self.parse(file)
+    abort "The inventory #{File.expand_path(file)} does not exist." unless File.file?(file)
+
     text = File.read(file, encoding: "bom|utf-8")
-    inventory = YAML.safe_load(text, permitted_classes: [Date, Time, Symbol], aliases: true)
+    YAML.safe_load(text, permitted_classes: [Date, Time, Symbol], aliases: true) || {}
+  end
+
+  def self.read(file)
+    inventory = parse(file)
     machines = inventory["hosts"] ? of_hosts(inventory["hosts"]) : of_lists(inventory)
     machines.each do |machine|
       machine.name ||= machine.address

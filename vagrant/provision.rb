@@ -1,19 +1,10 @@
 # Installs and starts the cluster once all of its machines are up.
 
+require_relative "failure"
+
 module Provision
   LOCK = Mutex.new # machines come up side by side
   READY = []
-
-  class Failed < Vagrant::Errors::VagrantError
-    def initialize(said)
-      @said = said
-      super()
-    end
-
-    def error_message
-      @said
-    end
-  end
 
   # `name` is up. The last of `names` starts the work.
   def self.ready(machine, name, names, inventory)
@@ -27,13 +18,13 @@ module Provision
 
   def self.run(machine, command)
     unless Vagrant::Util::Which.which(command.first)
-      raise Failed, "MESOSCTL_VAGRANT_PROVISION=1 needs mesosctl, which is not on the PATH."
+      raise Failure, "MESOSCTL_VAGRANT_PROVISION=1 needs mesosctl, which is not on the PATH."
     end
     output = {notify: [:stdout, :stderr], env: Vagrant.original_env}
     done = Vagrant::Util::Subprocess.execute(*command, output) do |_, text|
       machine.ui.info(text, new_line: false, prefix: false)
     end
     return if done.exit_code.zero?
-    raise Failed, "`#{command.join(" ")}` failed; its output is above. The machines keep running, so you can run it again."
+    raise Failure, "`#{command.join(" ")}` failed; its output is above. The machines keep running, so you can run it again."
   end
 end

@@ -36,17 +36,23 @@ jobs:
           sudo apt-get install -y mmdebstrap debian-archive-keyring e2fsprogs fdisk grub-common grub-pc-bin qemu-utils
           # mmdebstrap trusts the keys that this machine's apt trusts.
           sudo cp /usr/share/keyrings/debian-archive-keyring.gpg /etc/apt/trusted.gpg.d/
-          sudo "$(command -v python)" vagrant/build.py libvirt
+          sudo python3 vagrant/build.py libvirt
       - name: Make the machines, and a cluster on them
         run: |
           vagrant up
           mesosctl bootstrap --yes
           mesosctl start-cluster
+          mesosctl example web | mesosctl app apply -
           mesosctl verify --junit report.xml
           mesosctl plan
-      - name: Keep the report
+      - name: Fetch the hosts' logs
+        if: failure() || cancelled()
+        run: vagrant/logs.sh
+      - name: Keep the report and the logs
         if: always()
         uses: actions/upload-artifact@v4
         with:
           name: report
-          path: report.xml
+          path: |
+            report.xml
+            build/logs

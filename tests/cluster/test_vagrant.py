@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import os
 import re
-import shlex
 import shutil
 import subprocess
 import sys
+import tarfile
 from collections.abc import Iterator
 from contextlib import nullcontext
 from pathlib import Path
@@ -28,6 +28,8 @@ from tests.demo import readme_inventory
 ROOT = Path(__file__).parents[2]
 CLONE = ("Vagrantfile", "vagrant", "inventory.vagrant.yaml")
 INVENTORY = "small.yaml"
+BUILD = (sys.executable, "-S", str(ROOT / "vagrant" / "build.py"), "docker")
+"""Without installed packages, like the Python that sudo finds after `pipx install`."""
 NETWORK = f"192.168.{100 + os.getpid() % 100}"
 """Not that of the repository's own inventory, whose machines may be up."""
 
@@ -49,7 +51,7 @@ class Desk:
             **{name: value for name, value in os.environ.items() if not name.startswith(("VAGRANT_", "MESOSCTL_"))},
             "HOME": str(self.home),
             "MESOSCTL_STATE": str(folder / "state"),
-            "MESOSCTL_VAGRANT_INVENTORY": INVENTORY,
+            "MESOSCTL_INVENTORY": INVENTORY,
             "VAGRANT_DEFAULT_PROVIDER": "docker",
             "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
             **({"DOCKER_HOST": socket} if socket else {}),
@@ -58,7 +60,7 @@ class Desk:
     def run(self, *command: str, expect: int = 0, **variables: str) -> str:
         """What a command prints; `expect` is the exit code that it must end with."""
         # Vagrant lists all containers of the engine and then inspects each, so it fails if another test removes one.
-        with locked("labs", lambda: None) if command[0] == "vagrant" else nullcontext():
+        with locked("labs", lambda: None) if command[0].startswith("vagrant") else nullcontext():
             done = subprocess.run(
                 command,
                 cwd=self.folder,
@@ -71,6 +73,10 @@ class Desk:
             )
         assert done.returncode == expect, f"{command}: exit {done.returncode}\n{done.stdout}"
         return done.stdout
+
+    def type(self, line: str) -> str:
+        """What a line of the CI job prints."""
+        return self.run(*line.split()) if line.startswith("vagrant ") else self.run("sh", "-c", line)
 
     def known_keys(self) -> dict[str, str]:
         """The keys that mesosctl trusts, by address."""
@@ -102,13 +108,12 @@ def job() -> list[str]:
 
 
 def test_the_chain(desk: Desk) -> None:
-    assert "validated successfully" in desk.run("vagrant", "validate")
-    said = desk.run("vagrant", "status", "--machine-readable", MESOSCTL_VAGRANT_INVENTORY=CLONE[-1])
+    said = desk.run("vagrant", "status", "--machine-readable", MESOSCTL_INVENTORY=CLONE[-1])
     states = dict(re.findall(r"^\d+,(\w+),state,(\w+)$", said, re.MULTILINE))
     assert states == {host.name: "not_created" for host in load_inventory(ROOT / CLONE[-1]).hosts}
 
-    desk.run(sys.executable, str(ROOT / "vagrant" / "build.py"), "docker")
-    said = {line: desk.run(*shlex.split(line), MESOSCTL_INVENTORY=INVENTORY) for line in job()}
+    desk.run(*BUILD)
+    said = {line: desk.type(line) for line in job()}
     assert "status vagrant: green" in said["mesosctl start-cluster"]
     assert "verify vagrant: passed" in said["mesosctl verify --junit report.xml"]
     assert "<testsuite name=" in (desk.folder / "report.xml").read_text()
@@ -128,9 +133,22 @@ def test_the_chain(desk: Desk) -> None:
 
 
 @pytest.mark.slow
-def test_vagrant_up_ends_with_a_running_cluster(desk: Desk) -> None:
-    desk.run(sys.executable, str(ROOT / "vagrant" / "build.py"), "docker")
+def test_vagrant_up_ends_with_a_running_cluster_whose_logs_can_be_kept(desk: Desk) -> None:
+    said = desk.run("vagrant", "up", expect=1, MESOSCTL_VAGRANT_RELEASE="unbuilt")
+    assert "sudo python3 vagrant/build.py docker unbuilt" in said
+    assert "box.rb" not in said, "there is a backtrace"
+
+    desk.run(*BUILD)
     assert "status vagrant: green" in desk.run("vagrant", "up", MESOSCTL_VAGRANT_PROVISION="1")
+
+    desk.run("vagrant/logs.sh")
+    logs = desk.folder / "build/logs"
+    assert {file.name for file in logs.iterdir()} == {f"{NETWORK}.11.tar.gz", "a1.tar.gz"}
+    with tarfile.open(logs / "a1.tar.gz") as archive:
+        journal = archive.extractfile("./journal.txt")
+        assert journal
+        assert b"mesos-agent" in journal.read()
+        assert any(name.startswith("./mesos/") for name in archive.getnames())
 
 
 @pytest.mark.slow
@@ -138,13 +156,13 @@ def test_the_inventory_of_the_readme_needs_only_vagrants_login(desk: Desk, tmp_p
     addresses = [f"{NETWORK}.{number}" for number in (11, 12, 13, 21, 22)]
     login = yaml.safe_dump({"ssh": yaml.safe_load((ROOT / CLONE[-1]).read_text())["ssh"]})
     inventory = desk.folder / INVENTORY
-    desk.run(sys.executable, str(ROOT / "vagrant" / "build.py"), "docker")
+    desk.run(*BUILD)
     inventory.write_text(readme_inventory(addresses, "") + login)
     up, *commands = job()
-    desk.run(*shlex.split(up))  # makes the network in which the proxy listens
+    desk.type(up)  # makes the network in which the proxy listens
     with lab_proxy.running(addresses[0], tmp_path / "proxy") as proxy:
         inventory.write_text(readme_inventory(addresses, proxy.url) + login)
-        said = "".join(desk.run(*shlex.split(line), MESOSCTL_INVENTORY=INVENTORY) for line in commands)
+        said = "".join(desk.type(line) for line in commands)
         assert re.search(r"verify \S+: passed", said)
         desk.run("mesosctl", "exec", "-i", INVENTORY, "--limit", addresses[-1], "apt-get update")
         assert any("InRelease" in request for request in proxy.requests())

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import os
 import re
 import runpy
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
+import yaml
 
 from mesosctl.distribution.debian import Release
 from mesosctl.inventory import spec_lists
@@ -40,7 +43,7 @@ def test_machines_are_named_nowhere_else() -> None:
 
 def test_the_documentation_names_every_variable() -> None:
     pattern = r"MESOSCTL_VAGRANT_\w+"
-    read = set(re.findall(pattern, (ROOT / "Vagrantfile").read_text()))
+    read = set(re.findall(pattern, (ROOT / "Vagrantfile").read_text() + (ROOT / "vagrant/machines.rb").read_text()))
     assert set(re.findall(pattern, (ROOT / "docs/local.md").read_text())) == read
 
 
@@ -78,6 +81,51 @@ def test_the_vagrantfile_reads_what_mesosctl_reads(text: str, tmp_path: Path) ->
     )
 
 
+def chosen_inventory(folder: Path, **variables: str) -> subprocess.CompletedProcess[str]:
+    """Prints the inventory that the Vagrantfile reads if Vagrant runs in a folder."""
+    command = ["ruby", "-r", str(ROOT / "vagrant/machines.rb"), "-e", "print Machines.inventory(ARGV[0])", str(ROOT)]
+    environment = {"PATH": os.environ["PATH"], **variables}
+    return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True)
+
+
+@pytest.mark.needs("ruby")
+def test_one_variable_names_the_inventory_for_vagrant_and_mesosctl(tmp_path: Path) -> None:
+    (tmp_path / "small.yaml").write_text((ROOT / "inventory.vagrant.yaml").read_text())
+    assert chosen_inventory(tmp_path).stdout == str(ROOT / "inventory.vagrant.yaml")
+    assert chosen_inventory(tmp_path, MESOSCTL_INVENTORY="small.yaml").stdout == str(tmp_path / "small.yaml")
+    assert "typo.yaml does not exist" in chosen_inventory(tmp_path, MESOSCTL_INVENTORY="typo.yaml").stderr
+
+
+@pytest.mark.needs("ruby")
+def test_the_hosts_of_a_real_cluster_become_machines_only_on_request(tmp_path: Path) -> None:
+    real = tmp_path / "production.yaml"
+    real.write_text("masters: [192.0.2.1]\nagents: [192.0.2.2]\n")
+    left_alone = chosen_inventory(tmp_path, MESOSCTL_INVENTORY=str(real))
+    assert left_alone.stdout == str(ROOT / "inventory.vagrant.yaml")
+    assert "does not log in with Vagrant's key" in left_alone.stderr
+
+    requested = chosen_inventory(tmp_path, MESOSCTL_INVENTORY="other.yaml", MESOSCTL_VAGRANT_INVENTORY=str(real))
+    assert (requested.stdout, requested.stderr) == (str(real), "")
+
+
+def test_the_build_needs_no_installed_package(tmp_path: Path) -> None:
+    command = [sys.executable, "-I", "-S", str(ROOT / "vagrant/build.py")]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
+    assert (done.returncode, "vagrant/build.py docker" in done.stderr) == (64, True), done.stderr
+
+
+def test_the_readme_shows_the_commands_of_the_ci_job() -> None:
+    section = (ROOT / "README.md").read_text().partition("## Verify a cluster in CI")[2].partition("\n## ")[0]
+    typed = [line.partition("#")[0].strip() for line in section.splitlines() if line.startswith("    ")]
+    _, *commands = yaml.safe_load((ROOT / ".gitlab-ci.yml").read_text())["vagrant"]["script"]
+    assert typed == [
+        "export MESOSCTL_INVENTORY=inventory.vagrant.yaml",
+        "sudo python3 vagrant/build.py docker",
+        "vagrant up --provider=docker",
+        *commands,
+    ]
+
+
 def test_the_vagrantfile_knows_every_list() -> None:
     known = re.findall(r"LISTS = %w\[(.*)\]", (ROOT / "vagrant/machines.rb").read_text())[0].split()
     assert set(known) == {
@@ -95,7 +143,9 @@ def box(provider: str, release: str, choice: str = "") -> list[str]:
 
 @pytest.mark.needs("ruby")
 @pytest.mark.parametrize("release", Release)
-def test_libvirt_starts_from_the_box_that_is_built(release: Release) -> None:
+def test_libvirt_starts_from_the_box_that_is_built(release: Release, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sys, "path", sys.path.copy())  # the script changes both
+    monkeypatch.setattr(sys, "dont_write_bytecode", sys.dont_write_bytecode)
     built = runpy.run_path(str(ROOT / "vagrant/build.py"))["box_file"](release)
     assert box("libvirt", release) == [built.stem, str(built)]
 
@@ -122,6 +172,6 @@ def test_only_a_box_given_by_name_has_no_address() -> None:
     ],
 )
 def test_a_box_for_another_processor_is_not_started(arguments: str, stops: bool) -> None:
-    command = ["ruby", "-r", str(ROOT / "vagrant/box.rb"), "-e", f"Box.require_runnable({arguments})"]
-    done = subprocess.run(command, capture_output=True, text=True)
-    assert (done.returncode, "MESOSCTL_VAGRANT_BOX" in done.stderr) == (int(stops), stops)
+    command = ["ruby", "-r", str(ROOT / "vagrant/box.rb"), "-e", f"print Box.wrong_processor({arguments})"]
+    advice = subprocess.check_output(command, text=True)
+    assert (bool(advice), "MESOSCTL_VAGRANT_BOX" in advice) == (stops, stops)
