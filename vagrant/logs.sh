@@ -1,5 +1,5 @@
 #!/bin/sh
-# Saves the journal and /var/log of each running machine as build/logs/NAME.tar.gz. The CI jobs run it after a failure,
+# Saves the journal and /var/log of each machine as build/logs/NAME.tar.gz. The CI jobs run it after a failure,
 # so it uses Vagrant's login and not mesosctl, which may be what failed.
 set -u
 
@@ -19,7 +19,7 @@ states=$(vagrant status --machine-readable) || {
 	exit 1
 }
 
-for machine in $(printf '%s\n' "$states" | awk -F, '$3 == "state" && $4 == "running" { print $2 }'); do
+for machine in $(printf '%s\n' "$states" | awk -F, '$3 == "state" && $4 != "not_created" { print $2 }'); do
 	archive=$folder/$machine.tar.gz
 	if vagrant ssh-config "$machine" >"$config" &&
 		printf '%s\n' "$pack" | timeout "$seconds" ssh -F "$config" "$machine" sudo sh >"$archive"; then
