@@ -88,6 +88,8 @@ def test_the_recipe_locks_a_colleague_out(anna, ben):
     anna.mesosctl("user", "add", "NAME", "--level", "admin")
     assert "uid=0" in ben.mesosctl("exec", "--", "id").stdout
     password = Path("state", anna.lab.name, "operator-password")
+    ben.mesosctl("exec", "--limit", "h1", "--", "setsid sleep 4711 </dev/null >/dev/null 2>&1 &")
+    assert anna.sh("h1", "pgrep -u root -fx 'sleep 4711'")
 
     for line in recipe():
         words = shlex.split(
@@ -97,6 +99,7 @@ def test_the_recipe_locks_a_colleague_out(anna, ben):
         print(anna.mesosctl(*words, *(["--yes"] if asks else [])).stdout)
 
     assert ben._run("exec", "--", "id").stdout.count("uid=0") == 0
+    assert not anna.sh("h1", "pgrep -fx 'sleep 4711' || true"), "what he has started with sudo ends too"
     ben.status_text()
     assert (ben.home / password).read_text() != (anna.home / password).read_text()
     anna.mesosctl("plan")
