@@ -13,7 +13,7 @@ from tests import proxies
 from tests.cluster.conftest import PROXY
 from tests.cluster.labs import cluster_of
 from tests.cluster.playbooks import ROLES, play, run
-from tests.cluster.test_bootstrap import restarting_in_turn
+from tests.cluster.rolling_restart import restarting_in_turn
 from tests.conftest import LabFactory
 from tests.waiting import eventually
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 import textwrap
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import yaml
@@ -23,6 +24,8 @@ from mesosctl.inventory.yaml_text import flow
 from mesosctl.settings.kinds import Boolean, Choice, Either, Integer, ListOf, MapOf, Number
 from mesosctl.settings.section import Key, Section, Variants
 
+ROLES = Path(__file__).parents[3] / "roles"
+NAMES = sorted(path.parent.name for path in ROLES.glob("*/tasks"))
 MARK = "  # Generated from the inventory's spec: GOLDEN=update pytest tests/unit/ansible/test_role_settings.py\n"
 
 _OF_MESOS = (

@@ -21,9 +21,8 @@ from mesosctl.cli import root
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError
 from mesosctl.tasks.components import COMPONENTS
 from tests import needs
+from tests.unit.ansible.role_settings import NAMES, ROLES
 
-ROLES = Path(__file__).parents[3] / "roles"
-NAMES = sorted(path.parent.name for path in ROLES.glob("*/tasks"))
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGogfb/byE/p0rTOdjP4PGHvbQ0cCV5kFC+JlpNHPB5T"
 INVENTORY = f"""
 name: c

@@ -23,9 +23,16 @@ from mesosctl.security import vault
 from mesosctl.settings.kinds import Boolean, Choice
 from mesosctl.settings.section import Key
 from mesosctl.tasks.mesos.python import platform_of
-from tests.unit.ansible.role_settings import OF_HOST_READ_BY, READ_BY, is_read_by, keys_below, with_settings
-from tests.unit.ansible.test_ansible import NAMES, ROLES
-from tests.unit.components.test_tasks_golden import KEYS, facts_of
+from tests.unit.ansible.role_settings import (
+    NAMES,
+    OF_HOST_READ_BY,
+    READ_BY,
+    ROLES,
+    is_read_by,
+    keys_below,
+    with_settings,
+)
+from tests.unit.components.made_up import KEYS, facts_of
 from tests.unit.expected_files import assert_same
 
 HOST_OF = {

@@ -18,9 +18,9 @@ import pytest
 
 from mesosctl.cli import root
 from mesosctl.errors import ExitCode
-from mesosctl.facts import Facts, assumed
+from mesosctl.facts import assumed
 from mesosctl.inventory.load import load_inventory
-from mesosctl.model import Cluster, Host, Keys, Secret, Ssh
+from mesosctl.model import Cluster, Host, Ssh
 from mesosctl.model.distribution import Bundle
 from mesosctl.operations.setup import rendered
 from mesosctl.resources.program import APPLY, compile_program
@@ -28,17 +28,12 @@ from mesosctl.resources.types import Block, FileReverted, Resource, ServiceRemov
 from mesosctl.tasks import COMPONENT_NAMES, STAGES, resources_of
 from mesosctl.tasks.mesos.python import platform_of
 from tests.calls import calls
+from tests.unit.components.made_up import KEYS, facts_of
 from tests.unit.expected_files import UPDATE
 
 GOLDEN = Path(__file__).parents[1] / "golden"
 CASES = sorted(path.parent.name for path in GOLDEN.glob("*/inventory.yaml"))
 FAMILIES = ["debian", "redhat"]
-
-KEYS = Keys(
-    operator_public="ssh-ed25519 AAAAoperator operator",
-    node_public="ssh-ed25519 AAAAnodes nodes",
-    node_private=Secret("file:node", "the private half\n"),
-)
 
 
 @pytest.fixture(autouse=True)
@@ -56,10 +51,6 @@ def load(case: str) -> Cluster:
         if (platform := platform_of(host, facts_of(family)))
     }
     return dataclasses.replace(cluster, keys=KEYS, state_dir=Path("state"), bundles=bundles)
-
-
-def facts_of(family: str) -> Facts:
-    return dataclasses.replace(assumed(family), homes={"root": "/root", "deploy": "/home/deploy"})
 
 
 def different_hosts(cluster: Cluster) -> list[Host]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 import socket
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -163,7 +164,8 @@ def test_a_scheduler_without_settings_sends_its_secret_by_tls_if_it_can(variable
 
     asyncio.run(scenario())
     assert schemes_with_secret == [scheme, scheme]
-    assert [record.name for record in caplog.records] == ["mesosctl.runtime.framework.connection"] * warnings
+    warned = [record.name for record in caplog.records if record.levelno >= logging.WARNING]
+    assert warned == ["mesosctl.runtime.framework.connection"] * warnings
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,18 @@
+"""The keys and facts with which tests render hosts."""
+
+from __future__ import annotations
+
+import dataclasses
+
+from mesosctl.facts import Facts, assumed
+from mesosctl.model import Keys, Secret
+
+KEYS = Keys(
+    operator_public="ssh-ed25519 AAAAoperator operator",
+    node_public="ssh-ed25519 AAAAnodes nodes",
+    node_private=Secret("file:node", "the private half\n"),
+)
+
+
+def facts_of(family: str) -> Facts:
+    return dataclasses.replace(assumed(family), homes={"root": "/root", "deploy": "/home/deploy"})
