@@ -1,6 +1,7 @@
 """Refuses the changes that `bootstrap` makes between its stages (`operations.hooks`), and the roles cannot.
 
-ZooKeeper's TLS is not among them: a playbook takes it one phase further.
+ZooKeeper's TLS is not among them: a playbook takes it one phase further. Also refuses to undo a forced removal,
+which commands cannot write into Ansible's variables.
 """
 
 from __future__ import annotations
@@ -8,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+from mesosctl.ansible import variables
+from mesosctl.inventory.exported import lost_hosts_setting
 from mesosctl.model import Role
 from mesosctl.model.distribution import Capability
 from mesosctl.operations.context import Context
@@ -18,6 +21,7 @@ from mesosctl.tasks.safety_checks import zookeeper_members
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 
 NEEDS_BOOTSTRAP = "needs-bootstrap"
+LOST_HOSTS = "lost-hosts"
 _WITH_BOOTSTRAP = (
     "make this change with `mesosctl bootstrap`. The playbook mesosctl.cluster.inventory writes an inventory for it"
 )
@@ -26,6 +30,7 @@ _WITH_BOOTSTRAP = (
 def refusals(context: Context, survey: SurveyedRun) -> Iterator[Problem]:
     yield from _several_members(survey)
     yield from _other_principal(context)
+    yield from _forgotten_lost_hosts(survey)
 
 
 def _several_members(survey: SurveyedRun) -> Iterator[Problem]:
@@ -45,3 +50,16 @@ def _other_principal(context: Context) -> Iterator[Problem]:
     if principal.former(cluster, facts) is not None:
         what = "Marathon would get another principal, and Apache's masters would refuse it until all agents restart"
         yield Problem(NEEDS_BOOTSTRAP, marathons, what, _WITH_BOOTSTRAP, may_be_accepted=True)
+
+
+def _forgotten_lost_hosts(survey: SurveyedRun) -> Iterator[Problem]:
+    cluster = survey.cluster
+    if cluster.path.name != variables.SETTINGS:
+        return  # the playbook reads the file that the commands edit
+
+    blocked = {address for facts in survey.facts.values() for address in facts.record.lost_hosts}
+    if forgotten := sorted(blocked - set(cluster.lost_hosts)):
+        what = f"the cluster blocks {', '.join(forgotten)} as permanently lost, and this playbook would lift that block"
+        setting = lost_hosts_setting((*cluster.lost_hosts, *forgotten))
+        fix = f"set {setting}, and keep lost hosts out of the groups. Lift the block only after a reinstall or a reset"
+        yield Problem(LOST_HOSTS, (), what, fix, may_be_accepted=True)

@@ -19,8 +19,7 @@ from mesosctl.ansible.configured import login_options
 from mesosctl.ansible.failures import as_task_failure
 from mesosctl.ansible.playbook import Playbook
 from mesosctl.errors import MesosctlError
-
-HEAD = "# Written from Ansible's variables by the playbook mesosctl.cluster.inventory, which brings it up to date.\n"
+from mesosctl.inventory.exported import HEAD, require_lost_hosts
 
 
 class ActionModule(ActionBase):  # type: ignore[misc]
@@ -66,6 +65,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
                 raise MesosctlError(
                     "the file was not written by this playbook, so it was left unchanged", where=str(path)
                 )
+            require_lost_hosts(path, present, text)
             if text != present and not self._task.check_mode:
                 path.write_text(text)
         except OSError as error:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import field
 
 from mesosctl.facts.answer import PrintedValues
@@ -19,6 +20,8 @@ class RecordFacts:
     seeds: str = field(default="", repr=False)
     """The file in which earlier releases keep revocations on a master."""
     held: Held = field(default_factory=Held)
+    lost_hosts: tuple[str, ...] = ()
+    """The addresses that it does not answer."""
 
 
 def read(answer: PrintedValues) -> RecordFacts:
@@ -33,4 +36,5 @@ def read(answer: PrintedValues) -> RecordFacts:
         passwords=text("passwords").strip(),
         seeds=text("seeds"),
         held=Held(own=own, ingress=text("pem_ingress"), keystore=answer.first("keystore")),
+        lost_hosts=tuple(re.findall(r"route replace blackhole (\S+)", text("lost_hosts"))),
     )

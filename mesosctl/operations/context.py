@@ -14,7 +14,7 @@ from mesosctl.engine.run import AppWatch, Options, Run
 from mesosctl.engine.step import Step
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
-from mesosctl.inventory import edit
+from mesosctl.inventory import edit, exported
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Cluster, Host, Keys, learned
 from mesosctl.model.report import HostFailure, HostReport, Report, ReportListener, Result, StageResult, Status
@@ -234,6 +234,8 @@ class Context:
         edited = self.with_inventory(text)
         self.changing(self.cluster.path.name)
         edit.write(self.cluster.path, self._named(text))
+        if exported.is_exported(text):
+            self.events.warn(exported.reminder(self.cluster, edited.cluster))
         self.ledger.declared = edited.cluster
         return edited
 

@@ -66,6 +66,12 @@ IDS = (
     ),
     declare(
         IdKind.REFUSAL,
+        "lost-hosts",
+        meaning="A playbook would lift the block of a lost host, because `mesosctl_cluster.lost_hosts` lacks it.",
+        advice="Add the address there. Accept it once the machine has been reinstalled or reset.",
+    ),
+    declare(
+        IdKind.REFUSAL,
         "old-inventory",
         meaning="The inventory would undo a change of hosts or roles that was made from another control machine.",
         advice="Get the current inventory, or accept it.",

@@ -11,7 +11,8 @@ import yaml
 
 from mesosctl.ansible import portable
 from mesosctl.ansible.variables import Exported, as_inventory, declared
-from mesosctl.errors import InventoryError
+from mesosctl.errors import InventoryError, RefusedError
+from mesosctl.inventory.exported import require_lost_hosts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster
 from mesosctl.settings.references import masks
@@ -142,3 +143,13 @@ def test_relative_paths_lead_to_the_same_files(tmp_path: Path) -> None:
 
     expected = {"key": "production/keys/id", "passphrase": "file:production/phrase", "config": "~/config"}
     assert yaml.safe_load(exported.text)["ssh"] == expected
+
+
+def test_a_new_export_does_not_drop_lost_hosts() -> None:
+    path = Path("mesosctl.yaml")
+    without, with_lost = (export(settings, hosts()).text for settings in ({}, {"lost_hosts": ["192.0.2.9"]}))
+
+    for present in ("", without, with_lost):
+        require_lost_hosts(path, present, with_lost)
+    with pytest.raises(RefusedError, match=r"192\.0\.2\.9 in lost_hosts"):
+        require_lost_hosts(path, with_lost, without)

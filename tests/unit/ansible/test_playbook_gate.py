@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from itertools import cycle
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 import yaml
@@ -13,15 +15,18 @@ from mesosctl import tasks
 from mesosctl.ansible import masters
 from mesosctl.ansible.components import Part
 from mesosctl.ansible.memory import RunMemory
+from mesosctl.ansible.variables import SETTINGS
 from mesosctl.errors import MesosctlError
-from mesosctl.facts import assumed
+from mesosctl.facts import assumed, record
 from mesosctl.facts.mesos import MesosFacts
+from mesosctl.inventory import exported
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Role
 from mesosctl.model.record import read_cached
 from mesosctl.model.state import ClusterState
 from mesosctl.resources.types import Service
 from mesosctl.tasks import safety_checks
+from mesosctl.tasks.network import lost_hosts
 from mesosctl.tasks.safety_checks import zookeeper_members
 from tests.unit.ansible.playbook_runs import INVENTORY, ROLES, first_tasks, playbook
 from tests.unit.operations.every_operation import cluster, control_machine, hosts, master
@@ -92,6 +97,26 @@ def test_a_refusal_names_the_variable_that_overrides_it(playbook, hosts, monkeyp
 
     playbook(accepted=["agent-removed"]).task("m1", ["limits"])
     assert hosts.written == ["m1"]
+
+
+@pytest.mark.parametrize("lost", ["10.0.0.9", "fd00::9"])
+def test_a_playbook_keeps_the_block_of_a_lost_host_that_its_variables_lack(lost, playbook, hosts, monkeypatch):
+    settings = Path(SETTINGS)
+    settings.write_text(INVENTORY.read_text())
+    monkeypatch.setattr("tests.unit.ansible.playbook_runs.INVENTORY", settings)
+    unit, _ = lost_hosts.resources(replace(cluster(), lost_hosts=(lost,)), cluster().hosts[0], assumed("debian"))
+    printed = Mock(all=lambda key: [unit.content] if key == "lost_hosts" else [], first=lambda key: "")
+    hosts["m2"].facts = replace(assumed("debian"), record=record.read(printed))
+
+    with pytest.raises(MesosctlError, match="mesosctl_accept=lost-hosts") as refusal:
+        playbook().task("m1", ["lost_hosts"])
+    assert hosts.written == []
+
+    playbook(accepted=["lost-hosts"]).gate.admission()
+
+    advised = re.search("`(lost_hosts: .*?)`", str(refusal.value))[1]
+    settings.write_text(f"{settings.read_text()}{advised}\n")
+    assert playbook().gate.admission().cluster.lost_hosts == (lost,)
 
 
 def test_all_hosts_are_surveyed_once_for_all_tasks(playbook, hosts):
@@ -196,6 +221,16 @@ def test_a_handler_requests_the_restart_of_its_service_in_the_order_of_its_stage
 
     assert [request.notify for request in hosts[host].resources.values()] == [(service,)]
     assert set(names) <= set(stage.components)
+
+
+@pytest.mark.parametrize("head", [exported.HEAD, ""])
+def test_a_command_says_what_to_repeat_in_ansibles_variables(head, hosts, cli):
+    INVENTORY.write_text(head + INVENTORY.read_text())
+
+    done = cli("remove a1 --force --yes")
+
+    advice = "take a1 out of its groups; set `lost_hosts: [10.0.0.4]` in mesosctl_cluster"
+    assert (advice in " ".join((done.out + done.err).split())) is bool(head)
 
 
 def test_a_playbook_names_the_cluster_and_check_mode_does_not(playbook):
