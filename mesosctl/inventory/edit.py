@@ -12,6 +12,7 @@ import stat
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from typing import Any
 
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory import host_settings
@@ -32,6 +33,8 @@ from mesosctl.support.text import decoded, utf16
 
 _NAME_KEYS = ("name", "cluster")
 _SCHEMES = ("http", "https", "ftp")
+_KEY_FILE = ("key", "passphrase", "config")
+_OF_ACCOUNT = ("user", "password", "sudo", "sudo_password")
 
 
 def without_host(path: Path, name: str, data: bytes | None = None) -> bytes:
@@ -101,12 +104,20 @@ def with_successor(
     return _checked(cluster, document.data)
 
 
-def with_member(path: Path, data: bytes, member: Member) -> bytes:
-    """The inventory with a host that was deleted from it, as the cluster's record describes it."""
+def with_member(path: Path, data: bytes, member: Member, peer: Host | None = None) -> bytes:
+    """The inventory with a host that was deleted from it, as the cluster's record describes it.
+
+    The record has no keys and passwords, and may have a colleague's account. So the host gets the login of `peer`.
+    """
     cluster, document, settings = _cluster(path, data), Document(data), dict(member.settings)
+    if peer and peer.ssh.user != member.user:
+        settings["ssh"] = {**settings.get("ssh", {}), "user": peer.ssh.user}
+
     with _or_by_hand(path, f"put {member.name} back into it, and run this again"):
         if not cluster.origins.has_lists:
             settings.pop("address", None)  # that of `host_settings`, which still has it
+            if ssh := _login_of(document, peer, cluster) | settings.get("ssh", {}):
+                settings["ssh"] = ssh
             entry = {"address": member.address, "roles": list(member.roles), **settings}
             end = document.line_numbers(("hosts",)).stop
             return document.with_key(("hosts", member.name), entry, flow(entry), line=end).data
@@ -269,6 +280,13 @@ def _cluster(path: Path, data: bytes) -> Cluster:
 def _url(address: str) -> str:
     """Without quotes where YAML allows that."""
     return address if re.fullmatch(r"[\w.:/@%-]+", address) else flow(address)
+
+
+def _login_of(document: Document, peer: Host | None, cluster: Cluster) -> dict[str, Any]:
+    """The keys of a host's own `ssh` that are not about the way to it. Without a peer, only the key file is shared."""
+    own = document.value(("hosts", (peer or cluster.hosts[0]).name, "ssh")) or {}
+    keys = (*_KEY_FILE, *_OF_ACCOUNT) if peer else _KEY_FILE
+    return {key: own[key] for key in keys if own.get(key) is not None}
 
 
 def _lists(document: Document) -> list[KeyPath]:

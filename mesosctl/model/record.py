@@ -21,6 +21,7 @@ from mesosctl.model.vault import Issued, Revocation, merge_revocations, unrevoke
 from mesosctl.support.frozen import frozen
 
 SERVER_ROLES = frozenset({"zookeeper", "master", "marathon"})
+_DEFAULT_USER = "root"
 
 
 @frozen(kw_only=True)
@@ -42,6 +43,18 @@ class Member:
     def route(self) -> str:
         ssh = self.settings.get("ssh", {})
         return route(self.address, ssh.get("address"), ssh.get("jump"))
+
+    @property
+    def user(self) -> str:
+        """The account of the operator who stored this revision."""
+        return str(self.settings.get("ssh", {}).get("user", _DEFAULT_USER))
+
+    def with_user(self, user: str) -> Member:
+        """Defaults and empty sections are not recorded."""
+        ssh = {**self.settings.get("ssh", {}), "user": user}
+        if user == _DEFAULT_USER:
+            del ssh["user"]
+        return replace(self, settings={key: value for key, value in {**self.settings, "ssh": ssh}.items() if value})
 
 
 @frozen(kw_only=True)

@@ -83,7 +83,7 @@ def relisted(cluster: Cluster, record: Record, name: str) -> tuple[bytes, list[M
     if any(Role.ZOOKEEPER in member.roles for member in unlisted):
         edit.require_zookeeper_ids(cluster, text, record.members)
     for member in unlisted:
-        text = edit.with_member(cluster.path, text, member)
+        text = edit.with_member(cluster.path, text, member, members.with_same_login(cluster, member))
     return text, unlisted
 
 

@@ -291,7 +291,10 @@ def _undo(context: Context, host: Host) -> None:
     steps = reset.steps(context.limit, data=True, keep_access=kept)
     expect(context.execute(steps, Mode(write=True, revert=True), final=True), AGAIN)
     if kept:
-        context.events.say(f"{host.name}: {reset.KEY_KEPT}")
+        context.events.warn(
+            f"warning: {host.name}: {reset.KEY_KEPT}. `keys revoke` no longer reaches this host: once you have another "
+            f"way in, delete the lines with mesosctl-{context.cluster.name} from authorized_keys of all its accounts"
+        )
 
 
 def update_other_hosts(context: Context, name: str) -> None:

@@ -52,7 +52,7 @@ RELEASES = Stage("releases", "Releases of Mesos", ())
 DATA = Stage("data", "Data and logs", ())
 NOTES = Stage("notes", "mesosctl's records on the host", ())
 
-KEY_KEPT = "the operator's key was kept, because there is no other way to log in"
+KEY_KEPT = "the operator's key was kept, because mesosctl could not log in with any other key or password"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -50,8 +50,8 @@ def unlisted(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Member]:
 def as_host(cluster: Cluster, member: Member) -> Host:
     """Enough of an unlisted member to ask it for its facts. It is opened like the inventory's hosts."""
     way = member.settings.get("ssh", {})
-    user = way.get("user", Ssh().user)
-    ssh = next((host.ssh for host in cluster.hosts if host.ssh.user == user), cluster.hosts[0].ssh)
+    peer = with_same_login(cluster, member)
+    ssh = peer.ssh if peer else replace(cluster.hosts[0].ssh, user=way.get("user", cluster.hosts[0].ssh.user))
     port = int(way.get("port", Ssh().port))
     place = _places(cluster).get(member.address)
     return Host(
@@ -59,10 +59,43 @@ def as_host(cluster: Cluster, member: Member) -> Host:
         address=place.address if place else member.address,
         place=place,
         roles=frozenset(role for role in Role if role in member.roles),
-        ssh=replace(ssh, user=way.get("user", ssh.user), port=port, address=way.get("address"), jump=way.get("jump")),
+        ssh=replace(ssh, port=port, address=way.get("address"), jump=way.get("jump")),
         host_keys=member.host_keys,
         work_dir=member.settings.get("work_dir"),
     )
+
+
+def with_same_login(cluster: Cluster, member: Member) -> Host | None:
+    """A host of the inventory at which this operator logs in as at the unlisted member.
+
+    The record may have a colleague's account. Then it is a host that was recorded with the same one.
+    """
+    recorded = cluster.record.members if cluster.record else ()
+    alike = {other.address for other in recorded if other.user == member.user}
+    peers = [host for host in cluster.hosts if host.entry in alike]
+    with_that_user = [host for host in peers or cluster.hosts if host.ssh.user == member.user]
+    return next(iter(with_that_user or peers), None)
+
+
+def with_recorded_accounts(present: Sequence[Member], recorded: Sequence[Member]) -> tuple[Member, ...]:
+    """The `present` members with the recorded users, where `with_same_login` finds the present ones from those.
+
+    That holds if all hosts of one account now have the same other one, as they do for a colleague.
+    """
+    before = {member.address: member for member in recorded}
+    users_now: dict[str, list[str]] = {}
+    for member in present:
+        if member.address in before:
+            users_now.setdefault(before[member.address].user, []).append(member.user)
+
+    def as_recorded(member: Member) -> Member:
+        if member.address not in before:
+            return member
+        user = before[member.address].user
+        has_peers = len(users_now[user]) > 1 or len(present) == 1  # the only host cannot become unlisted
+        return member.with_user(user) if has_peers and len(set(users_now[user])) == 1 else member
+
+    return tuple(map(as_recorded, present))
 
 
 def successors(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[Member, Host]]:

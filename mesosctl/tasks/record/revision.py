@@ -43,7 +43,7 @@ def revised(cluster: Cluster, facts: Mapping[str, Facts], author: Author, *, con
         record = replace(record, issued=tuple(sorted(issued)), revoked=cluster.vault.revoked)
 
     latest = [copy for copy in recall.copies(cluster, facts) if copy.revision == record.revision]
-    essential = _without_first_host_keys(record, latest[0]) if latest else record
+    essential = _without_incidentals(record, latest[0]) if latest else record
     is_stored = latest and all(copy == essential for copy in latest)
     return essential if is_stored else replace(record, revision=record.revision + 1)
 
@@ -69,14 +69,14 @@ def removed_file(path: str) -> Resource:
     return Command(name=NAMES[path], check=f"[ -e {path} ]", apply="false", revert=f"rm -f {path}")
 
 
-def _without_first_host_keys(record: Record, stored: Record) -> Record:
-    """A playbook records members without host keys. Trusting them later is no change to the cluster, so their keys
-    wait for a revision that has another reason."""
+def _without_incidentals(record: Record, stored: Record) -> Record:
+    """Leave out what is no change to the cluster, and can wait for a revision that has another reason: the first host
+    keys of members that a playbook has recorded, and the account of an operator who has their own."""
     without_keys = {member.address for member in stored.members if not member.host_keys}
     as_stored = (
         replace(member, host_keys=()) if member.address in without_keys else member for member in record.members
     )
-    return replace(record, members=tuple(as_stored))
+    return replace(record, members=members.with_recorded_accounts(tuple(as_stored), stored.members))
 
 
 def _with_members(cluster: Cluster, record: Record, facts: Mapping[str, Facts], author: Author) -> Record:
