@@ -189,6 +189,7 @@ class _PlaybookRun(Bootstrap):
         if implicit.is_possible(context):
             refuse(edition.with_upgrade(context.cluster, context.facts), context.accepted)
 
+        _announce_new_members(context)
         if warning := exposure(context):
             context.events.warn(warning)
         for problem in authority.postponed(context.cluster, context.facts):
@@ -217,6 +218,17 @@ def _report_unreached(context: Context) -> None:
     if failures:
         name, first = next(iter(failures.items()))
         context.events.warn(f"{host_list(list(failures), 60)} could not be surveyed; {name}: {first.message}")
+
+
+def _announce_new_members(context: Context) -> None:
+    """A group of the same name may have another purpose in Ansible's inventory."""
+    cluster = context.cluster
+    if not (cluster.record and cluster.record.revision):
+        return
+
+    known = {*cluster.record.roles, *members.moved(cluster, context.facts).values()}
+    if new := [host.name for host in context.limit.hosts if host.roles and host.entry not in known]:
+        context.events.warn(f"{host_list(new, 60)} will join the cluster {cluster.name}")
 
 
 def _refuse_if_locked(context: Context) -> None:

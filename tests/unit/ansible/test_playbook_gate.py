@@ -151,6 +151,17 @@ def test_only_hosts_that_were_reached_become_members(playbook, hosts):
     assert [member.name for member in read_cached(ClusterState(cluster().state_dir)).members] == ["m1", "m2", "m3"]
 
 
+def test_a_playbook_says_which_hosts_join_an_installed_cluster(playbook):
+    first = playbook()
+    first.task("m1", ["identity"])
+    INVENTORY.write_text(INVENTORY.read_text().replace("a1: {address: 10.0.0.4", "a2: {address: 10.0.0.5"))
+    second = playbook(check=True)
+    second.gate.admission()
+
+    joining = [warning for warning in (*first.warnings, *second.warnings) if "will join" in warning]
+    assert joining == ["a2 will join the cluster demo"]
+
+
 def test_only_a_server_begins_the_record(playbook):
     run, record = playbook(), ClusterState(cluster().state_dir).record
     run.task("a1", ["identity"])
