@@ -11,10 +11,12 @@ import pytest
 
 from mesosctl.errors import ExitCode
 from mesosctl.operations.recovery.apps.refill import HOLD
+from mesosctl.shared.disk_space import DEFAULT_HEADROOM, DiskSpace
 from tests import recorded, strict_mesos
 from tests.integration.resident_app import ROLE
 from tests.integration.restore_site import POD, SMALL, VOLUMES, Site, database, running, with_password
 from tests.integration.sshd import SSHD
+from tests.integration.test_local_copy import MB, mounted
 
 pytestmark = [
     pytest.mark.slow,
@@ -241,3 +243,35 @@ def test_on_apache_mesos_an_app_arrives_and_what_it_held_is_set_aside(tmp_path: 
 
     refused = tmp_path / "strict/refused"
     assert set(refused.read_text().splitlines() if refused.exists() else ()) <= strict_mesos.PROBED
+
+
+def test_on_a_rather_full_disk_each_plan_names_the_entry_that_the_agent_then_deletes(tmp_path: Path) -> None:
+    with mounted("ext4", tmp_path / "agent") as disk, running(tmp_path) as site:
+
+        def trash() -> list[str]:
+            volumes = json.loads(site.run("volume list -o json"))["volumes"]
+            return sorted(volume["app"] for volume in volumes if volume["state"] == "trashed")
+
+        def endangered(line: str) -> list[str]:
+            plan = json.loads(site.run(f"{line} --dry-run -o json", ExitCode.CHANGES_PENDING))
+            return [entry["app"] for entry in plan["endangered_trash"]]
+
+        apps = ("/older/db", "/newer/db", "/full/db")
+        site.apply(*map(database, apps))
+        for app in apps:
+            (site.volumes(app)[0] / "table").write_bytes(os.urandom(12 * MB))
+        site.destroy("/older")
+        site.destroy("/newer")
+        site.run("backup full.backup --volumes")
+        site.run("volume export /full/db full.tar --yes")
+        with (disk / "ballast").open("wb") as ballast:
+            os.posix_fallocate(ballast.fileno(), 0, DiskSpace.of(disk).room(DEFAULT_HEADROOM) - 6 * MB)
+
+        restore = "restore full.backup --app /full/db --replace-volume"
+        assert "of /older/db may be deleted" in site.run(restore, ExitCode.REFUSED)
+        assert endangered("volume import /full/db full.tar") == ["/older/db"]
+        site.run(f"{restore} --accept lost-volumes")
+        site.marathon.until(lambda: trash() == ["/full/db", "/newer/db"])
+
+        site.destroy("/full")
+        assert endangered("restore full.backup --app /full/db --accept lost-volumes") == ["/newer/db"]

@@ -27,7 +27,7 @@ from mesosctl.cli.envelope import documented, reporting_errors
 from mesosctl.cli.layout import show_list
 from mesosctl.cli.output.apps import AppsView
 from mesosctl.cli.output.orphaned_workloads import loss_lines, losses_document
-from mesosctl.cli.output.tasks_and_volumes import byte_size
+from mesosctl.cli.output.tasks_and_volumes import byte_size, endangered_document, endangered_line
 from mesosctl.cli.output.transfer import meter, pause_length
 from mesosctl.cli.present import perform_locally
 from mesosctl.cli.screen import Fields, echo
@@ -263,6 +263,7 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
             latest, arrival = outcome or plan, plan.arrival
             fields |= {
                 **losses_document(plan.losses),
+                **endangered_document(plan.cost.endangered),
                 "resumed": plan.resumed,
                 "lost": {"apps": list(plan.lost.apps), "settings": list(plan.lost.settings)},
                 "empty_volumes": list(latest.empty_volumes),
@@ -318,6 +319,7 @@ def _volume_fates(volumes: Sequence[SavedVolume], plan: RestorePlan, replaced: S
         yield f"{_described(volume)}{warning} {fate}"
     for host, place in plan.previous:
         yield f"the current data on {host} will be kept in {printable(place)}"
+    yield from map(endangered_line, plan.cost.endangered)
 
 
 def _arrival_lines(arrival: Arrival) -> Iterator[str]:

@@ -11,7 +11,14 @@ import click
 from mesosctl.cli.backup.files import contents_document, saved_document
 from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.layout import show_list
-from mesosctl.cli.output.tasks_and_volumes import byte_size, described, to_trash, volume_document
+from mesosctl.cli.output.tasks_and_volumes import (
+    byte_size,
+    described,
+    endangered_document,
+    endangered_line,
+    to_trash,
+    volume_document,
+)
 from mesosctl.cli.output.verdict import findings_document, show_warnings
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.operations.backup.contents import Contents, SavedVolume
@@ -66,6 +73,7 @@ class RestoreAppsView(ClusterView[RestoreAppsPlan, Outcome]):
             "filled_volumes": list(map(saved_document, plan.filled)),
             "replaced_volumes": [volume_document(previous.volume) for previous in plan.previous],
             "newer_volumes": list(map(volume_document, plan.newer)),
+            **endangered_document(plan.endangered),
             "findings": findings_document(plan.verdict),
             "lost_features": list(map(asdict, plan.arrival.lost_features)) if plan.arrival else [],
             "gained_rights": list(map(asdict, plan.arrival.gained_rights)) if plan.arrival else [],
@@ -90,9 +98,13 @@ def _lines(plan: RestoreAppsPlan) -> Iterator[str]:
         if secret.state is not SecretState.SAME:
             colour = None if secret.state is SecretState.MISSING else "yellow"
             yield click.style(f"the secret {secret.name} {_SECRETS[secret.state]}", fg=colour)
+
+    yield from map(endangered_line, plan.endangered)
+    endangered = [item.entry for item in plan.endangered]
     for volume in plan.newer:
         way = f"volume restore {volume.entry}" if volume.entry else f"volume export '{printable(volume.id)}' FILE"
-        line = f"{described(volume)} may have newer data, and will not be used; to get them: mesosctl {way}"
+        advice = "export it before you continue" if volume in endangered else f"to get them: mesosctl {way}"
+        line = f"{described(volume)} may have newer data, and will not be used; {advice}"
         yield click.style(line, fg="yellow")
 
 

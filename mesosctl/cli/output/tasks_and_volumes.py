@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from mesosctl.operations.storage.fill_cost import EndangeredEntry
 from mesosctl.shared.disk_space import TOO_FULL
 from mesosctl.support.text import duration, host_list, plural, printable
 
@@ -62,6 +63,16 @@ def to_trash(volume: StoredVolume, how_long: str = "", *, incoming_bytes: int | 
     if incoming_bytes is None and volume.trash_room:
         return f"will go to the trash, unless the new data take more than {byte_size(volume.trash_room)}"
     return click.style(TOO_FULL, fg="red")
+
+
+def endangered_line(endangered: EndangeredEntry) -> str:
+    condition = ", if a new volume is created on its disk" if endangered.depends_on_placement else ""
+    fate = f"may be deleted to make room for the new data{condition}"
+    return click.style(f"{described(endangered.entry)} {fate}; {endangered.way_out}", fg="red")
+
+
+def endangered_document(endangered: Sequence[EndangeredEntry]) -> dict[str, object]:
+    return {"endangered_trash": [volume_document(item.entry) for item in endangered]}
 
 
 def silence_lines(holdings: Sequence[Holdings], consequence: str) -> Iterator[str]:

@@ -9,6 +9,8 @@ from mesosctl.cli.output.tasks_and_volumes import (
     byte_size,
     deleted,
     described,
+    endangered_document,
+    endangered_line,
     to_trash,
     used,
     volume_document,
@@ -72,6 +74,8 @@ class VolumeImportView(ClusterView[ImportPlan, Transferred]):
             echo(f"  its current contents will be set aside in\n    {printable(plan.previous)}")
         elif plan.volume and not plan.volume.empty:
             echo(f"  its current contents {to_trash(plan.volume, incoming_bytes=plan.size)}")
+        for endangered in plan.endangered:
+            echo(f"  {endangered_line(endangered)}")
         if plan.instance and not plan.instance.stopped:
             echo("  its instance will be stopped until that is done")
 
@@ -95,6 +99,7 @@ class VolumeImportView(ClusterView[ImportPlan, Transferred]):
             **_file_document(outcome),
             "verified": outcome.file.has_checksum if outcome else None,
             "disarmed": outcome.disarmed if outcome else None,
+            **endangered_document(plan.endangered),
         }
 
 

@@ -184,6 +184,10 @@ class SavedData:
     hold_reason: str
     meter: Meter = unmetered
 
+    def size_of(self, volume: SavedVolume) -> int:
+        """The bytes that it will take on a disk. Not every agent measures its volumes."""
+        return self.streams.size(self.volumes.index(volume)) if volume.used_bytes is None else volume.used_bytes
+
     def fill(self, context: Context) -> None:
         """Fill and release the instances that are held for this backup, each as soon as it has volumes."""
         progressed = time.monotonic()

@@ -8,7 +8,6 @@ from dataclasses import dataclass, field, replace
 
 from mesosctl.clients.errors import Unavailable
 from mesosctl.clients.residents import Residents, ResidentsUnsupported
-from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts import Facts
 from mesosctl.inspection import disasters
@@ -18,7 +17,7 @@ from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.vault import OBTAIN
 from mesosctl.operations.agents.drain import drained_hosts
 from mesosctl.operations.apps.restored import await_tasks
-from mesosctl.operations.backup import instances, recovery_steps, secret_keys, trees, znodes
+from mesosctl.operations.backup import instances, recovery_steps, saved_apps, secret_keys, trees, znodes
 from mesosctl.operations.backup.contents import Data, SavedVolume
 from mesosctl.operations.backup.recovery_steps import (
     BEFORE_MARATHON,
@@ -35,7 +34,10 @@ from mesosctl.operations.preconditions import reachable
 from mesosctl.operations.recovery import orphaned_workloads, outgrowing
 from mesosctl.operations.recovery.orphaned_workloads import Losses, Workloads
 from mesosctl.operations.refusals import SafetyRefusal
+from mesosctl.operations.storage import fill_cost
+from mesosctl.operations.storage.fill_cost import Fill, FillCost
 from mesosctl.operations.storage.volume_data import previous_place
+from mesosctl.operations.storage.volumes import measured_holdings
 from mesosctl.problems import Problem
 from mesosctl.problems.accepted import Accepted
 from mesosctl.support.text import some
@@ -75,8 +77,9 @@ class RestorePlan(Plan):
     places: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """By app, the hostname of each restored instance."""
     has_trash: bool = True
-    current: Sequence[StoredVolume] = ()
-    """The volumes on the agents, if the data of some will be moved to the trash."""
+    fills: Sequence[Fill] = ()
+    """Where the `filled` volumes go."""
+    cost: FillCost = field(default_factory=FillCost)
     previous: Sequence[tuple[str, str]] = ()
     """Without a trash: the host and the place where the contents of each replaced volume will be set aside."""
     arrival: outgrowing.Arrival | None = None
@@ -84,18 +87,14 @@ class RestorePlan(Plan):
 
     def trash_keeps_replaced(self, app: str) -> bool:
         """Whether the disks of an app's volumes have room for their current data, next to all that is filled in."""
-        volumes = (volume for volume in self.current if volume.app == app)
-        return all(volume.trash_keeps(self._incoming_bytes(volume.host)) for volume in volumes)
+        volumes = (volume for volume in self.cost.replaced if volume.app == app)
+        return all(volume.trash_keeps(self.cost.incoming_bytes(volume)) for volume in volumes)
 
     def trash_caveat(self, app: str) -> str:
         """What the plan adds if one of those disks will be filling."""
-        volumes = (volume for volume in self.current if volume.app == app)
-        caveats = (volume.trash_caveat(self._incoming_bytes(volume.host)) for volume in volumes)
+        volumes = (volume for volume in self.cost.replaced if volume.app == app)
+        caveats = (volume.trash_caveat(self.cost.incoming_bytes(volume)) for volume in volumes)
         return next(filter(None, caveats), "")
-
-    def _incoming_bytes(self, host: str) -> int:
-        apps = {volume.app for volume in self.current if volume.host == host}
-        return sum(saved.used_bytes or 0 for saved in self.filled if saved.app in apps)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -138,8 +137,8 @@ class Restore(Operation[RestorePlan, Restored]):
     def plan(self, context: Context) -> RestorePlan:
         plan = self._plan(context, zookeeper_serves=bool(disasters.serving(context.cluster, context.facts)))
         has_trash = context.cluster.can(Capability.TRASH)
-        current = _current_volumes(context) if has_trash and self.replaced else ()
-        return replace(plan, changes=[recovery_steps.start(context)], has_trash=has_trash, current=current)
+        cost = fill_cost.estimate(plan.fills, measured_holdings(context)) if has_trash and plan.fills else FillCost()
+        return replace(plan, changes=[recovery_steps.start(context)], has_trash=has_trash, cost=cost)
 
     def check(self, plan: RestorePlan, context: Context) -> None:
         check_lost(plan, context.accepted, self.made)
@@ -161,6 +160,7 @@ class Restore(Operation[RestorePlan, Restored]):
                 lost=nothing,
                 empty_volumes=[],
                 filled=unfilled,
+                fills=self._fills(context.cluster, present),
                 only_fills=True,
                 places=instances.hosts_by_app(present),
                 arrival=arrival,
@@ -185,6 +185,7 @@ class Restore(Operation[RestorePlan, Restored]):
             losses=on_agents,
             ending_runs=sorted(trees.active_runs(present) - trees.active_runs(backup)),
             filled=self._to_fill(data),
+            fills=self._fills(context.cluster, data),
             places=instances.hosts_by_app(data),
             previous=list(self._previous_places(context.cluster, data, workloads)),
             arrival=arrival,
@@ -221,6 +222,23 @@ class Restore(Operation[RestorePlan, Restored]):
             return []
         held = instances.unfilled(data, self.saved.hold_reason)
         return [volume for volume in self.saved.volumes if volume.instance in held]
+
+    def _fills(self, cluster: Cluster, data: Data) -> list[Fill]:
+        """Where those go, in this state of Marathon."""
+        filled = self._to_fill(data)
+        if not (filled and self.saved):
+            return []
+        existing = {(volume.instance, volume.path): volume.id for volume in instances.volumes(data)}
+        apps = saved_apps.select(self.data, (), {volume.app for volume in filled})
+        hosts = {app.id: fill_cost.possible_hosts(cluster, app.definition) for app in apps}
+        return [
+            Fill(
+                size=self.saved.size_of(volume),
+                volume_id=existing.get((volume.instance, volume.path), ""),
+                hosts=hosts[volume.app],
+            )
+            for volume in filled
+        ]
 
     def impact(self, plan: RestorePlan, context: Context) -> Impact:
         return Impact(interrupted=plan.lost.apps)
@@ -351,8 +369,3 @@ def check_lost(plan: RestorePlan, accepted: Accepted, made: str, result: str = "
     losses += plan.losses.refusals(f"the backup of {made} does not know of newer volumes")
     if refused := [loss for loss in losses if not accepted.covers(loss)]:
         raise RestoreRefusal(plan, refused, result)
-
-
-def _current_volumes(context: Context) -> list[StoredVolume]:
-    with context.apis() as apis:
-        return [volume for agent in apis.trash().holdings() for volume in agent.volumes]

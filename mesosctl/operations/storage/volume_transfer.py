@@ -6,16 +6,18 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
+from mesosctl.clients.answers import Spec
 from mesosctl.clients.marathon import absolute
 from mesosctl.clients.residents import Residents
-from mesosctl.clients.specs import has_volumes
+from mesosctl.clients.specs import definition_of, has_volumes, is_pod
 from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Host
 from mesosctl.operations.agents.workloads_at_risk import at_stake
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import Context
-from mesosctl.operations.storage import volume_file
+from mesosctl.operations.storage import fill_cost, volume_file
+from mesosctl.operations.storage.fill_cost import EndangeredEntry, Fill
 from mesosctl.operations.storage.volume_data import (
     Meter,
     await_volume,
@@ -28,7 +30,9 @@ from mesosctl.operations.storage.volume_file import FileSummary, TarSource, TarT
 from mesosctl.operations.storage.volume_reading import Pause, VolumeReader
 from mesosctl.operations.storage.volume_users import NO_STOP, WAIT_SECONDS, Pauses, VolumeUsers
 from mesosctl.operations.storage.volumes import measured_holdings, require_reports, volume_name
+from mesosctl.shared.marathon_model import parse_app, parse_pod
 from mesosctl.shared.marathon_model.answers.residents import Resident
+from mesosctl.shared.marathon_model.volume_changes import defined_sizes
 from mesosctl.shared.marathon_model.volume_names import volume_name_for
 
 
@@ -153,6 +157,9 @@ class ImportPlan(Plan):
     """The orphaned volume that the new one stands in for. It stays on its agent."""
     stranded: Resident | None = None
     """The instance that counts on the orphan. Another one will replace it."""
+    definition: Spec | None = None
+    """Of the app, if it gets a new volume."""
+    endangered: Sequence[EndangeredEntry] = ()
 
 
 @dataclass(kw_only=True)
@@ -176,7 +183,9 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         else:
             plan = self._plan_existing(volume, users, context)
         self.source.verify()
-        return replace(plan, size=self.source.summary.size if self.source.summary else None)
+
+        plan = replace(plan, size=self.source.summary.size if self.source.summary else None)
+        return replace(plan, endangered=fill_cost.estimate([_fill_of(plan, context)], users.holdings).endangered)
 
     def _plan_first_volume(self, users: VolumeUsers, context: Context) -> ImportPlan:
         app = absolute(self.choice.owner)
@@ -185,8 +194,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
             raise users.obstacle
         if any(resident.app == app for resident in users.residents) or not context.is_whole:
             raise RefusedError(f"these agents have no volume of {app}", fix=f"mesosctl app show {app} says where it is")
-        _require_resident_app(app, context)
-        return ImportPlan(question=f"Import into {app}?", app=app, volume=None)
+        return ImportPlan(question=f"Import into {app}?", app=app, volume=None, definition=_resident_app(app, context))
 
     def _plan_successor(self, orphan: StoredVolume, users: VolumeUsers, context: Context) -> ImportPlan:
         """No instance would get data that went into an orphan, so the app gets a new instance with new volumes."""
@@ -198,8 +206,14 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         if stranded and not stranded.suspended:
             what = f"this volume of {app} is orphaned, and a new instance must not start before its data are there"
             raise RefusedError(what, where=orphan.host, fix=f"mesosctl app scale {app} 0, then run this again")
-        _require_resident_app(app, context)
-        return ImportPlan(question=f"Import into {app}?", app=app, volume=None, orphan=orphan, stranded=stranded)
+        return ImportPlan(
+            question=f"Import into {app}?",
+            app=app,
+            volume=None,
+            definition=_resident_app(app, context),
+            orphan=orphan,
+            stranded=stranded,
+        )
 
     def _plan_existing(self, volume: StoredVolume, users: VolumeUsers, context: Context) -> ImportPlan:
         previous = previous_place(context.cluster, volume)
@@ -251,14 +265,36 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         return Transferred(volume=volume, file=self.source.summary, disarmed=filled.disarmed)
 
 
-def _require_resident_app(app: str, context: Context) -> None:
+def _fill_of(plan: ImportPlan, context: Context) -> Fill:
+    """Data from a pipe count as much as is reserved for their volume."""
+    if plan.volume:
+        return Fill(size=plan.size or _bytes(plan.volume.megabytes), volume_id=plan.volume.id)
+
+    assert plan.definition
+    hosts = fill_cost.possible_hosts(context.cluster, plan.definition)
+    return Fill(size=plan.size or _largest_volume(plan.definition), hosts=hosts)
+
+
+def _largest_volume(definition: Spec) -> int:
+    written = definition_of(definition)
+    return _bytes(max(defined_sizes(parse_pod(written) if is_pod(written) else parse_app(written)).values(), default=0))
+
+
+def _bytes(megabytes: float | None) -> int:
+    return round((megabytes or 0) * 2**20)
+
+
+def _resident_app(app: str, context: Context) -> Spec:
+    """Return the definition of an app or a pod with a persistent volume. Raises RefusedError."""
     with context.apis() as apis:
         definitions = apis.marathon.definitions()
-    if not any(definition["id"] == app and has_volumes(definition) for definition in definitions):
-        raise RefusedError(
-            f"there is no app or pod {app} with a persistent volume",
-            fix="apply its definition first; with `instances: 0` it never starts on an empty volume",
-        )
+    for definition in definitions:
+        if definition["id"] == app and has_volumes(definition):
+            return definition
+    raise RefusedError(
+        f"there is no app or pod {app} with a persistent volume",
+        fix="apply its definition first; with `instances: 0` it never starts on an empty volume",
+    )
 
 
 def _require_taker(volume: StoredVolume, users: VolumeUsers, context: Context) -> None:

@@ -29,7 +29,8 @@ IDS = (
         IdKind.REFUSAL,
         "lost-volumes",
         meaning="`restore` or `recover quorum` would release volumes that the agents have and the older state lacks, "
-        "or an agent is not responding. With `restore --app`: a disk is too full to keep the replaced data.",
+        "or an agent is not responding. With `restore --app`: the new data may push the replaced ones, or other "
+        "entries, out of the trash.",
         advice="Copy the data that you need, with `volume export` or `backup --volumes`. Then `--accept lost-volumes`.",
     ),
     declare(

@@ -9,10 +9,10 @@ from mesosctl.cli.output.tasks_and_volumes import release_lines, to_trash
 from mesosctl.clients.trash import DeletedEntry, Holdings, Trash
 from mesosctl.clients.volumes import Task
 from mesosctl.facts.mesos import MesosFacts
-from mesosctl.operations.backup.contents import SavedVolume
 from mesosctl.operations.backup.trees import Lost
 from mesosctl.operations.recovery.orphaned_workloads import Losses
 from mesosctl.operations.recovery.restore import RestorePlan
+from mesosctl.operations.storage.fill_cost import Fill, FillCost, estimate
 from mesosctl.transport.http import HttpServer
 from tests.unit.app_server import serving
 from tests.unit.operations.every_operation import cluster, hosts, master, mesosctl
@@ -87,7 +87,9 @@ def test_every_plan_has_a_caveat_for_the_trash_of_a_filling_disk(mesosctl, agent
     volume = live(empty=False, **disk)
     report(agents, trashed(**disk), volume)
     losses = Losses(volumes=(volume,), trash={"a1": "7days"}, trash_caveats={volume.id: volume.trash_caveat()})
-    restore = RestorePlan(resumed=False, others=[], lost=Lost((), ()), empty_volumes=[], current=[volume])
+    restore = RestorePlan(
+        resumed=False, others=[], lost=Lost((), ()), empty_volumes=[], cost=FillCost(replaced=[volume])
+    )
     plans = (
         mesosctl("volume restore db --replace -n", 2).out,
         mesosctl("volume restore db -y", 4).err,
@@ -126,10 +128,10 @@ def test_imported_data_count_against_the_room_for_the_trash(incoming, fate):
 
 @pytest.mark.parametrize(("saved_bytes", "is_kept"), [(400, True), (600, False)])
 def test_all_volumes_that_a_restore_fills_count_against_the_room_for_the_trash(saved_bytes, is_kept):
-    apps = ("/db", "/other")
-    saved = [SavedVolume(app=app, instance="i", path="data", id="v", host="a1", used_bytes=saved_bytes) for app in apps]
-    current = [live(app, trash_room=1000) for app in apps]
-    plan = RestorePlan(resumed=False, others=[], lost=Lost((), ()), empty_volumes=[], filled=saved, current=current)
+    volumes = tuple(live(app, trash_room=1000) for app in ("/db", "/other"))
+    fills = [Fill(size=saved_bytes, volume_id=volume.id) for volume in volumes]
+    cost = estimate(fills, [Holdings("a1", volumes=volumes)])
+    plan = RestorePlan(resumed=False, others=[], lost=Lost((), ()), empty_volumes=[], cost=cost)
     assert plan.trash_keeps_replaced("/db") is is_kept
 
 

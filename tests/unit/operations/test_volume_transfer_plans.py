@@ -101,6 +101,15 @@ def test_an_import_stops_no_app_for_a_damaged_file_or_during_another_command(mes
     assert "held stopped for backup" in mesosctl("volume import db db.tar -y", 4).err
 
 
+def test_an_import_names_the_trash_that_it_may_cost_and_is_not_refused(mesosctl, agents, marathon):
+    volume = live(trash_room=1000)
+    report(agents, volume, trashed(app="/other", trash_room=1000))
+    Path("db.tar").write_bytes(plain_tar())
+    assert "mesosctl volume export e1 FILE" in " ".join(mesosctl("volume import db db.tar -n", 2).out.split())
+    (entry,) = json.loads(mesosctl("volume import db db.tar -n -o json", 2).out)["endangered_trash"]
+    assert entry["app"] == "/other"
+
+
 def test_the_list_marks_a_volume_that_is_larger_than_its_size(mesosctl, agents):
     report(agents, live(used_bytes=64 * 2**20), live(number=2, used_bytes=2**30))
     done = mesosctl("volume list")

@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
 
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
-from mesosctl.clients.placement import allowed_hostnames
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.model import Host, Role
+from mesosctl.model import Host
 from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.operations.apps.admission import finding_text
 from mesosctl.operations.apps.events import EmitAppEvent
@@ -26,10 +24,12 @@ from mesosctl.operations.context import Context
 from mesosctl.operations.recovery import outgrowing
 from mesosctl.operations.recovery.apps import comeback, refill, secrets
 from mesosctl.operations.recovery.apps.comeback import Comeback, Obstacle
-from mesosctl.operations.recovery.apps.refill import Refill, RefillPlan, Replacement
+from mesosctl.operations.recovery.apps.refill import Refill, RefillPlan
 from mesosctl.operations.recovery.apps.secrets import ComparedSecret, SecretState
 from mesosctl.operations.recovery.orphaned_workloads import LOST_VOLUMES
 from mesosctl.operations.refusals import refuse
+from mesosctl.operations.storage import fill_cost
+from mesosctl.operations.storage.fill_cost import EndangeredEntry, Fill, FillCost
 from mesosctl.operations.storage.volume_data import previous_place
 from mesosctl.operations.storage.volume_users import VolumeUsers
 from mesosctl.operations.storage.volumes import measured_holdings
@@ -38,7 +38,6 @@ from mesosctl.shared.marathon_model import RunSpec, parse_app, parse_pod
 from mesosctl.shared.marathon_model.answers.verdict import Code, Verdict
 from mesosctl.shared.marathon_model.job import job_path
 from mesosctl.support.text import some
-from mesosctl.tasks.common import agent_hostname
 
 UNFINISHED = "The restore is not finished. Run the same command again."
 
@@ -88,6 +87,7 @@ class RestoreAppsPlan(Plan):
     """The backup's jobs in the selected groups, which are not restored."""
     secrets: Sequence[ComparedSecret] = ()
     previous: Sequence[PreviousData] = ()
+    endangered: Sequence[EndangeredEntry] = ()
     newer: Sequence[StoredVolume] = ()
     """Data of these apps in the trash, or in volumes without an instance, that may be newer than the backup's."""
     verdict: Verdict = field(default_factory=Verdict)
@@ -148,6 +148,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
             verdict = comeback.judge(connection, [app.comeback for app in apps if app.comeback], groups, missing)
             is_marathon_current = bool((marathon.settings().setup or {}).get("restores_apps"))
 
+        cost = fill_cost.estimate(self._fills(context, apps), users.holdings)
         return RestoreAppsPlan(
             pending=bool(groups or missing or any(app.comeback or app.refill for app in apps)),
             question=f"Restore {some([app.id for app in selected], 'in all')}?",
@@ -155,7 +156,8 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
             groups=groups,
             jobs=[id for id in trees.jobs(self.data) if is_selected(job_path(id), self.selection)],
             secrets=compared,
-            previous=_previous_data(context, apps),
+            previous=_previous_data(context, apps, cost),
+            endangered=cost.endangered,
             newer=self._newer_data(selected, users),
             verdict=verdict,
             arrival=arrival,
@@ -232,6 +234,14 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
             )
         return AppPlan(saved=app, definition=definition)
 
+    def _fills(self, context: Context, apps: Sequence[AppPlan]) -> Iterator[Fill]:
+        for app in apps:
+            if app.refill and self.saved:
+                existing = {item.saved: item.volume.id for item in app.refill.replacements}
+                hosts = fill_cost.possible_hosts(context.cluster, app.definition)
+                for volume in app.saved.volumes:
+                    yield Fill(size=self.saved.size_of(volume), volume_id=existing.get(volume, ""), hosts=hosts)
+
     def _newer_data(self, selected: Sequence[SavedApp], users: VolumeUsers) -> list[StoredVolume]:
         """If the backup lacks an app's data, any are better than none."""
         since = {app.id: 0.0 if app.lacks_data else self.made for app in selected}
@@ -243,6 +253,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
     def check(self, plan: RestoreAppsPlan, context: Context) -> None:
         problems = [
             *(plan.arrival.refusals() if plan.arrival else ()),
+            *_lost_trash(plan),
             *_lost_data(plan),
             *_split_data(plan),
             *(() if plan.is_marathon_current else _too_old(plan)),
@@ -299,33 +310,25 @@ def _parsed(definition: Spec) -> RunSpec:
 def _obstacle(
     context: Context, app: SavedApp, returning: Comeback, arrival: outgrowing.Arrival | None
 ) -> Obstacle | None:
-    cluster = context.cluster
-    hostnames = [agent_hostname(cluster, host) for host in cluster.with_role(Role.AGENT)]
     if app.lacks_data:
         return Obstacle.NO_DATA
     needs_agent = app.instances or specs.instances_of(returning.definition)
-    if needs_agent and not allowed_hostnames(returning.definition, hostnames):
+    if needs_agent and not fill_cost.possible_hosts(context.cluster, returning.definition):
         return Obstacle.NO_AGENT
     return Obstacle.OTHER_MESOS if arrival and app.id in arrival.suspended else None
 
 
-def _previous_data(context: Context, apps: Sequence[AppPlan]) -> list[PreviousData]:
+def _previous_data(context: Context, apps: Sequence[AppPlan], cost: FillCost) -> list[PreviousData]:
     """What an interrupted restore has put into the volumes of a new app is only a copy, and is left out."""
-    replacements: list[Replacement] = [
-        replacement for app in apps if app.refill and not app.comeback for replacement in app.refill.replacements
-    ]
-    incoming: Counter[tuple[str, str]] = Counter()
-    for replacement in replacements:
-        incoming[replacement.volume.host, replacement.volume.disk] += replacement.saved.used_bytes or 0
-
+    existing = {app.saved.id for app in apps if not app.comeback}
     return [
         PreviousData(
             volume=volume,
             place=previous_place(context.cluster, volume),
-            incoming_bytes=incoming[volume.host, volume.disk],
+            incoming_bytes=cost.incoming_bytes(volume),
         )
-        for volume in (replacement.volume for replacement in replacements)
-        if not volume.empty
+        for volume in cost.replaced
+        if volume.app in existing and not volume.empty
     ]
 
 
@@ -339,6 +342,15 @@ def _require_still_missing(connection: ClusterConnection, comebacks: Sequence[Co
 # What the operator has to accept.
 
 
+def _lost_trash(plan: RestoreAppsPlan) -> Iterator[Problem]:
+    for endangered in plan.endangered:
+        entry = endangered.entry
+        text = f"the trashed volume {entry.entry} of {entry.app or entry.id} may be deleted to make room for the data"
+        if endangered.depends_on_placement:
+            text += ", if a new volume is created on its disk"
+        yield Problem(LOST_VOLUMES, (entry.host,), text, endangered.way_out, may_be_accepted=True)
+
+
 def _lost_data(plan: RestoreAppsPlan) -> Iterator[Problem]:
     for previous in plan.previous:
         if not previous.is_kept:
@@ -346,8 +358,8 @@ def _lost_data(plan: RestoreAppsPlan) -> Iterator[Problem]:
             yield Problem(
                 LOST_VOLUMES,
                 (volume.host,),
-                f"the disk is too full to keep the current data of {volume.app} ({volume.container_path}) in the trash",
-                f"save them first: mesosctl volume export {volume.app} FILE",
+                f"the disk may be too full to keep the current data of {volume.app} ({volume.container_path})",
+                f"free some space there, or save them first: mesosctl volume export {volume.app} FILE",
                 may_be_accepted=True,
             )
 
