@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import fcntl
+import glob
 import os
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO
 
@@ -32,6 +34,32 @@ def replacing(path: Path, *, mode: int = 0o666, sync: bool = True) -> Iterator[B
     except BaseException:
         temporary.unlink(missing_ok=True)
         raise
+
+
+@contextmanager
+def replacing_large(path: Path, *, mode: int) -> Iterator[BinaryIO]:
+    """The same for a file that takes long to write: it first deletes what killed writers have left of theirs."""
+    for unfinished in path.parent.glob(f".{glob.escape(path.name)}.{'[0-9a-f]' * 8}"):
+        with suppress(OSError):
+            _remove_if_abandoned(unfinished)
+
+    with ExitStack() as until_renamed, replacing(path, mode=mode) as file:
+        lock = os.dup(file.fileno())
+        until_renamed.callback(os.close, lock)
+        with suppress(OSError):  # on a file system without locks, nothing counts as abandoned
+            fcntl.flock(lock, fcntl.LOCK_EX)
+        yield file
+
+
+def _remove_if_abandoned(unfinished: Path) -> None:
+    """Raises OSError if its writer still has the lock. That of an empty one may be about to take it."""
+    descriptor = os.open(unfinished, os.O_RDWR | os.O_NOFOLLOW | os.O_NONBLOCK)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        if os.fstat(descriptor).st_size:
+            unfinished.unlink()
+    finally:
+        os.close(descriptor)
 
 
 def write_atomically(path: Path, content: str | bytes, *, mode: int = 0o666, sync: bool = True) -> None:

@@ -15,7 +15,7 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Secret
 from mesosctl.model.private_files import PRIVATE
 from mesosctl.operations.backup import sealed
-from mesosctl.support.atomic_files import replacing
+from mesosctl.support.atomic_files import replacing_large
 
 
 class BackupFile(msgspec.Struct, frozen=True):
@@ -87,7 +87,7 @@ def writing(path: Path, contents: Contents, passphrase: Secret) -> Iterator[seal
     """Write a file for its owner alone, whole or not at all. The block adds its volumes. Raises MesosctlError."""
     content = zlib.compress(msgspec.msgpack.encode(contents))
     try:
-        with replacing(path, mode=PRIVATE) as file:
+        with replacing_large(path, mode=PRIVATE) as file:
             yield sealed.Writer(file, content, passphrase, has_streams=bool(contents.volumes))
     except OSError as error:
         raise MesosctlError(

@@ -19,7 +19,7 @@ from typing import BinaryIO
 
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model.private_files import PRIVATE
-from mesosctl.support.atomic_files import replacing
+from mesosctl.support.atomic_files import replacing_large
 
 BLOCK = tarfile.BLOCKSIZE
 CHUNK = 2**20
@@ -80,7 +80,7 @@ class TarTarget:
                 with path.open("wb") as stream:
                     yield stream
             else:
-                with replacing(path.resolve(), mode=PRIVATE) as stream:
+                with replacing_large(path.resolve(), mode=PRIVATE) as stream:
                     yield stream
         except OSError as error:
             what = f"cannot be written: {error.strerror}"

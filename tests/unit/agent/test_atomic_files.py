@@ -57,3 +57,15 @@ def test_the_content_is_synced_before_the_rename_and_the_folder_after_it(
 def test_new_folders_are_synced_too(tmp_path: Path, synced: list[Path]) -> None:
     write_durably(tmp_path / "a/b/file", b"content")
     assert [path for path in synced if path.is_dir()] == [tmp_path, tmp_path / "a", tmp_path / "a/b"]
+
+
+def test_a_large_file_deletes_what_killed_writers_left_but_not_what_another_still_writes(tmp_path):
+    path, killed, unrelated = tmp_path / "b[1]", tmp_path / ".b[1].0123abcd", tmp_path / ".b[1].old"
+    killed.write_text("half")
+    unrelated.write_text("kept")
+    with toolkit.replacing_large(path, mode=0o600) as slow:
+        slow.write(b"slow")
+        slow.flush()
+        with toolkit.replacing_large(path, mode=0o600) as fast:
+            fast.write(b"fast")
+    assert (path.read_text(), set(tmp_path.iterdir())) == ("slow", {path, unrelated})
