@@ -13,14 +13,13 @@ from mesosctl.clients.marathon import Deployment, MarathonClient
 from mesosctl.clients.state import AppState, Instance, states
 from mesosctl.definitions.added_fields import ADDED_FIELDS
 from mesosctl.shared.marathon_model.kept_label import KEPT_VOLUMES
+from mesosctl.shared.marathon_model.own_labels import SUSPENDED
 
 if TYPE_CHECKING:
     from mesosctl.definitions.files import Definition
 
 RESTARTED = "MESOSCTL_RESTARTED_AT"
 """A label of pods. Marathon has no call that restarts a pod, but it replaces the instances if a label changes."""
-SUSPENDED = "MESOSCTL_SUSPENDED_BY"
-"""A label. It tells an app that has no instances because its first release failed from one that was scaled to 0."""
 OWN_LABELS = (RESTARTED, SUSPENDED, KEPT_VOLUMES)
 _SELECTOR_TERM = re.compile(r"((?:\\.|[^\s=!,\\])+)\s*(?:(==|!=)((?:\\.|[^,\\])+)|(in|notin)\s*\(([^)]*)\))?")
 

@@ -117,6 +117,8 @@ class Operation(ABC, Generic[P, R]):
     """The command whose `--accept` overrides its refusals; "" if there is none."""
     accepts: Sequence[str] = ()
     """The ids of refusals that do not concern it."""
+    when_interrupted = ""
+    """What the operator is told after Ctrl-C, if it has no steps that stay in place."""
 
     def hosts(self, context: Context) -> Sequence[Host]:
         """The hosts that are locked before the plan is made."""

@@ -171,7 +171,7 @@ def _apply(operation: Operation[P, R], plan: P, context: Context) -> R:
     try:
         return operation.apply(plan, context)
     except KeyboardInterrupt:
-        context.events.warn(f"\n{CONTINUE}")
+        context.events.warn(f"\n{operation.when_interrupted or CONTINUE}")
         raise
     except RefusedError as error:
         if not context.ledger.has_changed:

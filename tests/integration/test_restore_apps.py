@@ -59,7 +59,8 @@ def test_an_existing_app_keeps_its_definition_and_gets_the_data_only_on_request(
     assert "is not in the backup, and will keep its data" in plan
     assert cluster.tasks("/one/db") == tasks
 
-    cluster.run("restore one.backup --app /one --replace-volume /one/db")
+    done = cluster.run("restore one.backup --app /one --replace-volume /one/db")
+    assert done.count("`mesosctl secret remove one/password --force`") == 2, "in the plan, and at the end"
     assert cluster.rows("/one/db") == ["a", "b", "c"]
     assert cluster.last_starts("/one/db")[:2] == ["a new", "b new"]
     assert {"damaged a", "damaged b"} <= set(cluster.trashed_rows())
@@ -135,10 +136,30 @@ def test_after_an_interruption_nothing_starts_until_a_second_run_has_filled_all_
     cluster.destroy("/four")
     cluster.kill_after_one_volume(f"restore four.backup --app {app}")
     assert cluster.app(app)["instances"] == 0
+    (diagnosis,) = cluster.marathon.get("/v2/diagnoses").json["diagnoses"]
+    assert (diagnosis["status"], diagnosis["message"]) == ("waiting", f"it is held stopped for {HOLD}")
     assert "did not finish" in cluster.run(f"restore four.backup --app {app}")
     assert cluster.last_starts(app) == cluster.rows(app, "log")
     assert sorted(cluster.rows(app)) == ["a", "b"]
     assert cluster.app(app)["labels"] == {}
+
+
+def test_an_unfinished_restore_costs_neither_the_other_apps_their_backup_nor_itself_its_file(cluster: Site) -> None:
+    cluster.apply(database("/night/db"), database("/night/other"))
+    cluster.write("/night/db", "saved")
+    cluster.run("backup night.backup --volumes")
+    cluster.write("/night/db", "damaged")
+    cluster.kill_after_one_volume("restore night.backup --app /night/db --replace-volume")
+
+    advice = "mesosctl restore FILE --app /night/db --replace-volume"
+    assert advice in cluster.run("backup night.backup --volume /night/db", ExitCode.REFUSED)
+    assert advice in cluster.run("backup other.backup --volumes")
+    written = json.loads(cluster.run("backup night.backup --volumes -o json"))
+    assert [volume["app"] for volume in written["contents"]["volumes"]] == ["/night/other"]
+    assert [volume["app"] for volume in written["contents"]["omitted_volumes"]] == ["/night/db"]
+
+    cluster.run(f"restore {written['kept']} --app /night/db --replace-volume")
+    assert cluster.last_starts("/night/db") == ["saved"]
 
 
 def test_an_app_for_which_no_agent_is_left_waits_until_its_constraints_are_changed(cluster: Site) -> None:

@@ -117,17 +117,19 @@ def _volumes_to_save(plan: BackupPlan) -> Iterator[str]:
     for volume in plan.contents.volumes:
         warning = ", read while its task runs, so it may be inconsistent" if volume.is_live else ""
         yield f"{_described(volume)} on {volume.host}{warning}"
-    yield from _omissions(plan.contents)
+    for app in plan.being_restored:
+        yield click.style(f"not the volumes of {app}, because its restore is not finished", fg="yellow")
+    yield from _omissions(plan.contents, explained=plan.being_restored)
     for unowned in plan.unowned:
         yield f"not the volume {unowned.id} on {unowned.host}, which no app has: use mesosctl volume export"
     if plan.interrupted:
         yield f"{some(plan.interrupted, 'in all')}: each instance will be stopped {pause_length(plan.copies_locally)}"
 
 
-def _omissions(archive: Contents) -> Iterator[str]:
+def _omissions(archive: Contents, explained: Sequence[str] = ()) -> Iterator[str]:
     if archive.data and trees.REGISTRY not in archive.data.marathon and trees.apps(archive.data):
         yield "not the data in persistent volumes: use mesosctl volume export"
-    elif apps := sorted({volume.app for volume in omitted(archive)}):
+    elif apps := sorted({volume.app for volume in omitted(archive)}.difference(explained)):
         yield click.style(f"not the volumes of {', '.join(apps)}: add --volumes to include them", fg="yellow")
 
 

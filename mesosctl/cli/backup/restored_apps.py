@@ -21,6 +21,7 @@ from mesosctl.cli.output.tasks_and_volumes import (
 )
 from mesosctl.cli.output.verdict import findings_document, show_warnings
 from mesosctl.cli.screen import Fields, echo
+from mesosctl.clients.trash import StoredVolume
 from mesosctl.operations.backup.contents import Contents, SavedVolume
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.recovery.apps.comeback import Comeback, Obstacle
@@ -59,6 +60,8 @@ class RestoreAppsView(ClusterView[RestoreAppsPlan, Outcome]):
         echo(f"Restored {some(restored, 'in all')}{volumes}" if restored else "Restored what was missing")
         for step in filter(None, map(_next_step, plan.apps)):
             echo(step)
+        for name in plan.mismatched_secrets:
+            echo(f"warning: the secret {name} differs from the backup's. {_mismatch_advice(name)}", err=True)
 
     def show_nothing_to_do(self, plan: RestoreAppsPlan) -> None:
         echo("Nothing is missing, so nothing was changed")
@@ -91,21 +94,35 @@ def _lines(plan: RestoreAppsPlan) -> Iterator[str]:
         yield from (_previous_line(previous) for previous in plan.previous if previous.volume.app == app.saved.id)
 
     if plan.jobs:
-        yield f"not the jobs of these groups ({some(plan.jobs, 'in all')}): use mesosctl job apply"
+        yield f"jobs are not restored ({some(plan.jobs, 'in all')}); if one is missing, use mesosctl job apply"
     for risk in plan.arrival.risks if plan.arrival else ():
         yield click.style(str(risk), fg="yellow")
     for secret in plan.secrets:
         if secret.state is not SecretState.SAME:
             colour = None if secret.state is SecretState.MISSING else "yellow"
-            yield click.style(f"the secret {secret.name} {_SECRETS[secret.state]}", fg=colour)
+            advice = f". {_mismatch_advice(secret.name)}" if secret.name in plan.mismatched_secrets else ""
+            yield click.style(f"the secret {secret.name} {_SECRETS[secret.state]}{advice}", fg=colour)
 
     yield from map(endangered_line, plan.endangered)
-    endangered = [item.entry for item in plan.endangered]
     for volume in plan.newer:
-        way = f"volume restore {volume.entry}" if volume.entry else f"volume export '{printable(volume.id)}' FILE"
-        advice = "export it before you continue" if volume in endangered else f"to get them: mesosctl {way}"
-        line = f"{described(volume)} may have newer data, and will not be used; {advice}"
+        line = f"{described(volume)} may have newer data, and will not be used; {_way_to_newer(volume, plan)}"
         yield click.style(line, fg="yellow")
+
+
+def _mismatch_advice(name: str) -> str:
+    return (
+        "If the restored data hold the old value, as a database does its password, logins will fail. To get that value "
+        f"back: `mesosctl secret remove {name} --force`, restore again, and restart the apps that use it"
+    )
+
+
+def _way_to_newer(volume: StoredVolume, plan: RestoreAppsPlan) -> str:
+    if any(endangered.entry == volume for endangered in plan.endangered):
+        return "export it before you continue"
+    if volume.entry and plan.is_within_reach(volume):
+        return f"to get them: mesosctl volume restore {volume.entry}"
+    name = volume.entry or f"'{printable(volume.id)}'"
+    return f"to get them: `mesosctl volume export {name} FILE`, then `mesosctl volume import`"
 
 
 def _comeback_lines(comeback: Comeback) -> Iterator[str]:
@@ -133,11 +150,14 @@ def _existing_lines(app: AppPlan) -> Iterator[str]:
 
 def _refill_lines(app: AppPlan, refill: RefillPlan) -> Iterator[str]:
     existing = {} if app.comeback else {item.saved: item.volume for item in refill.replacements}
-    for volume in app.saved.volumes:
-        if volume in existing:
-            yield f"{_saved(volume)} will replace the data on {existing[volume].host}"
-        else:
-            yield f"{_saved(volume)} will be filled before its instance starts"
+    instances = app.saved.instances
+    for number, instance in enumerate(instances, start=1):
+        owner = f"{refill.app}, instance {number} of {len(instances)}" if len(instances) > 1 else refill.app
+        for volume in instance.volumes:
+            if volume in existing:
+                yield f"{owner}: {_saved(volume)} will replace the data on {existing[volume].host}"
+            else:
+                yield f"{owner}: {_saved(volume)} will be filled before its instance starts"
     if running := [target for target in refill.targets if not target.stopped]:
         yield f"{refill.app}: {plural(len(running), 'instance')} will be stopped until all volumes are filled"
     if refill.added and not app.comeback:
@@ -149,7 +169,7 @@ def _refill_lines(app: AppPlan, refill: RefillPlan) -> Iterator[str]:
 def _saved(volume: SavedVolume) -> str:
     size = "" if volume.used_bytes is None else f" ({byte_size(volume.used_bytes)})"
     warning = ", which was read while its task ran," if volume.is_live else ""
-    return f"{volume.app}: the saved volume {volume.path}{size}{warning}"
+    return f"the saved volume {volume.path} from {volume.host}{size}{warning}"
 
 
 def _previous_line(previous: PreviousData) -> str:

@@ -30,12 +30,18 @@ from mesosctl.operations.storage.volume_data import (
     fill_volume,
     unmetered,
 )
-from mesosctl.operations.storage.volume_reading import VolumeReader
-from mesosctl.operations.storage.volume_users import NO_STOP, WAIT_SECONDS, VolumeUsers
+from mesosctl.operations.storage.volume_reading import READING_INTERRUPTED, VolumeReader
+from mesosctl.operations.storage.volume_users import (
+    NO_STOP,
+    UNFINISHED_RESTORE,
+    WAIT_SECONDS,
+    VolumeUsers,
+    finish_restore,
+)
 from mesosctl.operations.storage.volumes import measured_holdings
 from mesosctl.shared.marathon_model.answers.residents import Resident
 from mesosctl.support.polling import retry
-from mesosctl.support.text import some
+from mesosctl.support.text import host_list, some
 from mesosctl.transport import TransportError
 
 PLACING_SECONDS = 60.0
@@ -71,6 +77,8 @@ class BackupPlan(SavePlan):
     unowned: Sequence[StoredVolume]
     """Volumes that no instance of Marathon has, so that a restore could not put them anywhere."""
     copies_locally: bool
+    being_restored: Sequence[str] = ()
+    """Selected apps whose volumes are left out, because a restore has filled them only in part."""
 
     @property
     def interrupted(self) -> list[str]:
@@ -92,6 +100,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
     replaces: bool = False
     meter: Meter = unmetered
     action = "backup"
+    when_interrupted = READING_INTERRUPTED
 
     def hosts(self, context: Context) -> Sequence[Host]:
         return ()  # Marathon lets only one client hold an instance
@@ -107,9 +116,12 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         require_matches([volume.app for volume in owned], self.selection, "the cluster")
         users = VolumeUsers.ask(context, measured_holdings(context))
         on_agents = {volume.id: volume for volume in users.volumes()}
+        selected = [volume for volume in owned if is_selected(volume.app, self.selection)]
+        being_restored = self._being_restored(selected, users)
+
         to_save, saved = [], []
-        for siblings in _by_instance([volume for volume in owned if is_selected(volume.app, self.selection)]):
-            instance = self._instance([_located(volume, on_agents) for volume in siblings], users)
+        for siblings in _by_instance([volume for volume in selected if volume.app not in being_restored]):
+            instance = self._instance([_located(volume, on_agents, users) for volume in siblings], users)
             to_save.append(instance)
             saved += [_saved(volume, on_agents[volume.id], instance.is_live) for volume in siblings]
         owned_ids = {volume.id for volume in owned}
@@ -121,7 +133,21 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
             instances=to_save,
             unowned=[volume for volume in on_agents.values() if volume.id not in owned_ids],
             copies_locally=self.copies_locally,
+            being_restored=being_restored,
         )
+
+    def _being_restored(self, selected: Sequence[OwnedVolume], users: VolumeUsers) -> list[str]:
+        """Such an app may stay held for days, and must not cost the others their backup.
+
+        Leaving it out loses nothing, because a previous file that has its volumes is kept. Raises RefusedError if no
+        volume would be left to save.
+        """
+        apps = {volume.app for volume in selected}
+        held = sorted(apps & users.being_restored())
+        if held and len(held) == len(apps):
+            what = f"{some(held, 'in all')}: held stopped for {UNFINISHED_RESTORE}, and no other volume is selected"
+            raise RefusedError(what, fix=f"{finish_restore(held[0])}\n  or back up without volumes")
+        return held
 
     def _instance(self, volumes: Sequence[StoredVolume], users: VolumeUsers) -> InstanceToSave:
         if self.stops:
@@ -141,6 +167,11 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
 
         kept = reader.until_complete(lambda: previous.write_over(self.file, plan.contents, passphrase, add_volumes))
         reader.await_return(done=f"{self.file} is complete")
+        for app in plan.being_restored:
+            context.events.warn(
+                f"warning: {self.file} lacks the volumes of {app}, which is held stopped for {UNFINISHED_RESTORE}; "
+                f"{finish_restore(app)}"
+            )
         return record_written(self.file, self.contents, kept, reader.pauses)
 
 
@@ -151,11 +182,13 @@ def _by_instance(volumes: Sequence[OwnedVolume]) -> list[list[OwnedVolume]]:
     return [grouped[instance] for instance in sorted(grouped)]
 
 
-def _located(volume: OwnedVolume, on_agents: dict[str, StoredVolume]) -> StoredVolume:
+def _located(volume: OwnedVolume, on_agents: dict[str, StoredVolume], users: VolumeUsers) -> StoredVolume:
     """A nightly run must not replace a complete backup by one that silently lacks a database."""
     if volume.id not in on_agents:
+        silent = [agent.host for agent in users.holdings if agent.error]
+        reason = f", and the agent on {host_list(silent, 60)} does not answer" if silent else ""
         raise RefusedError(
-            f"no agent reports a volume of {volume.app}",
+            f"no agent reports a volume of {volume.app}{reason}",
             where=volume.host,
             fix="mesosctl doctor says why. To save the other volumes, name their apps with --volume",
         )

@@ -18,6 +18,8 @@ from mesosctl.shared.marathon_model.answers.residents import Resident
 Written = TypeVar("Written")
 Stream = Generator[bytes, None, None]
 
+READING_INTERRUPTED = "An unfinished file is not kept. Stopped instances start again by themselves."
+
 
 @dataclass(frozen=True, slots=True)
 class Pause:

@@ -27,7 +27,7 @@ from mesosctl.operations.storage.volume_data import (
     unmetered,
 )
 from mesosctl.operations.storage.volume_file import FileSummary, TarSource, TarTarget
-from mesosctl.operations.storage.volume_reading import Pause, VolumeReader
+from mesosctl.operations.storage.volume_reading import READING_INTERRUPTED, Pause, VolumeReader
 from mesosctl.operations.storage.volume_users import NO_STOP, WAIT_SECONDS, Pauses, VolumeUsers
 from mesosctl.operations.storage.volumes import measured_holdings, require_reports, volume_name
 from mesosctl.shared.marathon_model import parse_app, parse_pod
@@ -94,6 +94,7 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
     copies_locally: bool = True
     meter: Meter = unmetered
     action = "volume export"
+    when_interrupted = READING_INTERRUPTED
 
     def hosts(self, context: Context) -> Sequence[Host]:
         return ()  # Marathon lets only one client hold an instance

@@ -17,6 +17,13 @@ from mesosctl.shared.marathon_model.answers.residents import Resident
 WAIT_SECONDS = 300.0
 """How long an instance may take to stop, and to be healthy again."""
 NO_STOP = "or add --no-stop, for a copy that may be inconsistent"
+UNFINISHED_RESTORE = "an unfinished `restore --app`"
+"""The reason of that command's holds. They never expire, and their volumes may be filled only in part."""
+
+
+def finish_restore(app: str) -> str:
+    """The advice for an app that is held for `UNFINISHED_RESTORE`."""
+    return f"unless that still runs, repeat it with the same file: mesosctl restore FILE --app {app} --replace-volume"
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,6 +53,10 @@ class VolumeUsers:
         sites = ((resident, resident.site) for resident in self.residents if resident.site)
         return next((resident for resident, site in sites if volume.id in (own.id for own in site.volumes)), None)
 
+    def being_restored(self) -> set[str]:
+        """The apps and pods whose volumes a `restore --app` has not finished filling."""
+        return {resident.app for resident in self.residents if resident.held_for == UNFINISHED_RESTORE}
+
     def is_orphaned(self, volume: StoredVolume) -> bool:
         return volume.id in (self.orphans or ())
 
@@ -71,7 +82,11 @@ class VolumeUsers:
         if resident := self.owner(volume):
             if resident.held_for:
                 what = f"{volume.app} is held stopped for {resident.held_for}"
-                raise RefusedError(what, where=volume.host, fix="finish that first")
+                if resident.held_for == UNFINISHED_RESTORE:
+                    fixes = (finish_restore(volume.app), otherwise)
+                else:
+                    fixes = ("wait for that command, then run this again", otherwise)
+                raise RefusedError(what, where=volume.host, fix="\n  ".join(filter(None, fixes)))
             return resident
         if self.is_in_use(volume):
             reason = self.obstacle.what if self.obstacle else "Marathon does not know its task"

@@ -21,11 +21,9 @@ from mesosctl.operations.apps.trashed_data import WAITING_DATA
 from mesosctl.shared.marathon_model import secret_name
 from mesosctl.shared.marathon_model.answers.residents import Resident
 from mesosctl.shared.marathon_model.answers.verdict import Code, Verdict
-from mesosctl.shared.marathon_model.own_labels import NEVER_ROOT
+from mesosctl.shared.marathon_model.own_labels import BY_RESTORE, NEVER_ROOT, SUSPENDED
 
 SOURCE = "the backup"
-BY_RESTORE = "restore"
-"""The value of the label `specs.SUSPENDED` while an app waits for its data."""
 _AS_IT_WAS = (*(code.value for code in Code), WAITING_DATA)
 """An app has run with its probable mistakes before, so it comes back with them."""
 _OWN_DEFINITION = (
@@ -67,7 +65,7 @@ class Comeback:
 
     @property
     def suspended(self) -> Spec:
-        labels = {**specs.labels_of(self.definition), specs.SUSPENDED: BY_RESTORE}
+        labels = {**specs.labels_of(self.definition), SUSPENDED: BY_RESTORE}
         if self.is_never_root:
             labels[NEVER_ROOT] = "true"
         return {**specs.with_instances(self.definition, 0), "labels": labels}
@@ -79,14 +77,14 @@ class Comeback:
 
 def is_unfinished(present: Spec, residents: Iterable[Resident]) -> bool:
     """Whether a restore has created this app, and it has never run. Only then may its volumes be filled unasked."""
-    is_labelled = specs.labels_of(present).get(specs.SUSPENDED) == BY_RESTORE and specs.instances_of(present) == 0
+    is_labelled = specs.labels_of(present).get(SUSPENDED) == BY_RESTORE and specs.instances_of(present) == 0
     own = (resident for resident in residents if resident.app == present["id"])
     return is_labelled and all(resident.stopped and resident.incarnation == 1 for resident in own)
 
 
 def of_unfinished(present: Spec, saved: Spec) -> Comeback:
     """It keeps its definition, in which the operator may have corrected what stopped the first run."""
-    definition = specs.without_labels(specs.definition_of(present), specs.SUSPENDED, NEVER_ROOT)
+    definition = specs.without_labels(specs.definition_of(present), SUSPENDED, NEVER_ROOT)
     return Comeback(definition=specs.with_instances(definition, specs.instances_of(saved)), exists=True)
 
 

@@ -104,6 +104,20 @@ class RestoreAppsPlan(Plan):
     def filled(self) -> list[SavedVolume]:
         return [volume for app in self.apps if app.refill for volume in app.saved.volumes]
 
+    @property
+    def mismatched_secrets(self) -> list[str]:
+        """Those that keep another value than the one that the restored data were saved with."""
+        filled = (app for app in self.apps if app.refill)
+        used = {name for app in filled for name in comeback.secret_sources(app.definition).values()}
+        return [secret.name for secret in self.secrets if secret.state is SecretState.DIFFERS and secret.name in used]
+
+    def is_within_reach(self, entry: StoredVolume) -> bool:
+        """Whether `volume restore` will be able to give an entry to its app. Data cannot leave their disk."""
+        filling = next((app.refill for app in self.apps if app.saved.id == entry.app), None)
+        if filling is None:
+            return True
+        return any((item.volume.host, item.volume.disk) == (entry.host, entry.disk) for item in filling.replacements)
+
 
 @dataclass(kw_only=True)
 class RestoreApps(Operation[RestoreAppsPlan, Outcome]):

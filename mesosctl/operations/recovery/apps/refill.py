@@ -21,10 +21,10 @@ from mesosctl.operations.backup.saved_apps import SavedApp, SavedInstance
 from mesosctl.operations.backup.volumes import PLACING_SECONDS, SavedData
 from mesosctl.operations.context import Context
 from mesosctl.operations.storage.volume_data import await_volume, counted, fill_volume
-from mesosctl.operations.storage.volume_users import WAIT_SECONDS, VolumeUsers
+from mesosctl.operations.storage.volume_users import UNFINISHED_RESTORE, WAIT_SECONDS, VolumeUsers
 from mesosctl.shared.marathon_model.answers.residents import Resident
 
-HOLD = "an unfinished `restore --app`"
+HOLD = UNFINISHED_RESTORE
 """The reason of the holds."""
 
 
@@ -230,9 +230,9 @@ class Refill:
                 self._context.changing(f"{instance.id} removed")
                 residents.give_up(instance.id, instance.site.host)
 
-            for assignment in self._plan.assignments:
+            for number, assignment in enumerate(self._plan.assignments, start=1):
                 if not (assignment.target and assignment.target.site):
-                    held[assignment.saved.id] = self._place(residents, assignment.target)
+                    held[assignment.saved.id] = self._place(residents, assignment.target, number)
 
             placed = {item.saved.id: item.target for item in self._plan.assignments if item.target and item.target.site}
             for instance in placed.values():
@@ -243,10 +243,11 @@ class Refill:
                     raise MesosctlError(f"the volumes of {instance.app} have just changed", fix="run this again")
         return held
 
-    def _place(self, residents: Residents, instance: Resident | None) -> Resident:
+    def _place(self, residents: Residents, instance: Resident | None, number: int) -> Resident:
         """Get volumes for an instance, or for a new one."""
-        app = self._plan.app
-        self._context.events.say(f"Creating volumes for {app}")
+        app, count = self._plan.app, len(self._plan.assignments)
+        which = f" (instance {number} of {count})" if count > 1 else ""
+        self._context.events.say(f"Creating volumes for {app}{which}")
         self._context.changing(f"an instance of {app} held")
         if instance:
             residents.hold(instance.id, HOLD)

@@ -33,6 +33,7 @@ from mesosctl.shared.marathon_model.answers.diagnosis import (
 from mesosctl.shared.marathon_model.answers.ports import PORT_CLOSED
 from mesosctl.shared.marathon_model.answers.release import release_failure
 from mesosctl.shared.marathon_model.answers.serving import AppUrl
+from mesosctl.shared.marathon_model.own_labels import BY_RESTORE, SUSPENDED
 
 OFFER_SECONDS = 10.0
 """An instance that has seen no offer for this long is waiting; before, it is merely starting."""
@@ -113,6 +114,8 @@ class Diagnoser:
             cause = _without_trouble(counts, urls, is_deploying=bool(turn))
         if cause.status is AppStatus.RUNNING and (dead_vip := self._ports.dead_vip(app)):
             cause = _Cause(AppStatus.UNSERVED, PORT_CLOSED, dead_vip.reason)
+        if cause.status is AppStatus.SUSPENDED and app.labels.get(SUSPENDED) == BY_RESTORE:
+            cause = _Cause(AppStatus.WAITING, "held", "it is held stopped for an unfinished `restore --app`")
 
         diagnosis = Diagnosis(
             id=app.id,
