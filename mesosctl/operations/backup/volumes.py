@@ -165,7 +165,11 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
                         with self.meter(volume.app, volume.used_bytes) as on_progress:
                             writer.add_stream(counted(chunks, on_progress))
 
-        kept = reader.until_complete(lambda: previous.write_over(self.file, plan.contents, passphrase, add_volumes))
+        try:
+            kept = reader.until_complete(lambda: previous.write_over(self.file, plan.contents, passphrase, add_volumes))
+        except MesosctlError:
+            context.events.warn("No backup was written" + (f"; {self.file} is unchanged" if plan.replaces else ""))
+            raise
         reader.await_return(done=f"{self.file} is complete")
         for app in plan.being_restored:
             context.events.warn(
