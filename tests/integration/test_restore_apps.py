@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 import os
+import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -291,8 +293,19 @@ def test_on_a_rather_full_disk_each_plan_names_the_entry_that_the_agent_then_del
         restore = "restore full.backup --app /full/db --replace-volume"
         assert "of /older/db may be deleted" in site.run(restore, ExitCode.REFUSED)
         assert endangered("volume import /full/db full.tar") == ["/older/db"]
+        assert endangered("restore full.backup --replace-volume /full/db") == ["/older/db"]
         site.run(f"{restore} --accept lost-volumes")
         site.marathon.until(lambda: trash() == ["/full/db", "/newer/db"])
 
         site.destroy("/full")
         assert endangered("restore full.backup --app /full/db --accept lost-volumes") == ["/newer/db"]
+        assert endangered("restore full.backup") == ["/newer/db"]
+
+        site.apply(database("/empty", instances=0), {**POD, "id": "/pod", "scaling": {"kind": "fixed", "instances": 0}})
+        assert endangered("volume import /empty full.tar") == ["/newer/db"]
+        for app in ("/empty", "/pod"):  # data from a pipe count as large as their volume
+            command = [sys.executable, "-m", "mesosctl", "volume", "import", app, "-", "--dry-run"]
+            piped = subprocess.run(
+                command, input="", cwd=site.folder, env=site.environment, capture_output=True, text=True, check=False
+            )
+            assert "/newer/db: trashed volume" in piped.stdout, piped.stderr
