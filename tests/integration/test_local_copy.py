@@ -26,38 +26,15 @@ from mesosctl.shared.disk_space import COPY_PREFIX, DiskSpace
 from mesosctl.shared.marathon_model.answers.residents import Resident
 from tests import processes
 from tests.integration.resident_app import DATABASE
+from tests.integration.small_disks import FORMATS, MB, mounted
 from tests.integration.volume_store import Store, described, plant, store_in
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 
-MB = 2**20
 ROWS = 48 * MB
 """More than pipes and the window of SSH hold, so that a transfer waits for its reader."""
-FORMATS = {
-    "ext4": "mkfs.ext4 -q -N 4096",
-    "xfs": "mkfs.xfs -q -m reflink=1",
-    "btrfs": "mkfs.btrfs -q --mixed",
-}
 CLONING = ("xfs", "btrfs")
-
-
-@contextmanager
-def mounted(kind: str, place: Path) -> Iterator[Path]:
-    """An empty file system of 400 MB."""
-    if f"\t{kind}\n" not in Path("/proc/filesystems").read_text() and subprocess.call(["modprobe", "-q", kind]):
-        pytest.skip(f"needs a kernel with {kind}")
-    image = place.with_suffix(".image")
-    image.touch()
-    os.truncate(image, 400 * MB)
-    place.mkdir()
-    subprocess.run([*FORMATS[kind].split(), image], check=True, capture_output=True)
-    subprocess.run(["mount", "-o", "loop", image, place], check=True)
-    try:
-        yield place
-    finally:
-        subprocess.run(["umount", "--lazy", place], check=True)
-        image.unlink()
 
 
 @pytest.fixture(scope="module")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -17,8 +18,8 @@ from mesosctl.shared.disk_space import DEFAULT_HEADROOM, DiskSpace
 from tests import recorded, strict_mesos
 from tests.integration.resident_app import ROLE
 from tests.integration.restore_site import POD, SMALL, VOLUMES, Site, database, running, with_password
+from tests.integration.small_disks import MB, mounted
 from tests.integration.sshd import SSHD
-from tests.integration.test_local_copy import MB, mounted
 
 pytestmark = [
     pytest.mark.slow,
@@ -155,12 +156,12 @@ def test_an_unfinished_restore_costs_neither_the_other_apps_their_backup_nor_its
 
     advice = "mesosctl restore FILE --app /night/db --replace-volume"
     assert advice in cluster.run("backup night.backup --volume /night/db", ExitCode.REFUSED)
-    assert advice in cluster.run("backup other.backup --volumes")
-    written = json.loads(cluster.run("backup night.backup --volumes -o json"))
-    assert [volume["app"] for volume in written["contents"]["volumes"]] == ["/night/other"]
-    assert [volume["app"] for volume in written["contents"]["omitted_volumes"]] == ["/night/db"]
+    said = cluster.run("backup night.backup --volumes", ExitCode.FAILED)
+    assert advice in said
+    assert "the saved volume" in cluster.run("restore night.backup --app /night/other --replace-volume")
 
-    cluster.run(f"restore {written['kept']} --app /night/db --replace-volume")
+    (kept,) = re.findall(r"kept as (\S+)", said)
+    cluster.run(f"restore {kept} --app /night/db --replace-volume")
     assert cluster.last_starts("/night/db") == ["saved"]
 
 

@@ -171,12 +171,17 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
             context.events.warn("No backup was written" + (f"; {self.file} is unchanged" if plan.replaces else ""))
             raise
         reader.await_return(done=f"{self.file} is complete")
-        for app in plan.being_restored:
-            context.events.warn(
-                f"warning: {self.file} lacks the volumes of {app}, which is held stopped for {UNFINISHED_RESTORE}; "
-                f"{finish_restore(app)}"
-            )
-        return record_written(self.file, self.contents, kept, reader.pauses)
+        written = record_written(self.file, self.contents, kept, reader.pauses)
+        if plan.being_restored:
+            raise self._incomplete(plan.being_restored, kept)
+        return written
+
+    def _incomplete(self, apps: Sequence[str], kept: previous.KeptBackup | None) -> MesosctlError:
+        """A nightly job looks only at the exit code."""
+        what = f"{self.file} was written without the volumes of {some(apps, 'in all')}: held for {UNFINISHED_RESTORE}"
+        if kept:
+            what += f". The previous file was kept as {kept.path}"
+        return MesosctlError(what, fix=finish_restore(apps[0]))
 
 
 def _by_instance(volumes: Sequence[OwnedVolume]) -> list[list[OwnedVolume]]:
