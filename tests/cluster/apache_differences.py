@@ -37,7 +37,7 @@ def own_a_volume(cluster: Cluster, agents: Sequence[str]) -> None:
         cluster.sh(agent, "useradd --uid 1801 shop")
     docker = {"image": "shop:1"}
     container = {"type": "DOCKER", "volumes": [{"containerPath": "/data", "mode": "RW", "persistent": {"size": 16}}]}
-    app = {"id": "/owned", **SMALL, "cmd": "touch /data/row && echo wrote || echo denied; exec sleep 100000"}
+    app = {"id": "/owned", **SMALL, "cmd": "(echo >/data/row) && echo wrote || echo denied; exec sleep 100000"}
 
     assert "gives the volume to root" in _apply(cluster, app | {"container": container | {"docker": docker}})
     eventually(lambda: "denied" in _output(cluster, "/owned"))
