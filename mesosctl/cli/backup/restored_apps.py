@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
@@ -21,7 +22,6 @@ from mesosctl.cli.output.tasks_and_volumes import (
 )
 from mesosctl.cli.output.verdict import findings_document, show_warnings
 from mesosctl.cli.screen import Fields, echo
-from mesosctl.clients.trash import StoredVolume
 from mesosctl.operations.backup.contents import Contents, SavedVolume
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.recovery.apps.comeback import Comeback, Obstacle
@@ -30,6 +30,9 @@ from mesosctl.operations.recovery.apps.refill import RefillPlan
 from mesosctl.operations.recovery.apps.secrets import SecretState
 from mesosctl.shared.marathon_model.answers.verdict import Code
 from mesosctl.support.text import plural, printable, some
+
+if TYPE_CHECKING:
+    from mesosctl.clients.trash import StoredVolume
 
 _SECRETS = {
     SecretState.MISSING: "is missing, and will get the backup's value",
