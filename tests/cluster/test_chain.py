@@ -57,6 +57,7 @@ def test_the_readme_has_these_commands() -> None:
         SET_PROXY,
         "mesosctl bootstrap --yes",
         START,
+        "mesosctl example web | mesosctl app apply -",
         VERIFY,
         PLAN,
         RUN_NGINX,
