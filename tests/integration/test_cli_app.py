@@ -223,12 +223,11 @@ def test_logs(cli: Cli) -> None:
             heard = following.stdout.readline()  # from now on what comes new is shown from its beginning
             assert "| line " in heard
             cli("scale", "log", "2", "--no-wait")
-            while not heard.endswith("| first\n"):
-                heard = following.stdout.readline()
-                assert heard
+            # The instances write for ever, so a line that is lost must not be waited for.
+            assert any(following.stdout.readline().endswith("| first\n") for _ in range(600))
             following.send_signal(signal.SIGINT)
-            following.stdout.read()
-            assert following.wait(WAIT_SECONDS) == ExitCode.OK
+            following.communicate(timeout=WAIT_SECONDS)
+            assert following.returncode == ExitCode.OK
         finally:
             following.kill()
 
