@@ -160,7 +160,7 @@ log_change() {
 
 	# Once a program, a long log loses its older half, except what tells a revocation where operators' keys are.
 	if [ -z "${logged-}" ] && [ -f $S/changes ] && [ "$(wc -l <$S/changes)" -gt 20000 ]; then
-		{ head -n -10000 $S/changes | grep '	block operator in '; tail -n 10000 $S/changes; } >$S/changes.new &&
+		{ head -n -10000 $S/changes | grep ' operator in '; tail -n 10000 $S/changes; } >$S/changes.new &&
 			mv $S/changes.new $S/changes
 	fi 2>/dev/null
 	logged=1
