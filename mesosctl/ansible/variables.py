@@ -77,7 +77,7 @@ def cluster_groups(groups: Mapping[str, Sequence[str]], renamed: object) -> dict
     names = {component.group: component.group for component in _GROUPED}
     for usual, own in renamed.items():
         if usual not in names:
-            raise InventoryError("there is no such group", where=f"{GROUPS}.{usual}", fix=_groups())
+            raise InventoryError("unknown group", where=f"{GROUPS}.{usual}", fix=_groups())
         if own and str(own) not in groups:
             fix = 'correct the name, or write "" if no host has this role'
             raise InventoryError(f"Ansible's inventory has no group {own}", where=f"{GROUPS}.{usual}", fix=fix)

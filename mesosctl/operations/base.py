@@ -118,7 +118,7 @@ class Operation(ABC, Generic[P, R]):
     accepts: Sequence[str] = ()
     """The ids of refusals that do not concern it."""
     when_interrupted = ""
-    """What the operator is told after Ctrl-C, if it has no steps that stay in place."""
+    """The message after Ctrl-C, for an operation that cannot be resumed."""
 
     def hosts(self, context: Context) -> Sequence[Host]:
         """The hosts that are locked before the plan is made."""

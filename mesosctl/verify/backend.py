@@ -78,7 +78,7 @@ def _with_encoded_outputs(command: str) -> str:
     The connection carries lines of text, but `file.content` and `stdout_bytes` must be exact. Descriptor 3 takes the
     command's output past the encoder of its errors, 4 takes its status out of the pipes, and 5 is the script's output.
     """
-    # A shell says "Killed" when a signal ends its child; that is no output of the command.
+    # A shell says "Killed" when a signal ends its child; that must not count as the command's output.
     run = f"(exec 2>&1 >&3 3>&- 4>&- 5>&-; eval {shlex.quote(command)}); echo $? >&4"
     encoded = f"{{ {{ {run}; }} 2>/dev/null | base64 >&2; }} 3>&1 | base64 >&5"
     return f'{{ status=$({{ {encoded}; }} 4>&1); }} 5>&1\nexit "$status"'

@@ -223,7 +223,7 @@ def test_logs(cli: Cli) -> None:
             heard = following.stdout.readline()  # from now on what comes new is shown from its beginning
             assert "| line " in heard
             cli("scale", "log", "2", "--no-wait")
-            # The instances write for ever, so a line that is lost must not be waited for.
+            # The instances never stop writing, so the search for the line needs a limit.
             assert any(following.stdout.readline().endswith("| first\n") for _ in range(600))
             following.send_signal(signal.SIGINT)
             following.communicate(timeout=WAIT_SECONDS)

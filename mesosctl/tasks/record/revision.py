@@ -70,8 +70,8 @@ def removed_file(path: str) -> Resource:
 
 
 def _without_incidentals(record: Record, stored: Record) -> Record:
-    """Leave out what is no change to the cluster, and can wait for a revision that has another reason: the first host
-    keys of members that a playbook has recorded, and the account of an operator who has their own."""
+    """Ignore two differences that do not justify a new revision: the first host keys of members that a playbook has
+    recorded, and an operator's own SSH account."""
     without_keys = {member.address for member in stored.members if not member.host_keys}
     as_stored = (
         replace(member, host_keys=()) if member.address in without_keys else member for member in record.members

@@ -17,7 +17,7 @@ def test_a_renamed_group_replaces_the_usual_one():
     ("renamed", "words"),
     [
         ({"zookeeper": "servres"}, "mesosctl_groups.zookeeper: Ansible's inventory has no group servres"),
-        ({"agents": "servers"}, "mesosctl_groups.agents: there is no such group"),
+        ({"agents": "servers"}, "mesosctl_groups.agents: unknown group"),
         ("servers", "mesosctl_groups: this is not a mapping"),
     ],
 )

@@ -294,7 +294,7 @@ class Refill:
         if self._stopped and not self._may_have_changed:
             with suppress(MesosctlError):
                 self._release(self._stopped)
-                self._context.events.warn(f"{self._plan.app} keeps its current data, and is no longer held stopped")
+                self._context.events.warn(f"{self._plan.app} keeps its current data, and may start again")
 
     def _release(self, instances: Sequence[Resident]) -> None:
         with self._context.apis() as apis:
