@@ -57,8 +57,17 @@ class Site:
         self.desk.save("inventory.yaml", "".join(lines) + (f"proxy: {proxy}\n" if proxy else ""))
 
     def page(self, url: str) -> str:
-        """What is served there, "" where nothing answers. h1 asks, because a bastion hides the hosts from us."""
-        return self.lab.exec("h1", ["wget", "--no-proxy", "--tries=1", "--timeout=5", "-qO-", url]).stdout.decode()
+        """What is served there, "" where nothing answers."""
+        return self._curl("--fail", url)
+
+    def status_of(self, url: str) -> int:
+        """The HTTP status of the answer, whoever signed the certificate. 0 where nothing answers."""
+        return int(self._curl("--insecure", "--output", "/dev/null", "--write-out", "%{http_code}", url))
+
+    def _curl(self, *arguments: str) -> str:
+        """h1 asks, because a bastion hides the hosts from us. A minimal RHEL has curl, but no wget."""
+        command = ["curl", "--silent", "--noproxy", "*", "--max-time", "5", *arguments]
+        return self.lab.exec("h1", command).stdout.decode()
 
 
 @contextmanager

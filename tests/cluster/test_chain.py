@@ -133,8 +133,7 @@ def verify(desk: Desk, site: Site) -> None:
     assert problems == dict.fromkeys([*site.entries.values(), "cluster"], ("0", "0"))
 
     state = f"{site.lab.host('h1').address}:5050/state"
-    without_login = ["wget", "--no-proxy", "--no-check-certificate", "--tries=1", "-O/dev/null", f"https://{state}"]
-    assert b"401 Unauthorized" in site.lab.exec("h1", without_login).stderr, "the defaults are secured"
+    assert site.status_of(f"https://{state}") == 401, "the defaults are secured"
     assert site.page(f"http://{state}") == ""
 
 

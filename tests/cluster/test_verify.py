@@ -93,7 +93,7 @@ OF_MASTERS = [
     Break("test_marathon_starts_again", **drop_in("marathon", "Restart=no")),
 ]
 OF_AGENTS = [
-    Break("test_names", **edit("/etc/hosts", "s/ h3$/ h33/")),
+    Break("test_names", **edit("/etc/hosts", "/ h3$/s/^[0-9.]*/127.0.0.9/")),
     Break("test_agent_environment", **edit(f"{MESOS}/mesos-agent-env.sh", "s/^export MESOS_port=.*/&2/")),
     Break(
         "test_slave_environment", f"echo export MESOS_x=1 >>{MESOS}/mesos-slave-env.sh", f"{MESOS}/mesos-slave-env.sh"
