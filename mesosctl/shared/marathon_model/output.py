@@ -1,11 +1,12 @@
 """Writes apps, pods and groups as JSON for clients.
 
-Fields without a value are left out, and so are empty collections, except those that Marathon always writes. A number
-without a fraction is written as an integer. Tests compare the result with answers of Marathon 1.5.
+Fields without a value are left out, and so are those that are empty by default, except those that Marathon always
+writes. A number without a fraction is written as an integer. Tests compare the result with answers of Marathon 1.5.
 """
 
 from __future__ import annotations
 
+from functools import cache
 from typing import Any
 
 import msgspec
@@ -28,7 +29,7 @@ from mesosctl.shared.marathon_model.pod import Placement, Pod
 Json = dict[str, Any]
 
 _PLAIN = frozenset({str, int, bool})
-_COLLECTIONS = frozenset({tuple, dict, str})
+_EMPTY: tuple[object, ...] = ("", (), {})
 
 _ALWAYS: dict[type[msgspec.Struct], frozenset[str]] = {
     App: frozenset({"executor", "labels", "networks", "portDefinitions"}),
@@ -91,9 +92,21 @@ def _value(value: object) -> object:
 
 
 def _struct(struct: msgspec.Struct) -> Json:
-    always = _ALWAYS.get(type(struct), ())
+    implied = _implied_if_empty(type(struct))
     made = {}
     for name, value in zip(struct.__struct_fields__, msgspec.structs.astuple(struct), strict=True):
-        if value or (value is not None and (name in always or type(value) not in _COLLECTIONS)):
+        if value or (value is not None and name not in implied):
             made[name] = _value(value)
     return made
+
+
+@cache
+def _implied_if_empty(kind: type[msgspec.Struct]) -> frozenset[str]:
+    """The fields that may be left out if they are empty. Any other would have its default when a client sends the
+    definition back, and that would restart the tasks."""
+    defaults = {
+        field.name: field.default if field.default_factory is msgspec.NODEFAULT else field.default_factory()
+        for field in msgspec.structs.fields(kind)
+    }
+    empty_by_default = frozenset(name for name, default in defaults.items() if default in _EMPTY)
+    return empty_by_default - _ALWAYS.get(kind, frozenset())

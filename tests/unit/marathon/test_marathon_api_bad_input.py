@@ -13,7 +13,7 @@ from contextlib import AsyncExitStack
 from typing import Any
 
 import pytest
-from hypothesis import HealthCheck, given, settings
+from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
 from tests.unit.marathon.samples import CHANGES
@@ -120,7 +120,7 @@ DOCKER = st.fixed_dictionaries(
     optional={
         "forcePullImage": st.booleans(),
         "privileged": st.booleans(),
-        "parameters": st.lists(st.fixed_dictionaries({"key": NAMES, "value": TEXTS}), max_size=2),
+        "parameters": st.lists(st.fixed_dictionaries({"key": NAMES, "value": st.text(max_size=5)}), max_size=2),
         "network": st.sampled_from(["BRIDGE", "HOST", "USER", "NONE"]),
         "portMappings": PORT_MAPPINGS,
     },
@@ -254,6 +254,7 @@ async def deployed(api: Api) -> None:
 
 @settings(max_examples=100, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(raw=definitions())
+@example(raw={"id": "/tried", "cmd": "sleep 1", "healthChecks": [{"protocol": "HTTP", "path": ""}]})
 def test_any_definition_is_refused_or_reads_back(running: Check, raw: Json) -> None:
     async def check(api: Api) -> None:
         answer = await api("POST", "/v2/apps", raw)

@@ -63,6 +63,35 @@ def test_an_app_is_normalized_and_reads_back(case: Json) -> None:
     assert json.loads(json.dumps(app_json(app))) == app_json(again)
 
 
+@pytest.mark.parametrize(
+    "fields",
+    [
+        {"healthChecks": [{"protocol": "HTTP", "path": ""}]},
+        {"check": {"http": {"path": ""}}},
+        {"readinessChecks": [{"portName": "default", "path": ""}]},
+        {"readinessChecks": [{"portName": "default", "httpStatusCodesForReady": []}]},
+        {"container": {"docker": {"image": "nginx", "parameters": [{"key": "entrypoint", "value": ""}]}}},
+        {"fetch": [{"uri": "http://example.com/a.tgz", "destPath": ""}]},
+        {"cmd": "", "args": ["run"]},
+    ],
+    ids=str,
+)
+def test_an_empty_value_of_an_app_reads_back(fields: Json) -> None:
+    app = parse_app({"id": "/app", "cmd": "run", **fields})
+    assert parse_app(app_json(app)) == app
+
+
+def test_an_empty_value_of_a_pod_reads_back() -> None:
+    container = {
+        "name": "web",
+        "resources": {"cpus": 0.1, "mem": 32},
+        "endpoints": [{"name": "http", "hostPort": 0}],
+        "healthCheck": {"http": {"endpoint": "http", "path": ""}},
+    }
+    pod = parse_pod({"id": "/pod", "containers": [container]})
+    assert parse_pod(pod_json(pod)) == pod
+
+
 APACHE = Setup(apache_mesos=True)
 
 
