@@ -3,7 +3,6 @@ is repaired the next run completes."""
 
 from __future__ import annotations
 
-import ipaddress
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -33,19 +32,19 @@ dpkg-deb -b /tmp/rival && dpkg -i /tmp/rival.deb
 
 
 @pytest.fixture(scope="module")
-def three(make_lab: LabFactory, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    """A server and two agents."""
-    roles = {"h1": "zookeeper master marathon", "h2": "agent", "h3": "agent"}
+def five(make_lab: LabFactory, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    """A server and four agents."""
+    roles = {"h1": "zookeeper master marathon", "h2": "agent", "h3": "agent", "h4": "agent", "h5": "agent"}
     folder = tmp_path_factory.mktemp("faults")
     with cluster_of(make_lab, "faults", roles, ImageKind.BAKED, folder) as cluster:
         yield cluster
 
 
 @pytest.fixture
-def ready(three: Cluster) -> Cluster:
+def ready(five: Cluster) -> Cluster:
     """The same hosts, as the inventory has them."""
-    three.mesosctl("bootstrap", "--yes")
-    return three
+    five.mesosctl("bootstrap", "--yes")
+    return five
 
 
 def failures(report: dict[str, Any]) -> dict[str, dict[str, str]]:
@@ -56,15 +55,8 @@ def causes(report: dict[str, Any]) -> dict[str, str]:
     return {name: failure["cause"] for name, failure in failures(report).items()}
 
 
-def another_address(cluster: Cluster, host: str, plus: int) -> str:
-    """Gives a host one more address: to the control machine, another machine."""
-    address = str(ipaddress.IPv4Address(cluster.lab.host(host).address) + plus)
-    cluster.sh(host, f"ip address add {address}/24 dev eth0")
-    return address
-
-
 def test_every_fault_is_named_and_the_others_finish(
-    three: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    five: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(tmp_path / "unknown")], check=True)
     monkeypatch.setenv("OPW_PASSWORD", "not-the-password")
@@ -75,34 +67,34 @@ def test_every_fault_is_named_and_the_others_finish(
         "sudo": True,
         "sudo_password": "env:OPW_PASSWORD",
     }
-    swapped, barred = another_address(three, "h2", 50), another_address(three, "h2", 60)
+    correct_inventory = five.inventory.read_text()
 
-    def add(document: dict[str, Any]) -> None:
-        keys = {name: host["host_keys"] for name, host in document["hosts"].items()}
-        document["hosts"]["swapped"] = {"address": swapped, "roles": ["agent"], "host_keys": keys["h1"]}
-        document["hosts"]["barred"] = {"address": barred, "roles": ["agent"], "host_keys": keys["h2"], "ssh": login}
+    def spoil(document: dict[str, Any]) -> None:
+        hosts = document["hosts"]
+        hosts["h4"]["host_keys"] = hosts["h1"]["host_keys"]
+        hosts["h5"]["ssh"] = login
 
-    three.edit(add)
-    three.lab.stop("h3")
-    with full(three, "h2", MESOS, "size=4k"):
-        report = three.report("bootstrap", "--yes", expect=1)
+    five.edit(spoil)
+    five.lab.stop("h3")
+    with full(five, "h2", MESOS, "size=4k"):
+        report = five.report("bootstrap", "--yes", expect=1)
         found = causes(report)
         assert found.pop("h3") in ("unreachable", "timeout")
-        assert found == {"h2": "no-space", "swapped": "host-key-changed", "barred": "authentication"}
-        assert srvr_mode(three.lab.host("h1").address), "the others finish"
-        assert three.sh("h1", f"ls {MESOS}/mesos-master-env.sh")
-        assert leftovers(three, "h1") + leftovers(three, "h2") == []
-        assert not three.sh("h2", f"ls -A {MESOS} | grep -v -e filler -e template || :"), "nothing half-written"
+        assert found == {"h2": "no-space", "h4": "host-key-changed", "h5": "authentication"}
+        assert srvr_mode(five.lab.host("h1").address), "the others finish"
+        assert five.sh("h1", f"ls {MESOS}/mesos-master-env.sh")
+        assert leftovers(five, "h1") + leftovers(five, "h2") == []
+        assert not five.sh("h2", f"ls -A {MESOS} | grep -v -e filler -e template || :"), "nothing half-written"
 
         messages = {name: failure["message"] for name, failure in failures(report).items()}
         assert MESOS in messages["h2"]
         assert "No space left on device" in messages["h2"]
-        assert f"{three.lab.host('h3').address} port 22" in messages["h3"]
-        assert "CHANGED" in messages["swapped"]
-        assert "password" in messages["barred"]
+        assert f"{five.lab.host('h3').address} port 22" in messages["h3"]
+        assert "CHANGED" in messages["h4"]
+        assert "password" in messages["h5"]
         assert all(failure["fix"] for failure in failures(report).values())
 
-        screen = three.mesosctl("bootstrap", "--yes", expect=1).stdout
+        screen = five.mesosctl("bootstrap", "--yes", expect=1).stdout
         assert "4 of 5 hosts failed" in screen
         for name, failure in failures(report).items():
             if name == "h3":  # the cause may be the other one this time
@@ -112,21 +104,17 @@ def test_every_fault_is_named_and_the_others_finish(
             assert f"→ {failure['fix']}" in screen
         assert "not-the-password" not in screen
 
-    three.lab.start("h3")
+    five.lab.start("h3")
     monkeypatch.setenv("OPW_PASSWORD", "opw-lab")
-    three.edit(lambda document: document["hosts"]["swapped"].update(host_keys=document["hosts"]["h2"]["host_keys"]))
-    three.report("bootstrap", "--yes", "--limit", "h1,h2,h3")
-    three.report("bootstrap", "--yes", "--limit", "swapped")
-    three.report("bootstrap", "--yes", "--limit", "barred")
-    for name in ("h2", "h3"):
-        assert three.sh(name, f"ls {MESOS}/mesos-agent-env.sh")
+    five.inventory.write_text(correct_inventory)
+    five.edit(lambda document: document["hosts"]["h5"].update(ssh=login))
+    five.report("bootstrap", "--yes")
+    for name in ("h2", "h3", "h4", "h5"):
+        assert five.sh(name, f"ls {MESOS}/mesos-agent-env.sh")
 
-    def remove(document: dict[str, Any]) -> None:
-        del document["hosts"]["swapped"], document["hosts"]["barred"]
-
-    three.edit(remove)
-    three.report("bootstrap", "--yes")
-    assert three.changed("bootstrap", "--yes") == []
+    five.inventory.write_text(correct_inventory)
+    five.report("bootstrap", "--yes")
+    assert five.changed("bootstrap", "--yes") == []
 
 
 @pytest.mark.parametrize(
@@ -200,15 +188,15 @@ def test_software_that_is_in_the_way(ready: Cluster) -> None:
     assert ready.sh("h1", JAVA_STATUS) == "installed"
 
 
-def test_hosts_that_take_the_key_and_give_no_shell(three: Cluster) -> None:
+def test_hosts_that_take_the_key_and_give_no_shell(five: Cluster) -> None:
     """A cloud image's answer to root, and a host that is closed to all others."""
     keys = "/root/.ssh/authorized_keys"
     answer = 'command="echo Please login as the user ops rather than the user root.; exit 142"'
-    three.sh("h2", f"cp -a {keys} /root/kept; sed -i 's/^ssh-/{answer} &/' {keys}")
-    three.sh("h3", "echo Closed until noon. >/etc/nologin")
-    three.edit(lambda document: document["hosts"]["h3"].update(ssh={"user": "ops", "sudo": True}))
+    five.sh("h2", f"cp -a {keys} /root/kept; sed -i 's/^ssh-/{answer} &/' {keys}")
+    five.sh("h3", "echo Closed until noon. >/etc/nologin")
+    five.edit(lambda document: document["hosts"]["h3"].update(ssh={"user": "ops", "sudo": True}))
     try:
-        found = failures(three.report("bootstrap", "--yes", "--limit", "h2,h3", expect=1))
+        found = failures(five.report("bootstrap", "--yes", "--limit", "h2,h3", expect=1))
         assert {name: failure["cause"] for name, failure in found.items()} == {
             "h2": "wrong-user",
             "h3": "logins-closed",
@@ -216,12 +204,12 @@ def test_hosts_that_take_the_key_and_give_no_shell(three: Cluster) -> None:
         assert found["h2"]["fix"] == "set ssh.user: ops and ssh.sudo: true in the inventory"
         assert "/etc/nologin" in found["h3"]["fix"]
         for command in (["check"], ["verify"], ["exec", "true"]):
-            done = three.mesosctl(command[0], "--limit", "h2,h3", *command[1:], expect=1)
+            done = five.mesosctl(command[0], "--limit", "h2,h3", *command[1:], expect=1)
             screen = " ".join((done.stdout + done.stderr).split())
             assert "Please login as the user ops" in screen
             assert "Closed until noon." in screen
             assert all(failure["fix"] in screen for failure in found.values())
     finally:
-        three.edit(lambda document: document["hosts"]["h3"].pop("ssh"))
-        three.sh("h2", f"mv /root/kept {keys}")
-        three.sh("h3", "rm /etc/nologin")
+        five.edit(lambda document: document["hosts"]["h3"].pop("ssh"))
+        five.sh("h2", f"mv /root/kept {keys}")
+        five.sh("h3", "rm /etc/nologin")
