@@ -1,4 +1,4 @@
-"""Lab hosts with a genuine build of Apache Mesos, which `MESOS_TARBALL` names."""
+"""Lab hosts with a genuine build of Apache Mesos, which `MESOSCTL_TESTS_TARBALL` names."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from mesosctl.lab import Lab
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialized
 
-TARBALL = os.environ.get("MESOS_TARBALL", "")
+TARBALL = os.environ.get("MESOSCTL_TESTS_TARBALL", "")
 ROLES = {"h1": "zookeeper master marathon", "h2": "master agent ingress", "h3": "master agent"}
 """The ingress is not on Marathon's host, so it needs the bundled release for itself."""
 AGENTS = ("h2", "h3")

@@ -14,7 +14,7 @@ from tests.cluster.conftest import Cluster
 from tests.conftest import LabFactory
 from tests.waiting import eventually
 
-NO_TARBALL = "needs a build of Apache Mesos with TLS for Debian 12: set MESOS_TARBALL to its tarball"
+NO_TARBALL = "needs a build of Apache Mesos with TLS for Debian 12: set MESOSCTL_TESTS_TARBALL to its tarball"
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not TARBALL, reason=NO_TARBALL)]
 

@@ -15,9 +15,9 @@ from tests.integration.elected_masters import Cluster
 from tests.integration.programs import Programs
 from tests.integration.zookeeper import ZooKeeper
 
-PYTHON = os.environ.get("MESOS_DRIVER_PYTHON", "")
+PYTHON = os.environ.get("MESOSCTL_TESTS_DRIVER", "")
 
-NO_DRIVER = "needs Apache Mesos' driver: MESOS_DRIVER_PYTHON names a Python that can import mesos.scheduler"
+NO_DRIVER = "needs Apache Mesos' driver: MESOSCTL_TESTS_DRIVER names a Python that can import mesos.scheduler"
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not PYTHON, reason=NO_DRIVER)]
 
