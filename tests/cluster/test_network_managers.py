@@ -146,6 +146,16 @@ def test_the_host_itself_has_our_names_through_systemd_resolved(cluster: Cluster
     eventually(lambda: VIP in cluster.sh(host, f"getent hosts {VIP} || true"), PATIENCE)
 
 
+def test_a_systemd_resolved_that_starts_slowly_learns_our_names(cluster: Cluster) -> None:
+    """It writes its files, and only later counts as active. Without its old files it has forgotten our domains."""
+    host, drop_ins = MANAGERS["systemd-resolved"].host, "/run/systemd/system/systemd-resolved.service.d"
+    cluster.sh(host, f"mkdir -p {drop_ins}; printf '[Service]\\nExecStartPost=sleep 3\\n' >{drop_ins}/slow.conf")
+    cluster.sh(host, "systemctl daemon-reload; systemctl stop systemd-resolved; rm -r /run/systemd/resolve")
+
+    cluster.sh(host, "systemctl start systemd-resolved")
+    eventually(lambda: VIP in cluster.sh(host, f"getent hosts {VIP} || true"), PATIENCE)
+
+
 def test_names_return_after_a_boot(cluster: Cluster) -> None:
     for host in AGENTS:
         cluster.lab.stop(host)

@@ -18,11 +18,12 @@ import msgspec
 
 from mesosctl.runtime.balancing.haproxy import STOP_SECONDS, HaproxyError
 from mesosctl.runtime.balancing.state_files import STATUS_FILE, StatusWriter
-from mesosctl.runtime.names import namespaces, records, resolv_conf, systemd_resolved, unbound
+from mesosctl.runtime.names import namespaces, records, resolv_conf, unbound
 from mesosctl.runtime.names.feed import NameFeed
 from mesosctl.runtime.names.forwarder import ForwarderProcess, ForwardingRules
 from mesosctl.runtime.names.network_watch import NetworkWatch
 from mesosctl.runtime.names.settings import NamesSettings
+from mesosctl.runtime.names.systemd_resolved import DomainRegistration
 from mesosctl.runtime.names.unbound import CONFIGURATION, Unbound, UnboundError
 from mesosctl.runtime.names.vips import VipBalancer, assign_addresses, probe_address
 from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
@@ -50,7 +51,8 @@ class NamesController:
         self._feed = NameFeed(lambda: self._settings, self._changed)
         self._unbound, self._balancer = Unbound(settings), VipBalancer(settings)
         self._forwarder = ForwarderProcess(settings.address, settings.port)
-        self._network = NetworkWatch(settings, settings_file.with_name("network"))
+        self._registration = DomainRegistration(settings)
+        self._network = NetworkWatch(settings, settings_file.with_name("network"), self._registration)
         self._dns = resolv_conf.read_host(settings)
         self._of_apps: dict[str, tuple[NamedApp, records.Records]] = {}
         self._records_basis: tuple[dict[str, str], NamesSettings, list[str]] | None = None
@@ -78,7 +80,7 @@ class NamesController:
             _tell_systemd(b"READY=1")
             self._changed.set()
             following = (self._feed.follow(), self._feed.look_up_hosts(), self._keep_updated())
-            watching = (self._watch(), self._check(), self._check_tasks())
+            watching = (self._watch(), self._check(), self._check_tasks(), self._registration.keep())
             parts += map(asyncio.create_task, (stopping.wait(), *following, *watching))
             for part in (await asyncio.wait(parts, return_when=asyncio.FIRST_COMPLETED))[0]:
                 part.result()
@@ -172,7 +174,7 @@ class NamesController:
             if (present := list(map(_identity, files))) != seen:
                 seen = present
                 await self._read_files()
-                await systemd_resolved.register(self._settings)
+                self._registration.renew()
             await asyncio.sleep(_FILE_SECONDS)
 
     async def _read_files(self) -> None:
