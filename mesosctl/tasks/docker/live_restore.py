@@ -82,7 +82,7 @@ def _at_shutdown(facts: Facts) -> list[Resource]:
     script = Shutdown(record=RECORD, config=engine.config, docker=engine.client or "docker")
     return [
         _unit_reload_at_reset(engine),
-        File(path=SCRIPT, content=render(SCRIPT[1:], script)),
+        File(path=SCRIPT, content=render(SCRIPT[1:], script), reread_by=(engine.service,)),
         File(path=DROP_IN, content=render(DROP_IN[1:], DropIn(SCRIPT))),
         _unit_reload(engine),
     ]
