@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from dataclasses import replace
 from pathlib import Path
@@ -123,7 +124,7 @@ def test_a_shop_on_bare_hosts_keeps_serving_through_releases_and_reboots(cluster
     print(f"{len(refused)} of {len(customers.orders)} orders, within {refused[-1].at - refused[0].at:.0f} s")
     assert failed(customers.visits) == []
     assert {(order.status, order.text) for order in refused} == {(503, "The database is unavailable.\n")}
-    volumes = cluster.report("volume", "list")["volumes"]
+    volumes = json.loads(desk.type("mesosctl volume list --output json 2>/dev/null"))["volumes"]
     (volume,) = (volume for volume in volumes if volume["state"] == "live")
     assert [host for host in HOSTS if refused[0].at <= boots[host] + 1 <= refused[-1].at] == [volume["host"]]
     committed = {order.path.removeprefix("/orders/") for order in customers.orders if order.status == 200}
