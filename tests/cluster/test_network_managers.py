@@ -133,6 +133,10 @@ def tasks_work(cluster: Cluster, manager: NetworkManagement) -> bool:
     return answers.split() == ["192.0.2.7", "shop"] * len(CLIENTS)
 
 
+def host_resolves_vip(cluster: Cluster, host: str) -> bool:
+    return VIP in cluster.sh(host, f"getent hosts {VIP} || true")
+
+
 @pytest.mark.parametrize("manager", MANAGERS.values(), ids=MANAGERS)
 def test_names_outlast_a_reconfiguration_and_a_restart(cluster: Cluster, manager: NetworkManagement) -> None:
     eventually(lambda: tasks_work(cluster, manager), PATIENCE)
@@ -142,8 +146,7 @@ def test_names_outlast_a_reconfiguration_and_a_restart(cluster: Cluster, manager
 
 
 def test_the_host_itself_has_our_names_through_systemd_resolved(cluster: Cluster) -> None:
-    host = MANAGERS["systemd-resolved"].host
-    eventually(lambda: VIP in cluster.sh(host, f"getent hosts {VIP} || true"), PATIENCE)
+    eventually(lambda: host_resolves_vip(cluster, MANAGERS["systemd-resolved"].host), PATIENCE)
 
 
 def test_a_systemd_resolved_that_starts_slowly_learns_our_names(cluster: Cluster) -> None:
@@ -152,8 +155,21 @@ def test_a_systemd_resolved_that_starts_slowly_learns_our_names(cluster: Cluster
     cluster.sh(host, f"mkdir -p {drop_ins}; printf '[Service]\\nExecStartPost=sleep 3\\n' >{drop_ins}/slow.conf")
     cluster.sh(host, "systemctl daemon-reload; systemctl stop systemd-resolved; rm -r /run/systemd/resolve")
 
-    cluster.sh(host, "systemctl start systemd-resolved")
-    eventually(lambda: VIP in cluster.sh(host, f"getent hosts {VIP} || true"), PATIENCE)
+    cluster.sh(host, f"systemctl start systemd-resolved; rm -r {drop_ins}; systemctl daemon-reload")
+    eventually(lambda: host_resolves_vip(cluster, host), PATIENCE)
+
+
+def test_status_is_red_while_systemd_resolved_cannot_be_told_our_names(cluster: Cluster) -> None:
+    host = MANAGERS["systemd-resolved"].host
+    cluster.sh(host, "systemctl mask --runtime --now dbus.socket dbus.service; systemctl restart mesos-names")
+    eventually(lambda: cluster.status()["names"]["trouble_code"] == "systemd-resolved", explain=cluster.status_text)
+    assert not cluster.status()["green"]
+    assert not host_resolves_vip(cluster, host)
+
+    cluster.sh(host, "systemctl unmask --runtime dbus.socket dbus.service; systemctl start dbus.socket dbus.service")
+    cluster.sh(host, "systemctl restart systemd-resolved")
+    eventually(lambda: host_resolves_vip(cluster, host), PATIENCE)
+    cluster.green_status()
 
 
 def test_names_return_after_a_boot(cluster: Cluster) -> None:

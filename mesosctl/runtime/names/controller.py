@@ -80,7 +80,7 @@ class NamesController:
             _tell_systemd(b"READY=1")
             self._changed.set()
             following = (self._feed.follow(), self._feed.look_up_hosts(), self._keep_updated())
-            watching = (self._watch(), self._check(), self._check_tasks(), self._registration.keep())
+            watching = (self._watch(), self._check(), self._check_tasks(), self._registration.run())
             parts += map(asyncio.create_task, (stopping.wait(), *following, *watching))
             for part in (await asyncio.wait(parts, return_when=asyncio.FIRST_COMPLETED))[0]:
                 part.result()
@@ -174,7 +174,7 @@ class NamesController:
             if (present := list(map(_identity, files))) != seen:
                 seen = present
                 await self._read_files()
-                self._registration.renew()
+                self._registration.request()
             await asyncio.sleep(_FILE_SECONDS)
 
     async def _read_files(self) -> None:
@@ -223,6 +223,7 @@ class NamesController:
         yield from self._network.findings()
         if _identity(self._settings.resolv_conf) is None:
             yield NamesFinding(NamesTrouble.RESOLV_CONF, f"there is no {self._settings.resolv_conf}")
+        yield from self._registration.findings()
         yield from (NamesFinding(code, message) for code, message in self._troubles.items() if message)
         if self._feed.trouble:
             yield NamesFinding(NamesTrouble.MARATHON, self._feed.trouble)

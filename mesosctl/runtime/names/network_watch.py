@@ -74,7 +74,7 @@ class NetworkWatch:
             if self._has_routes:
                 log.warning("restoring the routes to %s and %s", self._settings.address, self._settings.vip_network)
             await self._repair()
-            self._registration.renew()  # systemd-resolved forgets a link that was deleted
+            self._registration.request()  # systemd-resolved forgets a link that was deleted
         self._has_routes = probes.has_routes(self._settings)
 
     async def _look_from_containers(self, bridge_networks: Sequence[str], *, with_vip: bool) -> None:

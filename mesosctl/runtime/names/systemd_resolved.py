@@ -5,9 +5,11 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
+from collections.abc import Iterator
 
 from mesosctl.runtime.names.records import ZONES
 from mesosctl.runtime.names.settings import NamesSettings
+from mesosctl.shared.marathon_model.names_trouble import NamesFinding, NamesTrouble
 
 log = logging.getLogger(__name__)
 
@@ -25,32 +27,43 @@ resolvectl domain "$link" "$@" && resolvectl default-route "$link" no && resolve
 
 
 class DomainRegistration:
-    """The setting ends with the link, or with systemd-resolved's own files."""
+    """Tells systemd-resolved which domains are ours. It forgets them when our link or its own files are deleted."""
 
     def __init__(self, settings: NamesSettings) -> None:
         self._settings = settings
-        self._is_due = asyncio.Event()
+        self._is_requested = asyncio.Event()
+        self._refusal = ""
 
-    def renew(self) -> None:
-        self._is_due.set()
+    def request(self) -> None:
+        self._is_requested.set()
 
-    async def keep(self) -> None:
+    async def run(self) -> None:
         while True:
-            await self._is_due.wait()
-            self._is_due.clear()
+            await self._is_requested.wait()
+            self._is_requested.clear()
             await self._register()
+            self._refusal = ""
+
+    def findings(self) -> Iterator[NamesFinding]:
+        if self._refusal:
+            message = f"systemd-resolved does not take the cluster's domains: {self._refusal}"
+            yield NamesFinding(NamesTrouble.SYSTEMD_RESOLVED, message)
 
     async def _register(self) -> None:
         """Try until it is done. systemd-resolved writes its files before it is active, and gives no later sign."""
-        has_warned = False
+        was_refused = False
         while self._settings.namespace and os.path.exists(_RUN_DIR):
             status, complaint = await self._run_resolvectl()
             if status == 0:
                 return
 
-            if status != _NOT_ACTIVE and not has_warned:
+            is_refused = status != _NOT_ACTIVE
+            if is_refused and not was_refused:
                 log.warning("systemd-resolved has not accepted our domains, trying again: %s", complaint)
-                has_warned = True
+
+            # A single refusal may come from a restart of systemd-resolved, or from a repair of our link.
+            self._refusal = complaint if is_refused and was_refused else ""
+            was_refused = is_refused
             await asyncio.sleep(_RETRY_SECONDS)
 
     async def _run_resolvectl(self) -> tuple[int, str]:

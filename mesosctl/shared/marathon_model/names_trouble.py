@@ -19,6 +19,8 @@ class NamesTrouble(StrEnum):
     FIREWALL = "firewall"
     CONTAINER_VIPS = "container-vips"
     RESOLV_CONF = "resolv-conf"
+    SYSTEMD_RESOLVED = "systemd-resolved"
+    """It runs, but the host and tasks that ask it directly lack the cluster's names."""
     UPDATE = "update"
     FILES = "files"
     DISK = "disk"

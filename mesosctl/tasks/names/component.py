@@ -25,6 +25,7 @@ _FIXES: dict[str, str] = {
     NamesTrouble.BRIDGE: f"{_RESTART}, and keep its network manager away from docker0",
     NamesTrouble.FIREWALL: "let that host's firewall admit Docker's bridges to this address, by UDP and TCP",
     NamesTrouble.CONTAINER_VIPS: f"{_DOCKER_RULES} let its firewall forward from Docker's bridges to {service.SERVICE}",
+    NamesTrouble.SYSTEMD_RESOLVED: "make `resolvectl status` work on that host: it needs D-Bus and systemd-resolved",
     NamesTrouble.TASKS: "open the agents' port range (by default 31000-32000) for the other agents",
 }
 """For troubles that a restart of the service does not end."""
