@@ -52,7 +52,7 @@ class NamesController:
         self._unbound, self._balancer = Unbound(settings), VipBalancer(settings)
         self._forwarder = ForwarderProcess(settings.address, settings.port)
         self._registration = DomainRegistration(settings)
-        self._network = NetworkWatch(settings, settings_file.with_name("network"), self._registration)
+        self._network = NetworkWatch(settings, settings_file.with_name("network"))
         self._dns = resolv_conf.read_host(settings)
         self._of_apps: dict[str, tuple[NamedApp, records.Records]] = {}
         self._records_basis: tuple[dict[str, str], NamesSettings, list[str]] | None = None
@@ -174,7 +174,6 @@ class NamesController:
             if (present := list(map(_identity, files))) != seen:
                 seen = present
                 await self._read_files()
-                self._registration.request()
             await asyncio.sleep(_FILE_SECONDS)
 
     async def _read_files(self) -> None:

@@ -11,7 +11,6 @@ from pathlib import Path
 from mesosctl.runtime.names import probes
 from mesosctl.runtime.names.probes import ContainerReach
 from mesosctl.runtime.names.settings import NamesSettings
-from mesosctl.runtime.names.systemd_resolved import DomainRegistration
 from mesosctl.shared.marathon_model.names_trouble import NamesFinding, NamesTrouble
 
 log = logging.getLogger(__name__)
@@ -20,10 +19,9 @@ _REPAIR_SECONDS = 10
 
 
 class NetworkWatch:
-    def __init__(self, settings: NamesSettings, script: Path, registration: DomainRegistration) -> None:
+    def __init__(self, settings: NamesSettings, script: Path) -> None:
         """`script`: the one with which the unit creates the network."""
         self._settings, self._script = settings, script
-        self._registration = registration
         self._has_routes = self._vip_answers = True
         self._containers = ContainerReach.UNKNOWN
         self._bridge_is_cut_off = False
@@ -74,7 +72,6 @@ class NetworkWatch:
             if self._has_routes:
                 log.warning("restoring the routes to %s and %s", self._settings.address, self._settings.vip_network)
             await self._repair()
-            self._registration.request()  # systemd-resolved forgets a link that was deleted
         self._has_routes = probes.has_routes(self._settings)
 
     async def _look_from_containers(self, bridge_networks: Sequence[str], *, with_vip: bool) -> None:

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import os
+import socket
 from collections.abc import Iterator
+from pathlib import Path
 
 from mesosctl.runtime.names.records import ZONES
 from mesosctl.runtime.names.settings import NamesSettings
@@ -13,11 +14,11 @@ from mesosctl.shared.marathon_model.names_trouble import NamesFinding, NamesTrou
 
 log = logging.getLogger(__name__)
 
-_RUN_DIR = "/run/systemd/resolve"
-_RETRY_SECONDS = 2.0
-_NOT_ACTIVE = 3
-_REGISTER = f"""\
-systemctl is-active --quiet systemd-resolved || exit {_NOT_ACTIVE}
+_RUN_DIR = Path("/run/systemd/resolve")
+_DOMAINS = tuple(f"~{zone}" for zone in ZONES)
+_CHECK_SECONDS = 2.0
+_REGISTER = """\
+systemctl is-active --quiet systemd-resolved || exit 0
 link=$1 address=$2
 shift 2
 resolvectl domain "$link" "$@" && resolvectl default-route "$link" no && resolvectl dnssec "$link" no &&
@@ -27,48 +28,49 @@ resolvectl domain "$link" "$@" && resolvectl default-route "$link" no && resolve
 
 
 class DomainRegistration:
-    """Tells systemd-resolved which domains are ours. It forgets them when our link or its own files are deleted."""
+    """Tells systemd-resolved which domains are ours, whenever it lacks them.
+
+    It forgets them with our link, with its own files, and after a `resolvectl revert`.
+    """
 
     def __init__(self, settings: NamesSettings) -> None:
-        self._settings = settings
-        self._is_requested = asyncio.Event()
+        self._link = settings.namespace
+        self._address = settings.address
         self._refusal = ""
 
-    def request(self) -> None:
-        self._is_requested.set()
-
     async def run(self) -> None:
+        was_refused = False
         while True:
-            await self._is_requested.wait()
-            self._is_requested.clear()
-            await self._register()
-            self._refusal = ""
+            complaint = await self._register() if self._is_needed() else ""
+            if complaint and not was_refused:
+                log.warning("systemd-resolved has not accepted our domains, trying again: %s", complaint)
+
+            # A single refusal may come from a restart of systemd-resolved, or from a repair of our link.
+            self._refusal = complaint if was_refused else ""
+            was_refused = bool(complaint)
+            await asyncio.sleep(_CHECK_SECONDS)
 
     def findings(self) -> Iterator[NamesFinding]:
         if self._refusal:
             message = f"systemd-resolved does not take the cluster's domains: {self._refusal}"
             yield NamesFinding(NamesTrouble.SYSTEMD_RESOLVED, message)
 
-    async def _register(self) -> None:
-        """Try until it is done. systemd-resolved writes its files before it is active, and gives no later sign."""
-        was_refused = False
-        while self._settings.namespace and os.path.exists(_RUN_DIR):
-            status, complaint = await self._run_resolvectl()
-            if status == 0:
-                return
+    def _is_needed(self) -> bool:
+        if not self._link or not _RUN_DIR.exists():
+            return False
 
-            is_refused = status != _NOT_ACTIVE
-            if is_refused and not was_refused:
-                log.warning("systemd-resolved has not accepted our domains, trying again: %s", complaint)
+        # This spares the host a few processes at each look. If the file's format changes, we only register too often.
+        try:
+            state_of_link = (_RUN_DIR / "netif" / str(socket.if_nametoindex(self._link))).read_text()
+        except OSError:
+            return True
+        return not {self._address, *_DOMAINS} <= set(state_of_link.replace("=", " ").split())
 
-            # A single refusal may come from a restart of systemd-resolved, or from a repair of our link.
-            self._refusal = complaint if is_refused and was_refused else ""
-            was_refused = is_refused
-            await asyncio.sleep(_RETRY_SECONDS)
-
-    async def _run_resolvectl(self) -> tuple[int, str]:
-        arguments = (self._settings.namespace, self._settings.address, *(f"~{zone}" for zone in ZONES))
-        command = ("timeout", "10", "sh", "-c", _REGISTER, "sh", *arguments)
+    async def _register(self) -> str:
+        """Returns why it has failed. A systemd-resolved that is not active is no failure, because nobody can ask it."""
+        command = ("timeout", "10", "sh", "-c", _REGISTER, "sh", self._link, self._address, *_DOMAINS)
         process = await asyncio.create_subprocess_exec(*command, stderr=asyncio.subprocess.PIPE)
         _, complaint = await process.communicate()
-        return await process.wait(), complaint.decode(errors="replace").strip() or "no answer"
+        if process.returncode == 0:
+            return ""
+        return complaint.decode(errors="replace").strip() or "no answer"
