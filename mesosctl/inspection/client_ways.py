@@ -23,6 +23,10 @@ _EXEMPT = (
     "`mesosctl proxy set` exempts them; if you set the agents' proxy yourself, add .mesos and "
     ".l4lb.thisdcos.directory to their no_proxy"
 )
+_HOST_LOOKUPS = (
+    "they look names up as their host does: turn off nscd's cache of hosts, and keep `dns` or `resolve` for hosts in "
+    "/etc/nsswitch.conf; otherwise `mesosctl logs mesos-names` may show why"
+)
 _RESTART = "`mesosctl logs {0} --limit {1}` may show why; `mesosctl restart {0} --limit {1}` restarts it"
 
 
@@ -36,7 +40,9 @@ class ClientWays:
         if proxied := [probe for probe in self.names if probe.result is NameResult.PROXIED]:
             yield _cause("names-unusable", "tasks cannot use names or VIPs", proxied, "mesos-agent", _EXEMPT)
         if failed := [probe for probe in self.names if probe.failure and probe.result is not NameResult.PROXIED]:
-            yield _cause("names-unusable", "tasks cannot use names or VIPs", failed, "mesos-names")
+            only_lookups = all((probe.client, probe.result) == ("command", NameResult.NO_NAME) for probe in failed)
+            fix = _HOST_LOOKUPS if only_lookups else ""
+            yield _cause("names-unusable", "tasks cannot use names or VIPs", failed, "mesos-names", fix)
         by_fault: dict[str, list[UrlProbe]] = {}
         for probe in self.urls:
             if probe.failure and not (probe.fault == "task" and probe.app in troubled_apps):

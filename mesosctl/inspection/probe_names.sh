@@ -10,8 +10,12 @@ request='exec 3<>"/dev/tcp/$0/53" && printf "GET / HTTP/1.0\r\n\r\n" >&3 && read
 
 # address_of NAME FILE NETWORK: of either family, because the masters may have IPv6 addresses alone.
 address_of() {
-	nsenter --net="$3" unshare --mount sh -c "$with_file" "$files/$2" timeout 6 getent -s dns hosts "$1." 2>/dev/null |
-		sed -n '1s/ .*//p'
+	# A command task follows the host's nsswitch.conf, which may ask systemd-resolved first. A container does not.
+	_only_dns=
+	[ "$2" = host.conf ] || _only_dns=--service=dns
+
+	nsenter --net="$3" unshare --mount sh -c "$with_file" "$files/$2" \
+		timeout 6 getent ${_only_dns:+"$_only_dns"} hosts "$1." 2>/dev/null | sed -n '1s/ .*//p'
 }
 
 # try FILE NETWORK

@@ -149,6 +149,17 @@ def test_the_host_itself_has_our_names_through_systemd_resolved(cluster: Cluster
     eventually(lambda: host_resolves_vip(cluster, MANAGERS["systemd-resolved"].host), PATIENCE)
 
 
+def test_systemd_resolved_gets_our_names_again_after_an_administrator_has_reverted_the_link(cluster: Cluster) -> None:
+    manager = MANAGERS["systemd-resolved"]
+    cluster.sh(manager.host, "resolvectl revert mesos-names")
+    eventually(lambda: host_resolves_vip(cluster, manager.host) and tasks_work(cluster, manager), PATIENCE)
+
+    # What it has is not registered again and again.
+    watched = cluster.sh(manager.host, "timeout 6 busctl monitor & sleep 2; resolvectl dns; wait")
+    assert "Member=GetAll" in watched
+    assert "Member=SetLink" not in watched
+
+
 def test_a_systemd_resolved_that_starts_slowly_learns_our_names(cluster: Cluster) -> None:
     """It writes its files, and only later counts as active. Without its old files it has forgotten our domains."""
     host, drop_ins = MANAGERS["systemd-resolved"].host, "/run/systemd/system/systemd-resolved.service.d"
@@ -161,10 +172,12 @@ def test_a_systemd_resolved_that_starts_slowly_learns_our_names(cluster: Cluster
 
 def test_status_is_red_while_systemd_resolved_cannot_be_told_our_names(cluster: Cluster) -> None:
     host = MANAGERS["systemd-resolved"].host
-    cluster.sh(host, "systemctl mask --runtime --now dbus.socket dbus.service; systemctl restart mesos-names")
+    cluster.sh(host, "systemctl mask --runtime --now dbus.socket dbus.service")
+    cluster.sh(host, "systemctl stop systemd-resolved; rm -r /run/systemd/resolve; systemctl start systemd-resolved")
     eventually(lambda: cluster.status()["names"]["trouble_code"] == "systemd-resolved", explain=cluster.status_text)
     assert not cluster.status()["green"]
     assert not host_resolves_vip(cluster, host)
+    assert (host, "test_tasks_reach_names_and_vips") in cluster.broken("-k", "names")
 
     cluster.sh(host, "systemctl unmask --runtime dbus.socket dbus.service; systemctl start dbus.socket dbus.service")
     cluster.sh(host, "systemctl restart systemd-resolved")

@@ -59,6 +59,13 @@ def test_only_the_agents_whose_clients_fail_are_named():
     )
 
 
+@pytest.mark.parametrize(("container", "advice"), [("passed", "nsswitch.conf"), ("no-name", "restart mesos-names")])
+def test_the_host_s_own_lookups_are_suspected_if_only_command_tasks_lack_names(container, advice):
+    probes = tuple(read_names("a1", f"command no-name\ncontainer {container}"))
+    (cause,) = ClientWays(names=probes).causes(troubled_apps=())
+    assert advice in cause.fix
+
+
 def test_status_has_every_finding_with_its_code_and_that_of_an_earlier_release():
     report = {"apps": 0, "vips": 0, "problems": [], "trouble": "a"}
     findings = [{"code": "container-vips", "message": "a"}, {"code": "marathon", "message": "b"}]
