@@ -27,6 +27,7 @@ from mesosctl.problems import Problem, Severity, merged
 from mesosctl.security import vault
 from mesosctl.support.text import SHOWN, plural
 from mesosctl.tasks.common import configuration_directory, set_aside
+from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.mesos.agent import DOCKER_STOPPED, NOT_MOUNTED
@@ -302,14 +303,20 @@ def _health(cluster: Cluster, status: ClusterStatus, explained: set[str]) -> Ite
             continue
 
         description = health.describe(unasked)
+        sound = _sound_hosts(component, status)
         restart = f"mesosctl logs {component.service} shows why; mesosctl restart {component.service} restarts it"
         yield Problem(
             f"{component.role}-unhealthy",
-            hosts,
+            tuple(name for name in hosts if name not in sound),
             "; ".join(filter(None, (description.trouble, description.verdict, *description.details))),
             component.probe.fix(health) or restart,
             title=f"{component.title} not healthy",
         )
+
+
+def _sound_hosts(component: Component, status: ClusterStatus) -> set[str]:
+    standings = {host.host: host.standings.get(component.role) for host in status.hosts}
+    return {name for name, standing in standings.items() if standing and not component.probe.is_at_fault(standing)}
 
 
 def _only_misses_agents(cluster: Cluster, health: Health, explained: set[str]) -> bool:

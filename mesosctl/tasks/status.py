@@ -145,6 +145,8 @@ class Probe:
     """Returns None if some hosts of the component did not respond."""
     is_symptom: Callable[[Any, Mapping[str, Health | None]], bool] = lambda health, healths: False
     """Whether a bad `Health` only follows from that of another component, so that `doctor` does not name it."""
+    is_at_fault: Callable[[Any], bool] = lambda standing: True
+    """Whether a host with this `Standing` has a part in a bad `Health`. In a quorum, all have."""
     fix: Callable[[Any], str] = lambda health: ""
     """What `doctor` advises for a bad `Health`; "" to read the log and restart the service."""
     problems: Callable[[Any], Iterable[Problem]] = lambda standing: ()

@@ -197,6 +197,7 @@ COMPONENT = Component(
         ask=ask,
         read=read,
         judge=judge,
+        is_at_fault=lambda state: not state.serving or bool(_trouble(state)),
         problems=failures,
     ),
     refusals=service.refusals,

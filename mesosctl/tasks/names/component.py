@@ -178,6 +178,7 @@ COMPONENT = Component(
         read=read,
         judge=judge,
         is_symptom=_is_symptom,
+        is_at_fault=lambda state: not state.resolving or bool(state.trouble),
         fix=lambda resolvers: resolvers.fix,
     ),
     refusals=service.refusals,

@@ -5,7 +5,11 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+import pytest
+
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.inspection.doctor import diagnose
+from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.tasks.ingress import component as ingress
 from mesosctl.tasks.names import component as names
@@ -42,3 +46,11 @@ def test_a_host_s_own_trouble_is_not_taken_for_the_lack_of_marathon_whatever_it_
     assert names.judge(CLUSTER, statuses(Role.NAMES, waiting, waiting)).only_lacks_marathon
     health = names.judge(CLUSTER, statuses(Role.NAMES, waiting, full))
     assert (health.only_lacks_marathon, health.trouble) == (False, "h2: cannot write to /srv/Marathon")
+
+
+@pytest.mark.parametrize(("role", "component"), [(Role.NAMES, names), (Role.INGRESS, ingress)])
+def test_doctor_blames_only_the_host_that_has_the_trouble(role, component):
+    sound, troubled = (component.read(printed(role, trouble=trouble)) for trouble in ("", "cannot write"))
+    hosts = tuple(statuses(role, sound, troubled))
+    status = ClusterStatus(hosts=hosts, healths={role: component.judge(CLUSTER, hosts)})
+    assert [(cause.id, cause.hosts) for cause in diagnose(CLUSTER, {}, (), status)] == [(f"{role}-unhealthy", ("h2",))]
