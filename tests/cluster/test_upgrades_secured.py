@@ -40,6 +40,8 @@ SITE = {
     "healthChecks": [{"protocol": "MESOS_HTTP", "intervalSeconds": 10, "timeoutSeconds": 9}],
 }
 MASTERS = ("h1", "h2", "h3")
+OWN_FRAMEWORK = {"authentication": {"credentials": {"mine": "0123456789abcdef"}}}
+CREDENTIALS = "/usr/local/etc/mesos/credentials"
 
 
 @pytest.fixture(scope="module")
@@ -118,11 +120,16 @@ def test_bootstrap_gives_each_agent_its_own_credential_and_a_rollback_undoes_it(
     assert intruder.status_of(cluster, "h4", 5051, "POST /api/v1/executor", ("", ""), "{}") == 401
     cluster.mesosctl("plan")
 
+    cluster.edit(lambda document: document.update(mesos={**document.get("mesos", {}), **OWN_FRAMEWORK}))
+    cluster.mesosctl("bootstrap", "--yes")
     with under_load(cluster, workload):
-        cluster.mesosctl("rollback", "--yes")
+        warnings = cluster.mesosctl("rollback", "--yes").stderr
+    assert "the credentials of mine have changed since the upgrade" in warnings
+    assert "mine" not in cluster.sh("h1", f"cat {CREDENTIALS}")
     assert intruder.credential_of(cluster, "h4") == shared
     assert_finds_its_own_state(previous)
     previous.mesosctl("bootstrap", "--yes")  # it rewrites secrets.json
+    assert "mine" in cluster.sh("h1", f"cat {CREDENTIALS}")
 
 
 def test_finalizing_ends_the_shared_credential_without_a_restart(cluster, workload, shared):

@@ -9,6 +9,7 @@ from mesosctl.clients.residents import Residents, ResidentsUnsupported
 from mesosctl.engine.step import Step
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role, TaskLimits
+from mesosctl.model.vault import AGENT
 from mesosctl.operations.access.users import STEP as USERS_STEP
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, planned
 from mesosctl.operations.context import Context
@@ -32,7 +33,7 @@ class RollbackPlan(Plan):
     """Those that were upgraded, and those that did not answer."""
     before: Mapping[str, HostStatus] = field(default_factory=dict)
     losses: Sequence[str] = ()
-    """Features in use that the previous version lacks."""
+    """Features in use that the previous version lacks, and credentials that it does not have."""
     named: Collection[str] = ()
     """The apps, pods and jobs in them."""
 
@@ -57,7 +58,7 @@ class Rollback(Operation[RollbackPlan, Outcome]):
         steps = _steps(cluster, former, before)
         plan = planned(context.on(*hosts), steps, f"Roll back {context.cluster.name}?")
 
-        losses = list(_lost_settings(cluster, former.lacks))
+        losses = [*_lost_settings(cluster, former.lacks), *_undone_credentials(former.changed_principals)]
         losses_of_apps, named = _lost_by_apps(context, former.lacks)
         losses += losses_of_apps
         return RollbackPlan(**plan.fields(), former=former, hosts=hosts, before=before, losses=losses, named=named)
@@ -143,6 +144,16 @@ def _lost_settings(cluster: Cluster, lacks: Collection[str]) -> Iterator[str]:
         yield from _without_effect({"tasks.enforce_cpus": limits.enforce_cpus, "tasks.limit_swap": limits.limit_swap})
     if "limits" in lacks:
         yield from _lost_protections(cluster)
+
+
+def _undone_credentials(principals: Collection[str]) -> Iterator[str]:
+    # An upgrade itself moves the agents' shared credential out of that file.
+    if names := sorted(set(principals) - {AGENT}):
+        yield (
+            f"the credentials of {host_list(names, 60)} have changed since the upgrade, and will be as before: "
+            "frameworks that use a new one will be refused, and a removed one will work again. To repeat the change, "
+            "run `bootstrap` of the previous mesosctl"
+        )
 
 
 def _lost_policy(ingress: Ingress) -> Iterator[str]:

@@ -21,6 +21,12 @@ trust() {
 	esac 2>/dev/null
 }
 
+# credentials FILE: a master's principals with their secrets, one pair on each line.
+credentials() { sed -nE 's/^ *"(principal|secret)": "(.*)",?$/\2/p' "$1" 2>/dev/null | paste - - | LC_ALL=C sort -u; }
+
+# changed_principals FILE FILE: those that only one of them has, or that have another secret there.
+changed_principals() { { credentials "$1"; credentials "$2"; } | LC_ALL=C sort | LC_ALL=C uniq -u | cut -f1 | uniq; }
+
 # is_new NAME MODULE: whether the bundled runtime in use has this feature, and the previous one does not.
 is_new() {
 	[ -L "$former_bundled" ] || return 1
@@ -55,8 +61,9 @@ if [ -f "$S/former/paths" ]; then
 		! is_new "${_feature%%:*}" "${_feature#*:}" || tell lacks "${_feature%%:*}"
 	done
 	while read -r _path _state _; do
-		case $_path in */zoo.cfg | */mesos-master-env.sh | */mesos-agent-env.sh | */start-marathon | */ca.pem | */truststore.pem | */mesos-prometheus.service) ;; *) continue ;; esac
 		_was=$S/former/files/$(printf %s "$_path" | tr / %)
+		case $_path in */credentials) changed_principals "$_path" "$_was" | sed "s/^/$n principal /" ;; esac
+		case $_path in */zoo.cfg | */mesos-master-env.sh | */mesos-agent-env.sh | */start-marathon | */ca.pem | */truststore.pem | */mesos-prometheus.service) ;; *) continue ;; esac
 		[ "$(trust "$_path")" = "$(trust "$_was")" ] || tell secured "$_path"
 		case $_path in *.pem | *.service) continue ;; esac
 		case $_path in */mesos-agent-env.sh) [ "$(identity "$_path")" = "$(identity "$_was")" ] || [ "$_state" = absent ] || tell grown "$_path" ;; esac

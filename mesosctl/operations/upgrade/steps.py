@@ -252,6 +252,8 @@ class Former:
     """The agents that keep destroyed volumes now, and whose previous version cannot."""
     lacks: Collection[str] = ()
     """The names in `shared/features.txt` that the current version has, and the previous one does not."""
+    changed_principals: Collection[str] = ()
+    """Those whose credential at the masters was added, removed or changed since the upgrade."""
 
     def blocks(self, due: Collection[str]) -> bool:
         """Whether these hosts still keep the version before an earlier upgrade.
@@ -287,6 +289,7 @@ def former(run: Run) -> Former:
         complete=[name for name, answer in answers.items() if answer.all("complete")],
         implicit=[name for name, answer in answers.items() if answer.first("complete") == IMPLICIT],
         lacks=lacks,
+        changed_principals={principal for answer in answers.values() for principal in answer.all("principal")},
         without_trash=[
             name
             for name, answer in answers.items()

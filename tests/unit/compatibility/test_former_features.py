@@ -1,5 +1,6 @@
-"""`rollback` finds out which features the previous release lacks: from its list, or else from its modules."""
+"""`rollback` finds out what the previous release lacks: features, by its list or its modules, and credentials."""
 
+import json
 import subprocess
 from pathlib import Path
 
@@ -26,7 +27,10 @@ def lacked_by(tmp_path: Path, files: dict[str, str]) -> set[str]:
     (tmp_path / "link").symlink_to("earlier")
     (tmp_path / "former").mkdir()
     (tmp_path / "former/paths").touch()
+    return told(tmp_path, "lacks")
 
+
+def told(tmp_path: Path, key: str) -> set[str]:
     variables = {
         "release": f"{tmp_path}/current",
         "former_release": f"{tmp_path}/link",
@@ -35,9 +39,9 @@ def lacked_by(tmp_path: Path, files: dict[str, str]) -> set[str]:
         "zookeeper": f"{tmp_path}/none",
         **features.script_variables(),
     }
-    program = f'S={tmp_path}; tell() {{ echo "$@"; }}\n' + script("operations/upgrade/rollback.sh", variables)
+    program = f'S={tmp_path} n=N; tell() {{ echo "$n $*"; }}\n' + script("operations/upgrade/rollback.sh", variables)
     lines = subprocess.check_output(["sh", "-c", program], text=True).splitlines()
-    return {line.split()[1] for line in lines if line.startswith("lacks ")}
+    return {line.split()[2] for line in lines if line.startswith(f"N {key} ")}
 
 
 def test_a_release_has_what_it_lists_whatever_its_modules(tmp_path):
@@ -58,3 +62,20 @@ def test_the_list_keeps_the_features_of_earlier_releases():
 def test_hosts_get_the_list_with_the_runtime():
     platform = Platform(interpreter="/usr/bin/python3", python=(3, 11), architecture="x86_64", libc="glibc 2.36")
     assert f"{SITE_PACKAGES}/mesosctl/{features.LIST}" in bundled.entries(platform, {})
+
+
+def test_credentials_that_were_added_removed_or_changed_are_told_without_their_secrets(tmp_path):
+    present = tmp_path / "credentials"
+    kept = tmp_path / "former/files" / str(present).replace("/", "%")
+    kept.parent.mkdir(parents=True)
+    (tmp_path / "former/paths").write_text(f"{present} file - mesos-master\n")
+
+    secrets = {
+        kept: {"same": 'a\t",', "removed": "b", "changed": "c"},
+        present: {"added": "d", "changed": "e", "same": 'a\t",'},
+    }
+    for file, of_file in secrets.items():
+        entries = [{"principal": principal, "secret": secret} for principal, secret in of_file.items()]
+        file.write_text(json.dumps({"credentials": entries}, indent=2))
+
+    assert told(tmp_path, "principal") == {"added", "removed", "changed"}
