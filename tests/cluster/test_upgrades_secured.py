@@ -40,7 +40,6 @@ SITE = {
     "healthChecks": [{"protocol": "MESOS_HTTP", "intervalSeconds": 10, "timeoutSeconds": 9}],
 }
 MASTERS = ("h1", "h2", "h3")
-OWN_FRAMEWORK = {"authentication": {"credentials": {"mine": "0123456789abcdef"}}}
 CREDENTIALS = "/usr/local/etc/mesos/credentials"
 
 
@@ -112,6 +111,10 @@ def advice(cluster):
     return [each["fix"].rpartition(": ")[2] for each in findings if each["check"] == "agent-secrets" and each["fix"]]
 
 
+def add_own_framework(document):
+    document.setdefault("mesos", {})["authentication"] = {"credentials": {"mine": "0123456789abcdef"}}
+
+
 def test_bootstrap_gives_each_agent_its_own_credential_and_a_rollback_undoes_it(cluster, previous, workload, shared):
     with under_load(cluster, workload):
         assert "Canary: h1." in cluster.mesosctl("bootstrap", "--yes").stdout
@@ -120,14 +123,18 @@ def test_bootstrap_gives_each_agent_its_own_credential_and_a_rollback_undoes_it(
     assert intruder.status_of(cluster, "h4", 5051, "POST /api/v1/executor", ("", ""), "{}") == 401
     cluster.mesosctl("plan")
 
-    cluster.edit(lambda document: document.update(mesos={**document.get("mesos", {}), **OWN_FRAMEWORK}))
+    previous_inventory = cluster.inventory.read_text()
+    cluster.edit(add_own_framework)
     cluster.mesosctl("bootstrap", "--yes")
     with under_load(cluster, workload):
         warnings = cluster.mesosctl("rollback", "--yes").stderr
     assert "the credentials of mine have changed since the upgrade" in warnings
     assert "mine" not in cluster.sh("h1", f"cat {CREDENTIALS}")
     assert intruder.credential_of(cluster, "h4") == shared
+
+    cluster.inventory.write_text(previous_inventory)
     assert_finds_its_own_state(previous)
+    previous.edit(add_own_framework)
     previous.mesosctl("bootstrap", "--yes")  # it rewrites secrets.json
     assert "mine" in cluster.sh("h1", f"cat {CREDENTIALS}")
 

@@ -152,7 +152,7 @@ def _undone_credentials(principals: Collection[str]) -> Iterator[str]:
         yield (
             f"the credentials of {host_list(names, 60)} have changed since the upgrade, and will be as before: "
             "frameworks that use a new one will be refused, and a removed one will work again. To repeat the change, "
-            "run `bootstrap` of the previous mesosctl"
+            "keep it in the inventory, and run `bootstrap` of the previous mesosctl"
         )
 
 
