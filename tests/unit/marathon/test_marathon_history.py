@@ -8,7 +8,9 @@ from mesosctl.runtime.marathon.core import history
 from mesosctl.runtime.marathon.core.effects import HistoryChanged, RootChanged
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.archive import Archive
+from mesosctl.runtime.protocol.basics import Label, Labels
 from mesosctl.runtime.protocol.tasks import TaskState
+from mesosctl.runtime.task_labels import HOST_SHUTDOWN
 from mesosctl.shared.marathon_model import Group
 from tests.unit.marathon import pods
 from tests.unit.marathon.diagnoses import APP, CHECK, crash, crash_loop, launch, told
@@ -119,6 +121,15 @@ def test_a_new_leader_has_the_history_and_continues_the_crash_count() -> None:
     crash(successor, launch(successor))
     assert told(successor)[2].startswith("crashed 4 times")
     assert incidents(successor) == [("crashed", "instance crashed on a1, exit status 3", 4)]
+
+
+def test_a_leader_that_goes_down_with_the_host_has_stored_every_shutdown() -> None:
+    world = World()
+    world.put(APP | {"instances": 2})
+    for task in [task.task_id.value for task in world.offer()]:
+        world.status(task)
+        world.status(task, TaskState.TASK_KILLED, labels=Labels((Label(HOST_SHUTDOWN, "true"),)))
+    assert incidents(next_leader(world)) == [("shutdown", "instance on a1 was stopped for a shutdown of its host", 2)]
 
 
 def test_only_the_histories_of_the_last_removed_apps_are_kept() -> None:

@@ -2,12 +2,12 @@
 
 A history is one value in the store. What people do is stored together with the change itself. What happens to
 instances is stored at most every `WRITE_SECONDS`, and repetitions are counted instead of listed: a crash loop of a
-thousand instances is one event, and one write in that time.
+thousand instances is one event, and one write in that time. Only the shutdown of a host is stored at once.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from enum import StrEnum
 
 import msgspec
@@ -114,7 +114,11 @@ class Histories:
             incidents.remove(same)
             event = _replace(event, count=same.count + 1, first_at=same.first_at or same.at)
         self._apps[instance.app_id] = _replace(history, incidents=(*incidents, event)[-MAX_INCIDENTS:])
-        self._save_soon(instance.app_id)
+
+        if kind is EventKind.SHUTDOWN:  # this Marathon may be the next thing that the host stops
+            self._store([instance.app_id])
+        else:
+            self._save_soon(instance.app_id)
 
     def ended(self, instance: Instance) -> None:
         """Remember where the instance's tasks ran, for their logs. This is stored with the next event."""
@@ -129,11 +133,14 @@ class Histories:
             self._save()
 
     def _save(self) -> None:
-        unsaved, self._unsaved = sorted(self._unsaved), set()
-        self._is_pausing = bool(unsaved)
-        if unsaved:
-            self._effects.persist([HistoryChanged(app_id, self._apps[app_id]) for app_id in unsaved], lambda: None)
+        self._is_pausing = bool(self._unsaved)
+        if self._unsaved:
+            self._store(sorted(self._unsaved))
             self._clock.after(WRITE_SECONDS, self._save)
+
+    def _store(self, app_ids: Sequence[str]) -> None:
+        self._unsaved.difference_update(app_ids)
+        self._effects.persist([HistoryChanged(app_id, self._apps[app_id]) for app_id in app_ids], lambda: None)
 
 
 def task_places(instance: Instance) -> list[TaskPlace]:
