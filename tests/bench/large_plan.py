@@ -8,6 +8,7 @@ from __future__ import annotations
 import sys
 import tempfile
 from collections.abc import Sequence
+from ipaddress import IPv4Network
 from pathlib import Path
 
 import yaml
@@ -20,6 +21,8 @@ from tests.bench.targets import address
 CASES = {"nothing differs": "ok", "everything differs": "pending create"}
 """What the hosts report for each resource."""
 MESOSCTL = (sys.executable, "-m", "mesosctl")
+AMONG_HOSTS = IPv4Network("198.18.0.0/16")
+"""Reserved for benchmarks. Nothing connects to it."""
 LATENCY = 0.05
 LIMIT = 3600.0
 
@@ -32,8 +35,9 @@ def sample(folder: Path, hosts: int, result: str) -> Sample:
         _mesosctl(folder, ["init", "--name", "bench", "--output", str(file), *members], ExitCode.OK)
         document = yaml.safe_load(file.read_text())
         document["ssh"].update(user="root", port=crowd.port, key=str(crowd.key))
-        for host in document["hosts"].values():
-            host["host_keys"] = [crowd.host_key]
+        for number, host in enumerate(document["hosts"].values(), 1):
+            # Hosts cannot reach each other on loopback, so `plan` would refuse that as their address.
+            host.update(address=str(AMONG_HOSTS[number]), ssh={"address": address(number)}, host_keys=[crowd.host_key])
         file.write_text(yaml.safe_dump(document, sort_keys=False))
         return _mesosctl(folder, ["plan", str(file)], ExitCode.OK if result == "ok" else ExitCode.CHANGES_PENDING)
 
