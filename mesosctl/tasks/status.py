@@ -146,7 +146,7 @@ class Probe:
     is_symptom: Callable[[Any, Mapping[str, Health | None]], bool] = lambda health, healths: False
     """Whether a bad `Health` only follows from that of another component, so that `doctor` does not name it."""
     is_at_fault: Callable[[Any], bool] = lambda standing: True
-    """Whether a host with this `Standing` has a part in a bad `Health`. In a quorum, all have."""
+    """Whether a host with this `Standing` contributes to a bad `Health`. All members of a quorum do."""
     fix: Callable[[Any], str] = lambda health: ""
     """What `doctor` advises for a bad `Health`; "" to read the log and restart the service."""
     problems: Callable[[Any], Iterable[Problem]] = lambda standing: ()

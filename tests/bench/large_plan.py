@@ -21,7 +21,7 @@ from tests.bench.targets import address
 CASES = {"nothing differs": "ok", "everything differs": "pending create"}
 """What the hosts report for each resource."""
 MESOSCTL = (sys.executable, "-m", "mesosctl")
-AMONG_HOSTS = IPv4Network("198.18.0.0/16")
+HOST_NETWORK = IPv4Network("198.18.0.0/16")
 """Reserved for benchmarks. Nothing connects to it."""
 LATENCY = 0.05
 LIMIT = 3600.0
@@ -37,7 +37,9 @@ def sample(folder: Path, hosts: int, result: str) -> Sample:
         document["ssh"].update(user="root", port=crowd.port, key=str(crowd.key))
         for number, host in enumerate(document["hosts"].values(), 1):
             # Hosts cannot reach each other on loopback, so `plan` would refuse that as their address.
-            host.update(address=str(AMONG_HOSTS[number]), ssh={"address": address(number)}, host_keys=[crowd.host_key])
+            host["address"] = str(HOST_NETWORK[number])
+            host["ssh"] = {"address": address(number)}
+            host["host_keys"] = [crowd.host_key]
         file.write_text(yaml.safe_dump(document, sort_keys=False))
         return _mesosctl(folder, ["plan", str(file)], ExitCode.OK if result == "ok" else ExitCode.CHANGES_PENDING)
 

@@ -154,7 +154,7 @@ def test_systemd_resolved_gets_our_names_again_after_an_administrator_has_revert
     cluster.sh(manager.host, "resolvectl revert mesos-names")
     eventually(lambda: host_resolves_vip(cluster, manager.host) and tasks_work(cluster, manager), PATIENCE)
 
-    # What it has is not registered again and again.
+    # The registration is not repeated. Our own query shows that the monitor works.
     watched = cluster.sh(manager.host, "timeout 6 busctl monitor & sleep 2; resolvectl dns; wait")
     assert "Member=GetAll" in watched
     assert "Member=SetLink" not in watched

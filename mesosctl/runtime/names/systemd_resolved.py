@@ -59,7 +59,7 @@ class DomainRegistration:
         if not self._link or not _RUN_DIR.exists():
             return False
 
-        # This spares the host a few processes at each look. If the file's format changes, we only register too often.
+        # Reading this file is cheaper than running resolvectl. If its format changes, we only register too often.
         try:
             state_of_link = (_RUN_DIR / "netif" / str(socket.if_nametoindex(self._link))).read_text()
         except OSError:
@@ -67,7 +67,7 @@ class DomainRegistration:
         return not {self._address, *_DOMAINS} <= set(state_of_link.replace("=", " ").split())
 
     async def _register(self) -> str:
-        """Returns why it has failed. A systemd-resolved that is not active is no failure, because nobody can ask it."""
+        """Returns the error message, or "" on success. It does nothing while systemd-resolved is inactive."""
         command = ("timeout", "10", "sh", "-c", _REGISTER, "sh", self._link, self._address, *_DOMAINS)
         process = await asyncio.create_subprocess_exec(*command, stderr=asyncio.subprocess.PIPE)
         _, complaint = await process.communicate()

@@ -20,7 +20,7 @@ class NamesTrouble(StrEnum):
     CONTAINER_VIPS = "container-vips"
     RESOLV_CONF = "resolv-conf"
     SYSTEMD_RESOLVED = "systemd-resolved"
-    """It runs, but the host and tasks that ask it directly lack the cluster's names."""
+    """systemd-resolved is running, but our domains cannot be registered with it."""
     UPDATE = "update"
     FILES = "files"
     DISK = "disk"
