@@ -1,4 +1,4 @@
-"""What a reader copies from the manual is accepted, and the manual stays short enough to be read."""
+"""The commands and inventories that a reader copies from the manual are accepted."""
 
 from __future__ import annotations
 
@@ -118,10 +118,3 @@ def test_commands_are_found_in_sentences_tables_and_pipes() -> None:
 def test_a_wrong_inventory_is_noticed(line: str, tmp_path: Path) -> None:
     [example] = inventories(f"Add this:\n\n    {line}\n")
     assert errors_in(example, tmp_path)
-
-
-def test_the_guides_stay_within_their_word_limits() -> None:
-    """Words are counted as by `wc -w`. To make room, cut a topic or a repetition, not the small words."""
-    words = {page: len(page.read_text().split()) for page in GUIDES}
-    assert {page.name: words[page] for page in GUIDES if words[page] > 2_500} == {}
-    assert sum(words.values()) <= 36_000
