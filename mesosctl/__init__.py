@@ -1,3 +1,3 @@
 """mesosctl: the Mesos install guide as code."""
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"

@@ -25,7 +25,7 @@ from tests.waiting import eventually
 
 pytestmark = pytest.mark.hosts
 
-LAST_RELEASE = "96eb6c48"
+LAST_RELEASE = "3bb6fc76"
 ROLES = {"h1": "zookeeper master marathon agent", "h2": "zookeeper agent", "h3": "zookeeper"}
 INSTALLED = "readlink /opt/mesos/current; cat /usr/local/etc/mesos/mesos-agent-env.sh"
 TRUSTED = "cat /etc/zookeeper/conf/truststore.pem"
@@ -113,7 +113,7 @@ def test_the_last_release_takes_over_again_after_a_rollback(cluster, previous, w
 def test_bootstrap_upgrades_with_a_canary_and_can_be_finalized(cluster, workload):
     with workload.unharmed():
         screen = cluster.mesosctl("bootstrap", "--yes").stdout
-        assert f"Mesos: 0.5.0 → {__version__}\nCanary: h1." in screen
+        assert f"Mesos: 0.6.0 → {__version__}\nCanary: h1." in screen
         cluster.mesosctl("rollback", "--dry-run", expect=ExitCode.CHANGES_PENDING)
         cluster.mesosctl("upgrade", "--finalize", "--yes")
         cluster.mesosctl("rollback", "--yes", expect=ExitCode.REFUSED)
