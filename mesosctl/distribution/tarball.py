@@ -22,7 +22,7 @@ from mesosctl.facts import Facts
 from mesosctl.inventory.spec import OWN
 from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import MesosTarball, Tarball
-from mesosctl.shared import download_tls
+from mesosctl.shared import client_tls
 from mesosctl.support.atomic_files import replacing
 from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.common.proxy_url import with_login
@@ -116,7 +116,7 @@ def ensure_one(cluster: Cluster, wanted: DeclaredTarball) -> Path:
 def _fetch(cluster: Cluster, wanted: DeclaredTarball, path: Path) -> None:
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
     address, reasons = wanted.tarball.location, []
-    tls = download_tls.context(cluster.proxy.authorities)
+    tls = client_tls.create_system_context(cluster.proxy.authorities)
     for route, proxies in _routes(cluster, wanted):
         opener = urllib.request.build_opener(
             urllib.request.ProxyHandler(proxies), urllib.request.HTTPSHandler(context=tls)

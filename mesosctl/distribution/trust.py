@@ -7,7 +7,7 @@ import ssl
 from collections.abc import Sequence
 from pathlib import Path
 
-from mesosctl.shared import download_tls
+from mesosctl.shared import client_tls
 
 PIP_VARIABLES = ("PIP_CERT", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE")
 """The last two take precedence even over pip's option --cert."""
@@ -17,7 +17,7 @@ def pip_environment(authorities: Sequence[str], folder: Path) -> dict[str, str]:
     """pip takes one file in place of its own authorities. That file is written to the folder."""
     if not authorities:
         return dict(os.environ)
-    trusting = download_tls.context(authorities)
+    trusting = client_tls.create_system_context(authorities)
     for variable in PIP_VARIABLES:
         if os.path.isfile(path := os.environ.get(variable, "")):
             trusting.load_verify_locations(cafile=path)

@@ -10,12 +10,14 @@ ZooKeeper too; neither has it `REVOKED_FILE` (see `tls_revocation`).
 from __future__ import annotations
 
 import ssl
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from functools import cache
 
 import msgspec
 
 from mesosctl.runtime.tls_revocation import refuse_revoked
+from mesosctl.shared import client_tls
 
 PREFIX = "LIBPROCESS_SSL_"
 CA_FILE = PREFIX + "CA_FILE"
@@ -64,6 +66,7 @@ def tls(environment: Mapping[str, str]) -> Tls | None:
     settings.identify(server)
     if settings.requires_clients:
         server.verify_mode = ssl.CERT_REQUIRED
+        client_tls.set_ca_rules(server)
         settings.trust(server)
     made = settings.client()
     settings.identify(made.context)
@@ -99,10 +102,7 @@ def _identified_client(settings: _Settings) -> Client:
 @cache
 def unverified() -> Client:
     """Return settings for a client without any, for servers that only accept TLS."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname = False
-    context.verify_mode = ssl.CERT_NONE
-    return Client(context, by_address=True)
+    return Client(client_tls.create_unverified_context(), by_address=True)
 
 
 def has_certificate(environment: Mapping[str, str]) -> bool:
@@ -150,14 +150,13 @@ class _Settings:
         return value in ("1", "true") if value else default
 
     def client(self) -> Client:
-        context = self.limited(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
         if self.switch("VERIFY_CERT") or self.switch("VERIFY_SERVER_CERT") or self.switch("REQUIRE_CERT"):
-            self.trust(context)
+            with self._naming_the_ca_variables():
+                context = client_tls.create_context(ca_file=self.text("CA_FILE"), ca_folder=self.text("CA_DIR"))
             self.refuse_revoked(context)
         else:
-            context.check_hostname = False
-            context.verify_mode = ssl.CERT_NONE
-        return Client(context, self.switch("VERIFY_IPADD"), self.switch("SUPPORT_DOWNGRADE"))
+            context = client_tls.create_unverified_context()
+        return Client(self.limited(context), self.switch("VERIFY_IPADD"), self.switch("SUPPORT_DOWNGRADE"))
 
     def limited(self, context: ssl.SSLContext) -> ssl.SSLContext:
         """Restrict a context to the configured versions and ciphers."""
@@ -197,11 +196,17 @@ class _Settings:
     def trust(self, context: ssl.SSLContext) -> None:
         """Trust the given authorities, or those of the host."""
         file, folder = self.text("CA_FILE"), self.text("CA_DIR")
-        try:
+        with self._naming_the_ca_variables():
             if file or folder:
                 context.load_verify_locations(file or None, folder or None)
             else:
                 context.load_default_certs()
+
+    @contextmanager
+    def _naming_the_ca_variables(self) -> Iterator[None]:
+        """Turn a failure to read the CAs into a ValueError that says which variables to correct."""
+        try:
+            yield
         except OSError as error:
-            reason = error.strerror or error
-            raise ValueError(f"Cannot load {PREFIX}CA_FILE or CA_DIR {file or folder}: {reason}") from None
+            path, reason = self.text("CA_FILE") or self.text("CA_DIR"), error.strerror or error
+            raise ValueError(f"Cannot load {PREFIX}CA_FILE or CA_DIR {path}: {reason}") from None

@@ -343,10 +343,15 @@ def authorities(content: str) -> str:
     """The certificates of a PEM file, without whatever else it has, such as a private key. Raises Wrong."""
     import ssl
 
+    from mesosctl.shared import client_tls
+
     blocks = re.findall(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", content, re.DOTALL)
+    if not blocks:
+        raise Wrong
+
     pems = "".join(dict.fromkeys(ssl.DER_cert_to_PEM_cert(ssl.PEM_cert_to_DER_cert(block)) for block in blocks))
     try:
-        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=pems)
+        client_tls.create_context(ca_pem=pems)
     except (ssl.SSLError, ValueError):
         raise Wrong from None
     return pems

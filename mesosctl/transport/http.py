@@ -22,6 +22,7 @@ from urllib.parse import urlencode, urlsplit
 
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.model.expiry import AUTHORITY, HOST, INGRESS, NOTICE, Expiry
+from mesosctl.shared import client_tls
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import bracketed
 from mesosctl.transport import TransportError, certificate_ends, server_time
@@ -287,8 +288,8 @@ def dial_directly(host: str, port: int) -> socket.socket:
 def _context(ca_file: Path | None, authorities: str) -> ssl.SSLContext:
     try:
         if ca_file is None:
-            return ssl.create_default_context(cadata=authorities or None)
-        return ssl.create_default_context(cafile=str(ca_file))
+            return client_tls.create_context(ca_pem=authorities)
+        return client_tls.create_context(ca_file=ca_file)
     except (OSError, ssl.SSLError) as error:
         reason = error.strerror if isinstance(error, OSError) and error.strerror else str(error)
         raise MesosctlError(

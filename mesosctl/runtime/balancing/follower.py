@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import ssl
 from abc import ABC, abstractmethod
 from base64 import b64encode
 from collections.abc import Callable
@@ -17,6 +16,8 @@ from typing import NamedTuple, Protocol, TypeVar
 
 import aiohttp
 import msgspec
+
+from mesosctl.shared import client_tls
 
 log = logging.getLogger(__name__)
 
@@ -143,7 +144,7 @@ class MarathonFollower(ABC):
 
     def _session(self, access: MarathonAccess) -> aiohttp.ClientSession:
         login = {"Authorization": f"Basic {b64encode(access.login.encode()).decode()}"} if access.login else {}
-        connector = aiohttp.TCPConnector(ssl=ssl.create_default_context(cadata=access.authorities or None))
+        connector = aiohttp.TCPConnector(ssl=client_tls.create_context(ca_pem=access.authorities))
         tracing = aiohttp.TraceConfig()
         tracing.on_request_end.append(self._note_leader)
         return aiohttp.ClientSession(connector=connector, headers=login, timeout=_TIMEOUT, trace_configs=[tracing])

@@ -16,7 +16,7 @@ from urllib.parse import quote, unquote, unquote_to_bytes, urlsplit
 
 from mesosctl.runtime.fetcher.plan import FetchError
 from mesosctl.runtime.secret_values import split_login, without_login
-from mesosctl.shared import download_tls
+from mesosctl.shared import client_tls
 
 _CHUNK_BYTES = 1 << 18
 _REMOTE = ("http", "https", "ftp")
@@ -72,7 +72,7 @@ def _get(uri: str, file: IO[bytes], stall_seconds: float, route: _Route) -> None
 class _Https(urllib.request.HTTPSHandler):
     def https_open(self, req: urllib.request.Request) -> http.client.HTTPResponse:
         # Reading the system's authorities takes time, so a download over http does without.
-        return self.do_open(http.client.HTTPSConnection, req, context=download_tls.context())
+        return self.do_open(http.client.HTTPSConnection, req, context=client_tls.create_context())
 
 
 class _Route(urllib.request.BaseHandler):

@@ -29,6 +29,7 @@ from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Resource, Value
 from mesosctl.runtime.protocol.scheduler import Event
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
+from mesosctl.shared import client_tls
 
 ATTEMPTS = 3
 NEEDS = {"cpus": 0.1, "mem": 32.0}
@@ -177,7 +178,7 @@ def _tls(ca_file: str | None) -> ssl.SSLContext | None:
     if not ca_file:
         return None
     try:
-        return ssl.create_default_context(cafile=ca_file)
+        return client_tls.create_context(ca_file=ca_file)
     except OSError as error:
         raise ValueError(f"cannot read the authority {ca_file}: {error.strerror}") from None
 

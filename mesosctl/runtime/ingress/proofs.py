@@ -17,6 +17,7 @@ from typing import NamedTuple
 import msgspec
 
 from mesosctl.runtime.ingress.plan import ProxyPlan, WebPorts
+from mesosctl.shared import client_tls
 from mesosctl.shared.marathon_model.answers.serving import route_key
 
 SERVED_FILE = "served.json"
@@ -186,10 +187,7 @@ async def _request(served: ServedNames, port: int, name: ServedName, depth: Prob
 @functools.cache
 def client_context() -> ssl.SSLContext:
     """It verifies nothing, because the caller compares the certificate itself with the chosen one."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname = False
-    context.verify_mode = ssl.CERT_NONE
-    return context
+    return client_tls.create_unverified_context()
 
 
 def _reason(error: OSError) -> str:

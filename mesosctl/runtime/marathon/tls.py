@@ -14,6 +14,7 @@ from cryptography.hazmat.primitives.serialization import BestAvailableEncryption
 from mesosctl.runtime import tls
 from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.marathon.keystore import read_keystore
+from mesosctl.shared import client_tls
 
 
 def own_tls(flags: MarathonFlags, environment: Mapping[str, str]) -> tls.Tls | None:
@@ -57,9 +58,7 @@ def server_context(path: str, password: str | None) -> ssl.SSLContext:
 def client_context(path: str | None, password: str | None, *, ignore_hostname: bool) -> ssl.SSLContext:
     """The context for requests to the leader, whose certificate must be signed by a trusted one of ours or of the
     system's."""
-    context = ssl.create_default_context()
-    # Python 3.13 turns this on. A certificate without key identifiers would stop working when its host is upgraded.
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    context = client_tls.create_context()
     if path is not None:
         keystore = read_keystore(path, password)
         for certificate in (*keystore.chain, *keystore.trusted):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import ssl
 from collections.abc import Awaitable, Callable
 from urllib.parse import urljoin, urlsplit
 
@@ -19,6 +18,7 @@ from mesosctl.runtime.executor.checks.targets import (
     TcpTarget,
 )
 from mesosctl.runtime.protocol.containers import CommandInfo
+from mesosctl.shared import client_tls
 
 MAX_REDIRECTIONS = 50
 _REDIRECTS = (301, 302, 303, 307, 308)
@@ -116,7 +116,7 @@ async def _connect(
     host: str, port: int, tls_name: str | None = None
 ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
     """Open a connection, with TLS if there is a name to ask for. Raises OSError."""
-    context = ssl._create_unverified_context() if tls_name else None
+    context = client_tls.create_unverified_context() if tls_name else None
     try:
         return await asyncio.open_connection(host, port, ssl=context, server_hostname=tls_name, limit=_MAX_HEAD_BYTES)
     except ConnectionRefusedError:

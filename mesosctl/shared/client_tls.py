@@ -1,0 +1,54 @@
+"""Builds every TLS client context of the toolkit and the runtime.
+
+The rules by which `ssl.create_default_context` accepts a CA changed in Python 3.13. The rules here are curl's, on every
+Python, so a CA that works for one connection works for all, and keeps working when a host gets a newer Python.
+"""
+
+from __future__ import annotations
+
+import ssl
+from collections.abc import Sequence
+from pathlib import Path
+
+
+def create_context(*, ca_file: str | Path = "", ca_folder: str = "", ca_pem: str = "") -> ssl.SSLContext:
+    """Return a context that verifies a server's certificate, its dates and its host name.
+
+    It trusts only the given CAs, or the system's if none is given. Raises OSError if they cannot be read.
+    """
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    set_ca_rules(context)
+
+    if ca_file or ca_folder or ca_pem:
+        context.load_verify_locations(ca_file or None, ca_folder or None, ca_pem or None)
+    else:
+        context.load_default_certs()
+    return context
+
+
+def create_system_context(extra_cas: Sequence[str] = ()) -> ssl.SSLContext:
+    """Return a verifying context that trusts the system's CAs, and also these in PEM.
+
+    On hosts, the system's CAs include `proxy.ca`.
+    """
+    context = create_context()
+    if extra_cas:
+        context.load_verify_locations(cadata="".join(extra_cas))
+    return context
+
+
+def create_unverified_context() -> ssl.SSLContext:
+    """Return a context that encrypts, but accepts any certificate."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
+    return context
+
+
+def set_ca_rules(context: ssl.SSLContext) -> None:
+    """Set the rules by which a context accepts a CA. A server that verifies its clients uses them too."""
+    # The strict mode refuses a CA without the key usage extension, which `openssl req -x509` and many proxies omit.
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+
+    # A company's intermediate CA can be trusted without the root that has signed it.
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
