@@ -1,0 +1,116 @@
+"""Tells a person who sends plain HTTP to a TLS port to use HTTPS.
+
+The answer is an error. A redirect or a request for a password would let a script work, and so go on sending its
+password unencrypted. The request never reaches the server's routes.
+
+The programs of a cluster get no answer, because a closed connection is what makes them switch to TLS (`tls_choice`).
+An executor that was started before its cluster was secured would take any error status for a refusal, and kill its
+task. Executors outlive upgrades, so this has to hold for those of every release.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import socket
+from collections.abc import Mapping
+from typing import NamedTuple
+
+MAX_HEAD_BYTES = 16 * 2**10
+MAX_DISCARDED_BYTES = 2**20
+
+_METHOD = re.compile(rb"[A-Z]{1,16}(?: |\Z)")
+_REQUEST_LINE = re.compile(r"([A-Z]+) (\S+) HTTP/1\.[01]")
+_HOST = re.compile(r"([A-Za-z0-9._-]{1,253}|\[[0-9A-Fa-f:.]{2,45}\])(:[0-9]{1,5})?")
+_CLUSTER_PROGRAM = re.compile(r"aiohttp/|^libprocess/|^mesos-")
+"""Matches the `User-Agent` of the bundled runtime and of libmesos."""
+_FRAMEWORK_APIS = ("/api/v1/executor", "/api/v1/scheduler")
+
+
+class _Request(NamedTuple):
+    method: str
+    path: str
+    headers: Mapping[str, str]
+    """By their names in lower case."""
+
+
+async def send_https_hint(connection: socket.socket) -> None:
+    """Read a plain request from a non-blocking socket, and answer it if a person may have sent it. Raises OSError.
+
+    The caller closes the socket. It also limits the time, as for any connection that has not logged in.
+    """
+    request = _parse_head(await _read_head(connection))
+    if request is None or _is_from_cluster_program(request):
+        return
+
+    await asyncio.get_running_loop().sock_sendall(connection, _build_answer(request))
+    connection.shutdown(socket.SHUT_WR)
+    await _discard_input(connection)
+
+
+async def _read_head(connection: socket.socket) -> bytes:
+    """Return the request line and the headers, or nothing if they are too long, cut off, or not HTTP."""
+    loop = asyncio.get_running_loop()
+    received = b""
+    while len(received) < MAX_HEAD_BYTES:
+        piece = await loop.sock_recv(connection, MAX_HEAD_BYTES - len(received))
+        received += piece
+        if not piece or not _METHOD.match(received):
+            break
+
+        head, end, _ = received.partition(b"\r\n\r\n")
+        if end:
+            return head
+    return b""
+
+
+def _parse_head(head: bytes) -> _Request | None:
+    first_line, *header_lines = head.decode("latin-1").split("\r\n")
+    request_line = _REQUEST_LINE.fullmatch(first_line)
+    if not request_line:
+        return None
+
+    headers = {}
+    for line in header_lines:
+        name, _, value = line.partition(":")
+        headers[name.lower()] = value.strip()
+    return _Request(method=request_line[1], path=request_line[2].partition("?")[0], headers=headers)
+
+
+def _is_from_cluster_program(request: _Request) -> bool:
+    # Browsers, curl and wget name themselves. Executors, the probes of `tls_choice` and mesosctl itself do not.
+    user_agent = request.headers.get("user-agent", "")
+    if not user_agent or _CLUSTER_PROGRAM.search(user_agent):
+        return True
+
+    # A Marathon that forwards a request to the leader keeps the client's name.
+    return "x-marathon-via" in request.headers or request.path.endswith(_FRAMEWORK_APIS)
+
+
+def _build_answer(request: _Request) -> bytes:
+    # Only a well-formed host is repeated, so that nobody can make the server print a text of their choice.
+    host = _HOST.fullmatch(request.headers.get("host", ""))
+    address = f"https://{host[1]}{host[2] or ':80'}/" if host else "https://"
+    line = f"This port accepts only HTTPS: use {address} instead."
+    if "authorization" in request.headers:
+        line += " Your password was sent unencrypted, so consider changing it."
+
+    body = f"{line}\n"
+    head = (
+        "HTTP/1.1 400 Bad Request\r\n"
+        "Content-Type: text/plain; charset=utf-8\r\n"
+        f"Content-Length: {len(body)}\r\n"
+        "X-Content-Type-Options: nosniff\r\n"
+        "Cache-Control: no-store\r\n"
+        "Connection: close\r\n\r\n"
+    )
+    return (head if request.method == "HEAD" else head + body).encode()
+
+
+async def _discard_input(connection: socket.socket) -> None:
+    """Read the rest of the request. Closing a socket with unread data resets it, and the client may lose the answer."""
+    loop = asyncio.get_running_loop()
+    remaining = MAX_DISCARDED_BYTES
+    while remaining > 0 and (piece := await loop.sock_recv(connection, min(remaining, 2**16))):
+        remaining -= len(piece)
+        await asyncio.sleep(0)  # `sock_recv` gives other connections no turn while data are waiting
