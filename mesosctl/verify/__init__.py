@@ -2,5 +2,6 @@
 
 `suite/` has a test for each check, in modules by chapter of the guide, and `run.run` runs them for the hosts of an
 inventory. The expected values come from the inventory, not from the resources in `tasks`, which would otherwise verify
-themselves. Nothing is changed on a host.
+themselves. The one exception is `managed_files`, which finds every file that `plan` would change. `chapters` lists what
+a run has left out. Nothing is changed on a host.
 """

@@ -23,7 +23,7 @@ Test = TypeVar("Test", bound=Callable[..., None])
 When = Callable[[Cluster], bool]
 
 MARK = "check"
-CHAPTERS = ("SSH", "Proxy", "SELinux", "Firewall", "Docker", "ZooKeeper", "Mesos", "HA", "Marathon")
+CHAPTERS = ("SSH", "Proxy", "SELinux", "Firewall", "Docker", "ZooKeeper", "Mesos", "HA", "Marathon", "Files")
 """In the order in which they build on each other and are reported. Others follow."""
 
 

@@ -1,24 +1,28 @@
 """The fixtures of acceptance tests: `cluster`, `node`, `host`, `on` and `ask`, and the hosts that a test runs for.
 
 A test that takes `host` (testinfra's) or `node` (the inventory's) runs once for each host, or only for those that its
-`@check` names. Any other test runs once.
+`@check` and its module's `testinfra_hosts` name. Any other test runs once.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 
 import pytest
 from testinfra.host import Host
 
+from mesosctl.engine.run import Options
+from mesosctl.errors import UsageError
 from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.transport import TransportError
 from mesosctl.transport.ssh import SshTransport
 from mesosctl.verify.backend import Backend, SuiteHost
 from mesosctl.verify.checks import MARK, Scope
+from mesosctl.verify.host_specs import select_hosts
 from mesosctl.verify.http import Ask, get
+from mesosctl.verify.managed_files import FileComparison, compare_managed_files
 from mesosctl.verify.results import WHOLE
 
 
@@ -30,17 +34,34 @@ class Fixtures:
         self._transport = SshTransport(cluster)
         self._hosts: dict[str, Host] = {}
         self._lost: dict[str, TransportError] = {}
+        self._file_comparisons: Mapping[str, FileComparison] | None = None
         self._place = WHOLE
         """The host that the present test is for."""
 
     def pytest_configure(self, config: pytest.Config) -> None:
         config.addinivalue_line("markers", f"{MARK}(check): what the test is about")
 
+    @pytest.hookimpl(tryfirst=True)  # so that the id of every parametrized case begins with its host
     def pytest_generate_tests(self, metafunc: pytest.Metafunc) -> None:
         if "node" in metafunc.fixturenames:
             check = check_of(metafunc.definition)
-            nodes = [node for node in self._nodes if check.applies(self._cluster, node, self._role)]
+            nodes = [node for node in self._select_nodes(metafunc) if check.applies(self._cluster, node, self._role)]
             metafunc.parametrize("node", nodes, ids=[node.name for node in nodes])
+
+    def _select_nodes(self, metafunc: pytest.Metafunc) -> Sequence[Node]:
+        """Return the run's hosts that a module's `testinfra_hosts` names. As in testinfra, `--hosts` overrides it."""
+        specs = getattr(metafunc.module, "testinfra_hosts", None)
+        if specs is None or metafunc.config.getoption("hosts", None):
+            return self._nodes
+
+        try:
+            source = f"testinfra_hosts in {metafunc.definition.path}"
+            named = select_hosts(self._cluster, [specs] if isinstance(specs, str) else specs, source=source)
+        except UsageError as error:
+            raise pytest.Collector.CollectError(str(error)) from None
+
+        names = {node.name for node in named}
+        return [node for node in self._nodes if node.name in names]
 
     @pytest.fixture(scope="session")
     def cluster(self) -> Cluster:
@@ -60,6 +81,13 @@ class Fixtures:
     def ask(self) -> Ask:
         """HTTP to the programs of the cluster."""
         return lambda node, role, path: get(self._asking(node), self._cluster, node, role, path, sender=self._place)
+
+    @pytest.fixture(scope="session")
+    def file_comparisons(self) -> Mapping[str, FileComparison]:
+        """How the managed files of each host differ from the inventory, by host name."""
+        if self._file_comparisons is None:
+            self._file_comparisons = compare_managed_files(self._cluster, self._nodes, parallel=Options().parallel)
+        return self._file_comparisons
 
     def is_wanted(self, item: pytest.Item) -> bool:
         """Whether a test applies to the cluster and the chosen hosts."""

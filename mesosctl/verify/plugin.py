@@ -1,18 +1,21 @@
 """A plugin of pytest that adds the fixtures and the shipped acceptance tests to a team's own test run.
 
-pytest -p mesosctl.verify.plugin --mesosctl-inventory inventory.yaml --pyargs mesosctl.verify.suite tests/
+pytest -p mesosctl.verify.plugin --mesosctl-inventory inventory.yaml --pyargs mesosctl.verify.suite acceptance/
 """
 
 from __future__ import annotations
+
+from collections.abc import Sequence
 
 import pytest
 
 from mesosctl.errors import MesosctlError
 from mesosctl.inventory.find import find_inventory
 from mesosctl.inventory.load import load_inventory
-from mesosctl.model import Cluster
+from mesosctl.model import Host
 from mesosctl.verify.checks import MARK
 from mesosctl.verify.fixtures import Fixtures, place_of
+from mesosctl.verify.host_specs import select_hosts
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -24,16 +27,15 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     try:
         cluster = load_inventory(find_inventory(config.getoption("mesosctl_inventory")))
+        specs = config.getoption("hosts", None)  # testinfra's option, if its plugin is loaded
+        hosts: Sequence[Host] = select_hosts(cluster, specs.split(","), source="--hosts") if specs else cluster.hosts
     except MesosctlError as error:
         raise pytest.UsageError(str(error)) from None
-    config.pluginmanager.register(OwnRun(cluster), "mesosctl-fixtures")
+    config.pluginmanager.register(OwnRun(cluster, hosts), "mesosctl-fixtures")
 
 
 class OwnRun(Fixtures):
-    """The fixtures for all hosts of a cluster, next to other tests."""
-
-    def __init__(self, cluster: Cluster) -> None:
-        super().__init__(cluster, cluster.hosts)
+    """The fixtures for the hosts of a cluster, next to other tests."""
 
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
         """Leaves out the checks that do not apply to this cluster."""

@@ -6,7 +6,6 @@ the process. Each such process is a copy of the one that collected.
 
 from __future__ import annotations
 
-import inspect
 import io
 import os
 from collections.abc import Callable, Sequence
@@ -23,13 +22,18 @@ from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.settings.mask import Mask
 from mesosctl.transport import TransportError
+from mesosctl.verify.chapters import MANAGED_FILES_TEST, list_omissions
 from mesosctl.verify.checks import CHAPTERS
 from mesosctl.verify.fixtures import Fixtures, place_of
+from mesosctl.verify.managed_files import compare_managed_files
+from mesosctl.verify.outcomes import chapter_of, read_outcome
 from mesosctl.verify.process_pool import map_forked
-from mesosctl.verify.results import FAILED, NOT_APPLICABLE, PASSED, WHOLE, CheckOutcome, VerifyResult
+from mesosctl.verify.results import WHOLE, CheckOutcome, Omission, VerifyResult
 
-QUIETLY = ("-p", "no:terminal", "-p", "no:cacheprovider", "--capture=no")
+QUIETLY = ("-p", "no:terminal", "-p", "no:cacheprovider", "-p", "no:doctest", "--capture=no")
 """pytest neither prints nor writes, and does not capture others' output."""
+FULL_EXPLANATIONS = ("-o", "truncation_limit_lines=0", "-o", "truncation_limit_chars=0")
+"""`verify` has no `-vv` with which a user could ask for the rest of an explanation."""
 PER_CPU = 4
 """Hosts that are checked at the same time for each processor: most of the time is spent on the network."""
 
@@ -47,95 +51,127 @@ class Selection:
     """Folders with additional tests of the operator's own."""
 
 
-def run(cluster: Cluster, selection: Selection, *, parallel: int, tell: Callable[[VerifyResult], None]) -> None:
-    """Run the checks, on up to `parallel` hosts at a time. `tell` gets each host's result when it is done, and the
-    cluster's last.
+def run(
+    cluster: Cluster, selection: Selection, *, parallel: int, tell: Callable[[VerifyResult], None]
+) -> list[Omission]:
+    """Run the checks, on up to `parallel` hosts at a time, and return what was not checked.
 
-    A host without checks is skipped. The checks of the whole cluster run if all its hosts are selected, and one of them
-    responds. Raises UsageError for an invalid expression, MesosctlError for a suite that does not run.
+    `tell` gets each host's result when it is done, and the cluster's last. A host without checks is skipped. The checks
+    of the whole cluster run if all its hosts are selected, and one of them responds.
+
+    Raises UsageError for an invalid expression or folder, and MesosctlError for a suite that does not run.
     """
+    for folder in selection.folders:
+        _refuse_tests_of_mesosctl(folder)
+
     os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"  # testinfra's own plugin would test this machine
     for name in ("PYTEST_ADDOPTS", "PYTEST_PLUGINS"):  # meant for the user's own tests; they could deselect checks
         os.environ.pop(name, None)
-    at_most = max(1, min(parallel, PER_CPU * (os.cpu_count() or 1)))
-    plugin = Plugin(cluster, selection.hosts, selection.role, parallel=at_most, tell=tell)
+
     words = ["-k", selection.words] if selection.words else []
-    folders = [str(folder.absolute()) for folder in selection.folders]
+    folders = [str(folder.resolve()) for folder in selection.folders]
     with as_file(files("mesosctl.verify").joinpath("suite")) as suite, redirect_stderr(io.StringIO()) as said:
-        status = pytest.main([str(suite), *folders, "-c", os.devnull, f"--rootdir={suite}", *QUIETLY, *words], [plugin])
+        plugin = Plugin(cluster, selection, suite, parallel=parallel, tell=tell)
+        options = ["-c", os.devnull, f"--rootdir={suite}", *QUIETLY, *FULL_EXPLANATIONS, *words]
+        status = pytest.main([str(suite), *folders, *options], [plugin])
+
     if status is pytest.ExitCode.INTERRUPTED:
         raise KeyboardInterrupt
     if status is pytest.ExitCode.USAGE_ERROR:
-        raise UsageError(said.getvalue().strip().removeprefix("ERROR: "), fix="use words joined by and, or, not")
+        message = said.getvalue().strip().removeprefix("ERROR: ")
+        if plugin.has_collected:  # only then does pytest read the expression
+            raise UsageError(message, fix="use words joined by and, or, not")
+        raise UsageError(f"--suite cannot be loaded:\n{message}", fix="correct the conftest.py in or above that folder")
     if plugin.defects:
         raise MesosctlError("the suite cannot run:\n" + "\n".join(plugin.defects))
+    if plugin.error:
+        raise plugin.error
+    return plugin.list_omissions()
+
+
+def _refuse_tests_of_mesosctl(folder: Path) -> None:
+    """Raise UsageError for the tests in a clone of mesosctl. They check no cluster, and some of them start labs."""
+    resolved = folder.resolve()
+    clone = resolved.parent if resolved.name == "tests" else resolved
+    if (clone / "mesosctl" / "verify" / "suite").is_dir() and (clone / "tests" / "conftest.py").is_file():
+        raise UsageError(
+            f"--suite {folder}: this folder has the tests of mesosctl itself, not tests of a cluster",
+            fix="put your tests into a folder of their own, such as acceptance/",
+        )
 
 
 class Plugin(Fixtures):
-    """Runs the checks of some hosts, and those of the whole cluster if all hosts are selected.
+    """Runs the selected tests of each host, and those of the whole cluster if all hosts are selected.
 
-    `role`: only the checks of hosts with it. Up to `parallel` hosts are checked at a time. `tell` gets each result, and
-    the cluster's last.
+    `suite` is the folder of the shipped checks. Up to `parallel` hosts are checked at a time. `tell` gets each result,
+    and the cluster's last.
     """
 
     def __init__(
         self,
         cluster: Cluster,
-        nodes: Sequence[Node],
-        role: Role | None,
+        selection: Selection,
+        suite: Path,
         *,
         parallel: int,
         tell: Callable[[VerifyResult], None],
     ) -> None:
-        super().__init__(cluster, nodes, role)
-        self._parallel, self._tell = parallel, tell
-        self._outcomes: list[CheckOutcome] = []
+        super().__init__(cluster, selection.hosts, selection.role)
+        self._selection, self._suite, self._parallel, self._tell = selection, suite, parallel, tell
+        self._mask = Mask(cluster)
+
+        self._collected: list[pytest.Item] = []
+        """All tests, whether or not they are selected."""
+        self._selected_checks: set[str] = set()
+        """The names of the shipped checks that are to run."""
+        self._check_outcomes: list[CheckOutcome] = []
+        """The outcomes of the shipped checks on all hosts. A user's test does not count, even with the same name."""
+
+        self._reports: list[pytest.TestReport] = []
+        """In a host's process, the reports of the present test."""
         self._failure: TransportError | None = None
-        """Why the host could not be checked, or not completely."""
+        """In a host's process, why the host could not be checked, or not completely."""
+
+        self.has_collected = False
         self.defects: list[str] = []
-        """The error that stopped pytest itself."""
+        """The errors that stopped pytest itself."""
+        self.error: MesosctlError | None = None
+        """The error that stopped this plugin."""
+
+    def list_omissions(self) -> list[Omission]:
+        return list_omissions(self._cluster, self._selected_checks, self._check_outcomes)
+
+    def pytest_sessionstart(self, session: pytest.Session) -> None:
+        # The long style would print every argument of a test, and so the whole cluster.
+        session.config.option.tbstyle = "short"
 
     def pytest_itemcollected(self, item: pytest.Item) -> None:
-        assert isinstance(item, pytest.Function)
-        item.user_properties += [
-            ("chapter", _chapter(item)),
-            ("test", item.originalname),
-            ("promise", (inspect.getdoc(item.function) or item.originalname).removesuffix(".")),
-        ]
+        self._collected.append(item)
 
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
+        self.has_collected = True
         items[:] = [item for item in items if self.is_wanted(item)]
         order = {chapter: number for number, chapter in enumerate(CHAPTERS)}
-        items.sort(key=lambda item: order.get(_chapter(item), len(order)))
+        items.sort(key=lambda item: order.get(chapter_of(item), len(order)))
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         if report.failed:
             self.defects.append(report.longreprtext)
 
+    def pytest_internalerror(self, excrepr: object) -> None:
+        self.defects.append(str(excrepr))
+
     def pytest_runtestloop(self, session: pytest.Session) -> bool:
         if self.defects:
             return True
-        of_places: dict[str, list[pytest.Item]] = {}
-        for item in session.items:
-            of_places.setdefault(place_of(item), []).append(item)
-        whole = of_places.pop(WHOLE, [])
 
-        def look(place: str) -> VerifyResult:
-            return self._look(place, of_places.get(place, whole))
-
-        asked = not of_places
         try:
-            for finding in map_forked(list(of_places), look, self._parallel):
-                asked = asked or not finding.failure
-                self._tell(finding)
-            if whole and asked:
-                self._tell(*map_forked([WHOLE], look, 1))
+            for folder in self._selection.folders:
+                self._require_tests_in(folder, session.items)
+            self._run_tests(session.items)
         except MesosctlError as error:
-            self.defects.append(str(error))
+            self.error = error
         return True
-
-    def pytest_internalerror(self, excrepr: object) -> None:
-        self.defects.append(str(excrepr))
 
     def pytest_runtest_makereport(self, call: pytest.CallInfo[None]) -> None:
         """Stop testing a host that was lost. Checks of the whole cluster continue without it."""
@@ -143,51 +179,71 @@ class Plugin(Fixtures):
             self._failure = call.excinfo.value
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        if self._failure or (report.when != "call" and report.passed):
-            return
-        properties = {name: str(value) for name, value in report.user_properties}
-        message, status = "", PASSED
-        if report.skipped:
-            status = NOT_APPLICABLE
-            message = report.longrepr[2].removeprefix("Skipped: ") if isinstance(report.longrepr, tuple) else ""
-        elif report.failed:
-            status, message = FAILED, _reason(report)
-        self._outcomes.append(
-            CheckOutcome(
-                host=self._place,
-                chapter=properties["chapter"],
-                test=properties["test"],
-                promise=properties["promise"],
-                status=status,
-                message=message,
-                seconds=report.duration,
-            )
-        )
+        if not self._failure and (report.when == "call" or not report.passed):
+            self._reports.append(report)
 
-    def _look(self, place: str, items: Sequence[pytest.Item]) -> VerifyResult:
-        """Run the tests of a host, or of the cluster, in a separate process."""
+    def _require_tests_in(self, folder: Path, selected: Sequence[pytest.Item]) -> None:
+        """Raise MesosctlError if a folder yields no test, unless the command's options have deselected its tests."""
+        resolved = folder.resolve()
+        if not any(item.path.is_relative_to(resolved) for item in self._collected):
+            fix = "pytest finds functions named test_… in files named test_….py, unless the file skips itself"
+            raise MesosctlError(f"--suite {folder}: the folder has no tests", fix=fix)
+
+        is_narrowed = self._role or self._selection.words or len(self._nodes) < len(self._cluster.hosts)
+        if not is_narrowed and not any(item.path.is_relative_to(resolved) for item in selected):
+            fix = "compare their @check and testinfra_hosts with the roles in the inventory"
+            raise MesosctlError(f"--suite {folder}: none of the folder's tests applies to this cluster", fix=fix)
+
+    def _run_tests(self, items: Sequence[pytest.Item]) -> None:
+        items_by_place: dict[str, list[pytest.Item]] = {}
+        for item in items:
+            items_by_place.setdefault(place_of(item), []).append(item)
+        hosts = [place for place in items_by_place if place != WHOLE]
+
+        # One dry run serves all hosts, so it is made before their processes are forked.
+        checks = [item for item in items if isinstance(item, pytest.Function) and self._is_shipped(item)]
+        self._selected_checks = {item.originalname for item in checks}
+        if compared := [self._cluster.host(place_of(it)) for it in checks if it.originalname == MANAGED_FILES_TEST]:
+            self._file_comparisons = compare_managed_files(self._cluster, compared, parallel=self._parallel)
+
+        def check_places(places: Sequence[str]) -> list[VerifyResult]:
+            at_most = max(1, min(self._parallel, PER_CPU * (os.cpu_count() or 1)))
+            results = []
+            for result, outcomes in map_forked(places, lambda it: self._check_place(it, items_by_place[it]), at_most):
+                self._check_outcomes += outcomes
+                self._tell(result)
+                results.append(result)
+            return results
+
+        host_results = check_places(hosts)
+        is_any_host_up = not hosts or any(not result.failure for result in host_results)
+        if WHOLE in items_by_place and is_any_host_up:
+            check_places([WHOLE])
+
+    def _check_place(self, place: str, items: Sequence[pytest.Item]) -> tuple[VerifyResult, list[CheckOutcome]]:
+        """Run the tests of a host, or of the cluster, in its own process.
+
+        Returns its result, and separately those of its outcomes that belong to shipped checks.
+        """
         self._place = place
+        outcomes, check_outcomes = [], []
         try:
             for item, following in zip(items, [*items[1:], None], strict=True):
+                self._reports = []
                 item.config.hook.pytest_runtest_protocol(item=item, nextitem=following)
+
+                is_shipped = self._is_shipped(item)
+                own = [read_outcome(item, report, is_shipped=is_shipped, mask=self._mask) for report in self._reports]
+                outcomes += own
+                if is_shipped:
+                    check_outcomes += own
                 if self._failure:
                     break
         finally:
             self._transport.close()
-        failure = failure_of(self._failure, Mask(self._cluster)) if self._failure else None
-        return VerifyResult(place, tuple(self._outcomes), failure)
 
+        failure = failure_of(self._failure, self._mask) if self._failure else None
+        return VerifyResult(place, tuple(outcomes), failure), check_outcomes
 
-def _chapter(item: pytest.Item) -> str:
-    assert isinstance(item, pytest.Function)
-    title: str = getattr(item.module, "TITLE", item.module.__name__.removeprefix("test_"))
-    return title
-
-
-def _reason(report: pytest.TestReport) -> str:
-    """The message of the assertion or error, without pytest's introspection."""
-    crash = getattr(report.longrepr, "reprcrash", None)
-    text: str = crash.message if crash else report.longreprtext
-    for prefix in ("AssertionError: ", "mesosctl.transport.TransportError: ", "Failed: "):
-        text = text.removeprefix(prefix)
-    return text.strip().partition("\n")[0]
+    def _is_shipped(self, item: pytest.Item) -> bool:
+        return item.path.parent == self._suite

@@ -2,8 +2,8 @@
 
 The JSON document: {"cluster": name, "ok": bool, "counts": {"held": n, "broken": n, "not-applicable": n},
 "promises": [{"host": name or "cluster", "chapter": text, "test": name, "promise": text, "status": "held" | "broken" |
-"not-applicable", "message": text, "seconds": number}], "failures": {NAME: {"cause": id, "message": text,
-"fix": text}}}.
+"not-applicable", "message": text, "seconds": number, "details": text}], "failures": {NAME: {"cause": id,
+"message": text, "fix": text}}, "not_checked": [{"chapter": text, "reason": text, "hosts": [name]}]}.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 import click
 
@@ -22,15 +23,17 @@ from mesosctl.cli.screen import echo, render
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.model import Role
+from mesosctl.support.text import host_list, printable
+from mesosctl.verify.junit import write_junit, write_unfinished_junit
 from mesosctl.verify.results import (
     FAILED,
     NOT_APPLICABLE,
     PASSED,
+    Omission,
     VerifyResult,
     count_by_status,
     have_passed,
     outcomes_of,
-    write_junit,
 )
 
 MARKS = {
@@ -41,7 +44,37 @@ MARKS = {
 WORDS = {PASSED: "passed", FAILED: "failed", NOT_APPLICABLE: "not applicable"}
 
 
-@click.command(short_help="Run acceptance checks on the hosts and the cluster.")
+class VerifyCommand(click.Command):
+    """A command that leaves no earlier run's JUnit report in place, however early it stops."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        # This comes before the parser, which stops at the first mistyped option.
+        only_informs = ctx.resilient_parsing or not set(args).isdisjoint(ctx.help_option_names)
+        if not only_informs and (junit := _find_junit_path(args)):
+            write_unfinished_junit(junit, "verify stopped before it had results; see its output")
+        return super().parse_args(ctx, args)
+
+    def invoke(self, ctx: click.Context) -> Any:
+        try:
+            return super().invoke(ctx)
+        except MesosctlError as error:
+            if junit := ctx.params["junit"]:
+                # Further lines may quote the inventory, and with it a secret.
+                write_unfinished_junit(junit, error.what.partition("\n")[0].removesuffix(":"))
+            raise
+
+
+def _find_junit_path(arguments: Sequence[str]) -> Path | None:
+    path = ""
+    for argument, following in zip(arguments, [*arguments[1:], ""], strict=False):
+        if argument == "--junit" and not following.startswith("-"):
+            path = following
+        elif argument.startswith("--junit="):
+            path = argument.removeprefix("--junit=")
+    return Path(path) if path else None
+
+
+@click.command(cls=VerifyCommand, short_help="Run acceptance checks on the hosts and the cluster.")
 @inventory_option
 @click.option(
     "--role",
@@ -61,7 +94,7 @@ WORDS = {PASSED: "passed", FAILED: "failed", NOT_APPLICABLE: "not applicable"}
     type=click.Path(exists=True, file_okay=False, path_type=Path),
     metavar="DIR",
     multiple=True,
-    help="Also run the tests in this folder (docs/ansible.md). Repeatable.",
+    help="Also run the tests in this folder (docs/verify.md). Repeatable.",
 )
 @limit_option
 @click.option("--junit", type=click.Path(dir_okay=False, path_type=Path), metavar="FILE", help="Also write JUnit XML.")
@@ -77,28 +110,38 @@ def verify(
 
     A testinfra suite checks each host over SSH, and the cluster as a whole unless --limit excludes hosts: files, modes
     and owners, services, the proxy settings of every tool, SELinux, ZooKeeper's quorum, one leading master, registered
-    agents, a leading Marathon. Runs a short-lived task on each agent, and changes nothing else. Exits with 0 if all
-    checks pass, with 1 if one fails or a host cannot be reached.
+    agents, a leading Marathon. It also compares every file that mesosctl manages with the inventory, as `plan` does,
+    and lists the chapters of the install guide that it did not check.
+
+    Runs a short-lived task on each agent, and changes nothing else. Exits with 0 if all checks pass, with 1 if one
+    fails or a host cannot be reached.
     """
     options = RunOptions(**given)  # type: ignore[arg-type]
     if junit and not junit.absolute().parent.is_dir():
         raise UsageError(f"--junit: the folder {junit.parent} does not exist")
-    session = Session(inventory, options)
+
+    session = Session(inventory, options, uses_proxy=False)
     session.catch_up()
-    findings = _look(session, Role.AGENT if role == "slave" else Role(role) if role else None, words, folders)
+    selected_role = Role.AGENT if role == "slave" else Role(role) if role else None
+    findings, omissions = _run_checks(session, selected_role, words, folders)
     if not findings:
         raise MesosctlError(
             "no check matches the selection", fix="widen --limit, --role or -k; mesosctl verify -v lists all"
         )
-    show = partial(_show, session.cluster.name, verbose=options.verbose)
-    render(findings, options.output, text=show, document=partial(_document, session.cluster.name))
+
+    # The report comes first, because printing ends the command if nobody reads its output.
+    name = session.cluster.name
     if junit:
-        write_junit(junit, session.cluster.name, findings)
+        write_junit(junit, name, findings, omissions)
+    show = partial(_show, name, omissions, verbose=options.verbose)
+    render(findings, options.output, text=show, document=partial(_document, name, omissions))
     return ExitCode.OK if have_passed(findings) else ExitCode.FAILED
 
 
-def _look(session: Session, role: Role | None, words: str, folders: tuple[Path, ...]) -> list[VerifyResult]:
-    """The findings in the inventory's order, the cluster's last; progress is shown on a terminal."""
+def _run_checks(
+    session: Session, role: Role | None, words: str, folders: tuple[Path, ...]
+) -> tuple[list[VerifyResult], list[Omission]]:
+    """Return the results in the inventory's order with the cluster's last, and what was not checked."""
     from mesosctl.verify.run import Selection, run
 
     session.ask_for_logins()
@@ -116,27 +159,31 @@ def _look(session: Session, role: Role | None, words: str, folders: tuple[Path, 
         file=sys.stderr,
         hidden=not lively(sys.stderr),
     ) as progress:
-        run(session.cluster, Selection(hosts, role, words, folders), parallel=session.options.parallel, tell=tell)
+        selection = Selection(hosts, role, words, folders)
+        omissions = run(session.cluster, selection, parallel=session.options.parallel, tell=tell)
     if session.cluster.mesos.tls:
         session.look_at_certificates()  # the checks have run in other processes
-    return sorted(findings, key=lambda finding: order.get(finding.host, len(order)))
+    return sorted(findings, key=lambda finding: order.get(finding.host, len(order))), omissions
 
 
-def _document(cluster: str, findings: Sequence[VerifyResult]) -> dict[str, object]:
+def _document(cluster: str, omissions: Sequence[Omission], findings: Sequence[VerifyResult]) -> dict[str, object]:
     return {
         "cluster": cluster,
         "ok": have_passed(findings),
         "counts": count_by_status(findings),
         "promises": [asdict(check) for check in outcomes_of(findings)],
         "failures": {finding.host: asdict(finding.failure) for finding in findings if finding.failure},
+        "not_checked": [{**asdict(omission), "hosts": list(omission.hosts)} for omission in omissions],
     }
 
 
-def _show(cluster: str, findings: Sequence[VerifyResult], *, verbose: bool) -> None:
-    """Prints the failed checks of each host, or all checks, and then the verdict."""
+def _show(cluster: str, omissions: Sequence[Omission], findings: Sequence[VerifyResult], *, verbose: bool) -> None:
+    """Prints the failed checks of each host, or all checks, then what was not checked, and the result."""
     width = max(len(finding.host) for finding in findings)
     for finding in findings:
         _show_place(finding, width, verbose=verbose)
+    _show_omissions(omissions)
+
     counts = count_by_status(findings)
     verdict = click.style("passed", fg="green", bold=True)
     counted = ", ".join(f"{counts[status]} {word}" for status, word in WORDS.items())
@@ -151,6 +198,19 @@ def _show(cluster: str, findings: Sequence[VerifyResult], *, verbose: bool) -> N
         echo("→ `mesosctl plan` shows what bootstrap would fix, `mesosctl status` what start-cluster would start")
 
 
+def _show_omissions(omissions: Sequence[Omission]) -> None:
+    """Print a line for each reason, with the chapters that it applies to."""
+    chapters_by_reason: dict[str, list[str]] = {}
+    for omission in omissions:
+        hosts = f" on {host_list(omission.hosts, 60)}" if omission.hosts else ""
+        chapters_by_reason.setdefault(omission.reason, []).append(omission.chapter + hosts)
+
+    if chapters_by_reason:
+        echo("\nNot checked")
+    for reason, chapters in chapters_by_reason.items():
+        echo(f"  {', '.join(chapters)}: {printable(reason)}")
+
+
 def _show_place(finding: VerifyResult, width: int, *, verbose: bool) -> None:
     counts = count_by_status([finding])
     said = f"{counts[PASSED]} of {counts[PASSED] + counts[FAILED]} checks passed"
@@ -163,5 +223,7 @@ def _show_place(finding: VerifyResult, width: int, *, verbose: bool) -> None:
         echo(f"{'':<{width}}  → {finding.failure.fix}")
     for check in finding.outcomes:
         if verbose or check.status == FAILED:
-            tail = f": {check.message}" if check.message else ""
+            tail = f": {printable(check.message)}" if check.message else ""
             echo(f"{'':<{width}}  {MARKS[check.status]}  {check.chapter}: {check.promise}{tail}  [{check.test}]")
+            for line in printable(check.details).splitlines():
+                echo(f"{'':<{width}}      {line}")

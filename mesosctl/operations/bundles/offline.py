@@ -385,11 +385,11 @@ class _Index:
 
 def _locally(step: Step, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """The resources of a step, its packages from the bundle."""
-    resources = (item for item in step.resources(cluster, host, facts) if not _adds_repository(item))
+    resources = (item for item in step.resources(cluster, host, facts) if not adds_repository(item))
     return [replace(item, local_source=SOURCE) if isinstance(item, Packages) else item for item in resources]
 
 
-def _adds_repository(item: Resource) -> bool:
+def adds_repository(item: Resource) -> bool:
     """Whether a resource gives the host a repository or fetches its key. The host could reach neither."""
     if isinstance(item, File):
         return item.path.startswith(("/etc/apt/sources.list.d/", "/etc/yum.repos.d/"))

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 
 import pytest
 from testinfra.host import Host
 
 from mesosctl.model import Cluster, FirewallMode, Role
 from mesosctl.model import Host as Node
+from mesosctl.transport import TransportError
 from mesosctl.verify.checks import check
 
 TITLE = "Firewall"
@@ -19,7 +21,7 @@ def managed(cluster: Cluster) -> bool:
 
 
 @check(when=lambda cluster: managed(cluster) and len(cluster.hosts) > 1)
-def test_firewalls_let_the_host_in(host: Host, node: Node, cluster: Cluster) -> None:
+def test_firewalls_let_the_host_in(host: Host, node: Node, cluster: Cluster, on: Callable[[Node], Host]) -> None:
     """No firewall keeps the host from the servers that it needs"""
     ports = []
     if node.has(Role.ZOOKEEPER):
@@ -28,14 +30,36 @@ def test_firewalls_let_the_host_in(host: Host, node: Node, cluster: Cluster) -> 
         ports += [(Role.ZOOKEEPER, cluster.zookeeper.client_port), (Role.MASTER, cluster.mesos.master.port)]
     if node.has(Role.MARATHON):
         ports.append((Role.MARATHON, cluster.marathon.client_port))
-    blocked = []
+
+    blocked: list[str] = []
+    down: list[str] = []
     for role, port in ports:
         for server in cluster.with_role(role):
+            if server.name in down:
+                continue
+
             attempt = host.run("LC_ALL=C timeout 5 bash -c %s", f"exec 3<>/dev/tcp/{server.address}/{port}")
             # A refusal has passed the firewall: only ZooKeeper's leader listens on the peer port.
-            if attempt.rc and "refused" not in attempt.stderr:
+            if attempt.rc == 0 or "refused" in attempt.stderr:
+                continue
+
+            if is_down(server, on):
+                down.append(server.name)
+            else:
                 blocked.append(f"{server.name}:{port}")
+
     assert not blocked, f"no connection to {', '.join(blocked)}"
+    if down:
+        pytest.skip(f"{', '.join(down)} cannot be reached by SSH either, so a firewall is not the likely cause")
+
+
+def is_down(server: Node, on: Callable[[Node], Host]) -> bool:
+    """Whether the control machine gets no answer from a server. One that rejects the login is up."""
+    try:
+        on(server)
+    except TransportError as error:
+        return error.cause in ("unreachable", "timeout")
+    return False
 
 
 @check(when=managed)

@@ -14,7 +14,7 @@ from testinfra.host import Host
 from mesosctl.engine.scripts import TELL
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.proxy import proxy_overrides, proxy_processes
-from mesosctl.model import Cluster, ProxyTools, ProxyUrl, Role
+from mesosctl.model import Cluster, ProxyTools, ProxyUrl, Role, Secret
 from mesosctl.model import Host as Node
 from mesosctl.support.text import bracketed
 from mesosctl.verify.checks import When, check
@@ -43,11 +43,18 @@ def tool(name: str) -> When:
     return told
 
 
+def reveal_password(password: Secret) -> str:
+    """Return the proxy's password. Skips the check if this machine does not have it."""
+    if password.value is None:
+        pytest.skip(f"the proxy's password ({password.reference}) is not available")
+    return password.value
+
+
 def address(cluster: Cluster, proxy: ProxyUrl) -> str:
     """The proxy with its credentials, as the variables of the environment have it (RFC 3986, 3.2.1)."""
     login = ""
     if cluster.proxy.username:
-        password = f":{quote(cluster.proxy.password.reveal(), safe='')}" if cluster.proxy.password else ""
+        password = f":{quote(reveal_password(cluster.proxy.password), safe='')}" if cluster.proxy.password else ""
         login = f"{quote(cluster.proxy.username, safe='')}{password}@"
     return f"{proxy.scheme}://{login}{bracketed(proxy.host)}:{proxy.port}"
 
@@ -82,7 +89,7 @@ def no_proxy(present: str, cluster: Cluster) -> None:
 def credentials(cluster: Cluster) -> tuple[str, str]:
     """Name and password for the proxy; "" for what it does not ask for."""
     proxy = cluster.proxy
-    return proxy.username or "", proxy.password.reveal() if proxy.password else ""
+    return proxy.username or "", reveal_password(proxy.password) if proxy.password else ""
 
 
 def homes(host: Host, cluster: Cluster) -> list[str]:

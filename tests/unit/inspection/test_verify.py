@@ -40,6 +40,8 @@ class Mute:
             on_line(line)
         return Completed(0, "no")
 
+    def close(self) -> None: ...
+
 
 @pytest.fixture
 def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Cluster:

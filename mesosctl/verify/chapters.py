@@ -1,0 +1,131 @@
+"""The chapters of the install guide, and which of them a run of `verify` has not checked."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+
+from mesosctl.model import Cluster, Role, SelinuxMode
+from mesosctl.verify.results import NOT_APPLICABLE, CheckOutcome, Omission
+
+MANAGED_FILES = "Managed files"
+"""Stands for a chapter where the comparison of files is listed as not checked."""
+MANAGED_FILES_TEST = "test_managed_files"
+
+UNREACHED = "its hosts could not be reached"
+DESELECTED = "--limit, --role or -k leaves out its checks"
+
+Obstacle = Callable[[Cluster], str]
+"""Returns why a chapter cannot be checked with this inventory, or "" if it can."""
+
+
+@dataclass(frozen=True, slots=True)
+class Chapter:
+    """A chapter of the install guide, with its title in docs/install-guide.md."""
+
+    title: str
+    tests: tuple[str, ...]
+    """Patterns for the names of the shipped tests that check it."""
+    obstacles: tuple[Obstacle, ...] = ()
+
+    def includes(self, test: str) -> bool:
+        return any(fnmatchcase(test, pattern) for pattern in self.tests)
+
+
+def _require(condition: Callable[[Cluster], object], reason: str) -> Obstacle:
+    return lambda cluster: "" if condition(cluster) else reason
+
+
+def _require_role(role: Role) -> Obstacle:
+    return _require(lambda cluster: cluster.with_role(role), f"no host has the role {role}")
+
+
+def _require_proxy_tool(tool: str) -> tuple[Obstacle, Obstacle]:
+    return (
+        _require(lambda cluster: cluster.proxy.configured, "the inventory declares no proxy"),
+        _require(lambda cluster: getattr(cluster.proxy.tools, tool), f"proxy.tools.{tool} is off"),
+    )
+
+
+def _has_docker_containerizer(cluster: Cluster) -> bool:
+    return any("docker" in cluster.agent(host).containerizers for host in cluster.with_role(Role.AGENT))
+
+
+_DOCKER = (
+    _require_role(Role.AGENT),
+    _require(lambda cluster: cluster.docker.source != "none", "docker.source is none"),
+)
+_MESOS = _require(
+    lambda cluster: cluster.with_role(Role.MASTER) or cluster.with_role(Role.AGENT), "no host is a master or an agent"
+)
+_DOCKER_REPOSITORY = _require(
+    lambda cluster: cluster.docker.source in ("auto", "docker"), "docker.source does not use Docker's repository"
+)
+_DOCKER_CONTAINERIZER = _require(_has_docker_containerizer, "no agent has the containerizer docker")
+_SELINUX = _require(lambda cluster: cluster.selinux is not SelinuxMode.UNMANAGED, "the inventory leaves SELinux alone")
+_SSH_KEYS = _require(
+    lambda cluster: cluster.keys.operator_public or cluster.keys.node_public,
+    "this machine has none of the cluster's SSH keys; `mesosctl keys push` installs them",
+)
+
+GUIDE = (
+    Chapter("Proxy", ("test_login_shell*",), _require_proxy_tool("profile")),
+    Chapter("Wget Proxy", ("test_wget_proxy",), _require_proxy_tool("wget")),
+    Chapter("Docker Proxy", ("test_docker_proxy",), (*_require_proxy_tool("docker"), *_DOCKER)),
+    Chapter("Maven Proxy", ("test_maven_proxy",), _require_proxy_tool("maven")),
+    Chapter("Git Proxy", ("test_git_*",), _require_proxy_tool("git")),
+    Chapter("Add docker.repo for yum", ("test_docker_repository",), (*_DOCKER, _DOCKER_REPOSITORY)),
+    Chapter("SELinux", ("test_selinux_*",), (_SELINUX,)),
+    Chapter("SSH", ("test_operator_key", "test_nodes_key", "test_masters_reach_all"), (_SSH_KEYS,)),
+    Chapter("Env of Mesos", ("test_*_environment", "test_lists_of_nodes"), (_MESOS,)),
+    Chapter("Start the cluster", ("test_master_runs", "test_agent_runs", "test_registered"), (_MESOS,)),
+    Chapter(
+        "HA",
+        ("test_master_zookeeper", "test_master_quorum", "test_redirects", "test_masters_agree"),
+        (_require_role(Role.MASTER), _require_role(Role.ZOOKEEPER)),
+    ),
+    Chapter("Marathon", ("test_marathon_*", "test_one_marathon_leads"), (_require_role(Role.MARATHON),)),
+    Chapter("ZooKeeper", ("test_zookeeper_*", "test_one_zookeeper_leads"), (_require_role(Role.ZOOKEEPER),)),
+    Chapter("Slave on Docker", ("test_engine_*",), (*_DOCKER, _DOCKER_CONTAINERIZER)),
+)
+
+
+def list_omissions(cluster: Cluster, selected: Collection[str], outcomes: Sequence[CheckOutcome]) -> list[Omission]:
+    """Return the chapters of which no check passed or failed, and the hosts whose files were not compared.
+
+    `selected` has the names of the shipped tests that were to run, and `outcomes` their results.
+    """
+    omissions = []
+    for chapter in GUIDE:
+        if reason := _explain_omission(chapter, cluster, selected, outcomes):
+            omissions.append(Omission(chapter.title, reason))
+
+    hosts_by_reason: dict[str, list[str]] = {}
+    for outcome in outcomes:
+        if outcome.test == MANAGED_FILES_TEST and outcome.status == NOT_APPLICABLE:
+            hosts_by_reason.setdefault(outcome.message, []).append(outcome.host)
+
+    order = {host.name: position for position, host in enumerate(cluster.hosts)}
+    for reason, hosts in hosts_by_reason.items():
+        omissions.append(Omission(MANAGED_FILES, reason, tuple(sorted(hosts, key=order.__getitem__))))
+
+    if not any(outcome.test == MANAGED_FILES_TEST for outcome in outcomes):
+        omissions.append(Omission(MANAGED_FILES, UNREACHED if MANAGED_FILES_TEST in selected else DESELECTED))
+    return omissions
+
+
+def _explain_omission(
+    chapter: Chapter, cluster: Cluster, selected: Collection[str], outcomes: Sequence[CheckOutcome]
+) -> str:
+    """Return why a chapter was not checked, or "" if it was."""
+    for obstacle in chapter.obstacles:
+        if reason := obstacle(cluster):
+            return reason
+
+    own_outcomes = [outcome for outcome in outcomes if chapter.includes(outcome.test)]
+    if any(outcome.status != NOT_APPLICABLE for outcome in own_outcomes):
+        return ""
+    if own_outcomes:
+        return "; ".join(sorted({outcome.message for outcome in own_outcomes}))
+    return UNREACHED if any(map(chapter.includes, selected)) else DESELECTED

@@ -1,0 +1,41 @@
+"""Finds the inventory's hosts that testinfra's `--hosts` or `testinfra_hosts` refers to."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+
+from mesosctl.engine import limit
+from mesosctl.errors import UsageError
+from mesosctl.model import Cluster, Host
+
+SPEC = re.compile(r"(?:[\w+-]+://)?(?:[^@]*@)?(?P<name>.*?)(?::\d+)?(?:\?\w+=.*)?")
+"""`m1`, `ssh://root@m1:22` or `ansible://zookeeper?force_ansible=true`. Only the name counts, because the inventory
+says how to log in."""
+
+
+def select_hosts(cluster: Cluster, specs: Iterable[str], *, source: str) -> list[Host]:
+    """Return the hosts that the specifications name, in the inventory's order.
+
+    A name is `all`, a host's name or address, or whatever `--limit` accepts. Raises UsageError for any other, and
+    mentions the `source` of the specifications in it.
+    """
+    names: set[str] = set()
+    for spec in specs:
+        match = SPEC.fullmatch(str(spec).strip())
+        hosts = _find_hosts(cluster, match["name"]) if match else []
+        if not hosts:
+            fix = f"use `all`, a role, or a name such as {cluster.hosts[0].name}"
+            raise UsageError(f"{source}: no host of the inventory matches {spec!r}", fix=fix)
+        names.update(host.name for host in hosts)
+
+    return [host for host in cluster.hosts if host.name in names]
+
+
+def _find_hosts(cluster: Cluster, name: str) -> list[Host]:
+    if hosts := [host for host in cluster.hosts if name == "all" or name in host.aliases]:
+        return hosts
+    try:
+        return list(limit.parse([name], cluster).hosts) if name else []
+    except UsageError:
+        return []

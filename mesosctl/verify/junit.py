@@ -1,0 +1,109 @@
+"""The results of `verify` as JUnit XML, for CI servers."""
+
+from __future__ import annotations
+
+import re
+import xml.etree.ElementTree as Xml
+from collections import Counter
+from collections.abc import Sequence
+from pathlib import Path
+
+from mesosctl.errors import MesosctlError
+from mesosctl.support.text import host_ranges, printable
+from mesosctl.verify.results import FAILED, NOT_APPLICABLE, WHOLE, Omission, VerifyResult
+
+NOT_IN_XML = re.compile("[\ud800-\udfff\ufffe\uffff]")
+"""The characters that XML 1.0 forbids, apart from the control characters."""
+
+
+def write_junit(path: Path, cluster: str, results: Sequence[VerifyResult], omissions: Sequence[Omission]) -> None:
+    """Write a report with a suite for each host, and a case for each check. Raises MesosctlError.
+
+    Whatever was not checked is a skipped case in the suite of the whole cluster.
+    """
+    root = Xml.Element("testsuites", name=f"verify {cluster}")
+    suites = {result.host: _add_suite(root, cluster, result) for result in results}
+
+    if omissions and WHOLE not in suites:
+        suites[WHOLE] = _add_suite(root, cluster, VerifyResult(WHOLE))
+    for omission in omissions:
+        hosts = f" on {', '.join(host_ranges(omission.hosts))}" if omission.hosts else ""
+        classname, name = f"{cluster}.{WHOLE}.Not checked", f"{omission.chapter}{hosts}"
+        case = Xml.SubElement(suites[WHOLE], "testcase", classname=classname, name=name)
+        Xml.SubElement(case, "skipped", message=omission.reason)
+
+    _write(path, root)
+
+
+def write_unfinished_junit(path: Path, reason: str) -> None:
+    """Replace the report of an earlier run with one whose only case is an error. Raises MesosctlError.
+
+    A path that is evidently no report is left alone: `--junit inventory.yaml` may be a command that lacks a word.
+    """
+    if not _may_be_report(path):
+        return
+
+    root = Xml.Element("testsuites", name="verify")
+    suite = Xml.SubElement(root, "testsuite", name="verify", time="0.000")
+    case = Xml.SubElement(suite, "testcase", classname="verify", name="verify runs to its end")
+    Xml.SubElement(case, "error", message=reason)
+    _write(path, root)
+
+
+def _may_be_report(path: Path) -> bool:
+    try:
+        if not path.exists():
+            return path.absolute().parent.is_dir()
+        if not path.is_file():  # a pipe or a device would pass on two documents
+            return False
+        with path.open("rb") as file:
+            return path.suffix == ".xml" or file.read(1) in (b"<", b"")
+    except OSError as error:
+        raise MesosctlError(f"cannot be read: {error.strerror}", where=str(path)) from None
+
+
+def _add_suite(root: Xml.Element, cluster: str, result: VerifyResult) -> Xml.Element:
+    seconds = sum(outcome.seconds for outcome in result.outcomes)
+    suite = Xml.SubElement(root, "testsuite", name=result.host, time=f"{seconds:.3f}")
+
+    if result.failure:
+        case = Xml.SubElement(suite, "testcase", classname=f"{cluster}.{result.host}", name="the host is reached")
+        Xml.SubElement(case, "error", message=result.failure.message)
+
+    occurrences: Counter[tuple[str, str]] = Counter()
+    for outcome in result.outcomes:
+        # Some CI servers keep only one of the cases that share a name, as two tests with the same docstring would.
+        classname, name = f"{cluster}.{outcome.host}.{outcome.chapter}", outcome.promise
+        occurrences[classname, name] += 1
+        if occurrences[classname, name] > 1:
+            name += f" ({occurrences[classname, name]})"
+
+        case = Xml.SubElement(suite, "testcase", classname=classname, name=name, time=f"{outcome.seconds:.3f}")
+        if outcome.status == FAILED:
+            # GitLab shows only the body of a failure.
+            Xml.SubElement(case, "failure", message=outcome.message).text = outcome.details or outcome.message
+        elif outcome.status == NOT_APPLICABLE:
+            Xml.SubElement(case, "skipped", message=outcome.message)
+    return suite
+
+
+def _write(path: Path, root: Xml.Element) -> None:
+    for suite in root:
+        suite.set("tests", str(len(suite)))
+        for attribute, tag in (("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
+            suite.set(attribute, str(len(suite.findall(f"testcase/{tag}"))))
+
+    for element in root.iter():
+        element.text = element.text and _escape_for_xml(element.text)
+        element.attrib = {name: _escape_for_xml(value) for name, value in element.attrib.items()}
+
+    Xml.indent(root)
+    try:
+        path.write_bytes(Xml.tostring(root, encoding="utf-8", xml_declaration=True))
+    except OSError as error:
+        raise MesosctlError(f"cannot be written: {error.strerror}", where=str(path)) from None
+
+
+def _escape_for_xml(text: str) -> str:
+    """Drop colour codes, and spell out every character that would make the document invalid."""
+    return NOT_IN_XML.sub(lambda match: f"\\u{ord(match[0]):04x}", printable(text))

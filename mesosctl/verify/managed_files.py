@@ -1,0 +1,196 @@
+"""Compares the files that mesosctl manages with the inventory, by making `plan`'s dry run for those files alone.
+
+The dry run takes no lock and writes nothing to a host. It asks for no diffs, so no file's content leaves a host. It
+also skips the safety checks: they protect changes, and a refusal would hide the very file that causes it.
+"""
+
+from __future__ import annotations
+
+import posixpath
+import secrets
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+
+from mesosctl import __version__, tasks
+from mesosctl.engine.limit import Limit
+from mesosctl.engine.run import Options
+from mesosctl.engine.step import Step
+from mesosctl.errors import MesosctlError
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host, Secret
+from mesosctl.model.report import Action, HostReport, Result, Status, Verb
+from mesosctl.operations import completion, workflow
+from mesosctl.operations.bundles.offline import adds_repository
+from mesosctl.operations.context import Context
+from mesosctl.resources.program import Mode
+from mesosctl.resources.types import Block, Directory, File, FileReverted, Link, Resource, SettingLine
+from mesosctl.tasks.mesos.package import CURRENT, MARATHON_RELEASE
+from mesosctl.tasks.safety_checks import authority
+from mesosctl.tasks.safety_checks.check import SurveyedRun
+
+FILE_RESOURCES = (File, FileReverted, Block, SettingLine, Link, Directory)
+COMPONENTS = frozenset(tasks.COMPONENT_NAMES) - {"mesos_package"}
+"""The components whose keys and secrets are needed. For `mesos_package`, the runtime would be packed or downloaded."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FileComparison:
+    """The result of comparing the managed files of one host."""
+
+    differences: tuple[str, ...] = ()
+    """A phrase for each file that differs, such as `/etc/wgetrc (missing)`."""
+    error: str = ""
+    """Why the comparison failed before it had seen all files."""
+    omission: str = ""
+    """Why all or some of the files cannot be compared from this control machine."""
+
+
+def compare_managed_files(cluster: Cluster, hosts: Sequence[Host], *, parallel: int) -> dict[str, FileComparison]:
+    """Return the comparison of each of these hosts, by name. No thread or connection outlives the call."""
+    limit = Limit(hosts=tuple(hosts), stages=None)
+    context = Context(cluster=cluster, limit=limit, action="verify", options=Options(parallel=parallel))
+
+    try:
+        # Like `plan`, this also asks the servers outside the limit: their record completes the inventory.
+        context.gather(hosts, [host for host in cluster.hosts if host.is_server])
+        return _compare_hosts(context.completed())
+    except MesosctlError as error:
+        # Further lines may quote files.
+        return {host.name: FileComparison(error=error.what.partition("\n")[0]) for host in hosts}
+    finally:
+        context.ledger.end_survey()
+
+
+def _compare_hosts(context: Context) -> dict[str, FileComparison]:
+    comparisons: dict[str, FileComparison] = {}
+    missing_secrets = _explain_missing_secrets(context.cluster, context.facts)
+    for host in context.limit.hosts:
+        if failure := context.ledger.unreachable.get(host.name):
+            comparisons[host.name] = FileComparison(error=failure.message)
+        elif omission := _explain_other_release(context.cluster, host, context.facts) or missing_secrets:
+            comparisons[host.name] = FileComparison(omission=omission)
+
+    if comparable := [host for host in context.limit.hosts if host.name not in comparisons]:
+        comparisons |= _compare_by_dry_run(context.on(*comparable))
+    return comparisons
+
+
+def _explain_missing_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
+    """Return why this machine cannot know the cluster's certificates and passwords, or "" if it has them."""
+    trusted = {name: host_facts.identity.authorities for name, host_facts in facts.items()}
+    problem = authority.out_of_date(cluster, trusted)
+
+    # An inventory that is not secured although the hosts are lacks no secret. It differs from them.
+    return f"{problem.text}; {problem.fix}" if problem and problem.id == authority.CLUSTER_SECRETS else ""
+
+
+def _explain_other_release(cluster: Cluster, host: Host, facts: Mapping[str, Facts]) -> str:
+    """Return why a host's files are those of another release of mesosctl, or "" if they are this release's."""
+    if facts[host.name].upgrading:
+        return "an upgrade is unfinished; run `mesosctl upgrade` again, or `mesosctl rollback`"
+
+    # A host without the bundled runtime, such as an agent of Apache Mesos, does not show which release wrote its
+    # files. The other hosts of the cluster do.
+    own_version = _find_runtime_version(cluster, facts[host.name])
+    versions = {own_version} if own_version else {_find_runtime_version(cluster, other) for other in facts.values()}
+
+    if others := sorted(versions - {"", __version__}):
+        return f"the hosts run release {others[0]}, and this is mesosctl {__version__}, which writes other files"
+    return ""
+
+
+def _find_runtime_version(cluster: Cluster, facts: Facts) -> str:
+    """Return the version of the bundled runtime that a host uses, or "" if it has none."""
+    link = CURRENT if cluster.distribution == "bundled" else MARATHON_RELEASE
+    digests = dict(facts.releases)
+
+    # The link leads to a folder that is named VERSION-BUILD, and both have the same digest.
+    for path, digest in digests.items():
+        if digest == digests.get(link) and path.endswith(f"-{digest[:8]}"):
+            return posixpath.basename(path).rpartition("-")[0]
+    return ""
+
+
+def _compare_by_dry_run(context: Context) -> dict[str, FileComparison]:
+    selected = {host.name: context.facts[host.name] for host in context.limit.hosts}
+    servers = {name: facts for name, facts in context.facts.items() if name not in selected}
+    survey = SurveyedRun(cluster=context.cluster, hosts=context.limit.hosts, facts=selected, servers=servers)
+    cluster = completion.for_run(survey, COMPONENTS, store=False)
+
+    steps = workflow.steps_for(context.limit)
+    selector = _FileSelector(cluster)
+    file_steps = [replace(step, resources=partial(selector.select_files, step)) for step in steps]
+
+    with context.run() as run:
+        run.gather()
+        workflow.execute(run, file_steps, Mode(write=False), cluster=cluster)
+
+    return {name: selector.read_comparison(report) for name, report in run.report.hosts.items()}
+
+
+class _FileSelector:
+    """Reduces the resources of `plan` to the files that can be compared, and reads their results."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        password = cluster.proxy.password
+        self._missing_password = password if password and password.value is None else None
+        self._names: dict[str, str] = {}
+        """What the report calls each selected resource, by its id."""
+        self._hosts_with_omissions: set[str] = set()
+
+    def select_files(self, step: Step, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+        """Return those resources of a step that are files, except the ones that contain a missing password."""
+        if self._missing_password:
+            # A file that comes out the same with two made-up passwords does not contain the password.
+            first, second = (_list_files(step, _with_made_up_password(cluster), host, facts) for _ in range(2))
+            files = [file for file in first if file in second]
+            if files != first:
+                self._hosts_with_omissions.add(host.name)
+        else:
+            files = _list_files(step, cluster, host, facts)
+
+        self._names.update({file.id: file.id.removeprefix("file ") for file in files})
+        return files
+
+    def read_comparison(self, report: HostReport) -> FileComparison:
+        # The hooks of a dry run add results of their own, which are no files.
+        results = (result for stage in report.stages for result in stage.results if result.resource in self._names)
+        differences = (
+            f"{self._names[result.resource]} ({_describe_difference(result)})"
+            for result in results
+            if result.status is Status.PENDING
+        )
+
+        omission = ""
+        if self._missing_password and report.host in self._hosts_with_omissions:
+            omission = (
+                f"the proxy's password ({self._missing_password.reference}) is not available; "
+                "only the files without it were compared"
+            )
+
+        error = report.failure.message if report.failure else ""
+        return FileComparison(differences=tuple(dict.fromkeys(differences)), error=error, omission=omission)
+
+
+def _list_files(step: Step, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    files = [resource for resource in step.resources(cluster, host, facts) if isinstance(resource, FILE_RESOURCES)]
+
+    # `bootstrap --bundle` gives a host no package repositories, and `verify` has no such option to be told so.
+    is_offline = bool(cluster.bundle) or facts.offline
+    return [file for file in files if not (is_offline and adds_repository(file))]
+
+
+def _with_made_up_password(cluster: Cluster) -> Cluster:
+    return replace(cluster, proxy=replace(cluster.proxy, password=Secret("made up", secrets.token_hex(16))))
+
+
+def _describe_difference(result: Result) -> str:
+    verbs = {effect.verb for effect in result.effects}
+    if Action.PERMISSIONS in result.actions:
+        return "wrong mode or owner"
+    if verbs & {Verb.CREATE, Verb.ADD}:
+        return "missing"
+    if verbs & {Verb.REMOVE, Verb.RESTORE}:
+        return "no longer declared"
+    return "differs"
