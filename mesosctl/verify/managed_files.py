@@ -23,13 +23,14 @@ from mesosctl.model.report import Action, HostReport, Result, Status, Verb
 from mesosctl.operations import completion, workflow
 from mesosctl.operations.bundles.offline import adds_repository
 from mesosctl.operations.context import Context
+from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Block, Directory, File, FileReverted, Link, Resource, SettingLine
 from mesosctl.tasks.mesos.package import CURRENT, MARATHON_RELEASE
 from mesosctl.tasks.safety_checks import authority
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 
-FILE_RESOURCES = (File, FileReverted, Block, SettingLine, Link, Directory)
+FILE_RESOURCES = (File, FileReverted, Block, SettingLine, Link, Directory, FileCommand)
 COMPONENTS = frozenset(tasks.COMPONENT_NAMES) - {"mesos_package"}
 """The components whose keys and secrets are needed. For `mesos_package`, the runtime would be packed or downloaded."""
 

@@ -17,6 +17,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
+from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, File, FileReverted, Resource
 from mesosctl.tasks.docker import containers, daemon_json, restart
@@ -49,7 +50,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         return [Command(name=_name(engine), check=f"echo {sh(note)}", apply=":")]
 
     head = _head(engine)
-    setting = Command(
+    setting = FileCommand(
         name=_name(engine),
         check=f"{head}is_settled_for_good",
         apply=f"{head}turn_on_for_good",

@@ -20,8 +20,9 @@ from mesosctl.facts.docker import DockerFacts
 from mesosctl.model import Cluster
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.problems import Problem
+from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.program import without_comments
-from mesosctl.resources.types import Command, File, FileReverted, Resource
+from mesosctl.resources.types import File, FileReverted, Resource
 from mesosctl.settings import formats
 from mesosctl.tasks.docker import bridge, daemon_json, live_restore, restart
 from mesosctl.tasks.docker.repository import source
@@ -80,7 +81,7 @@ def mirrors(cluster: Cluster, facts: Facts) -> list[Resource]:
     # A reset removes live-restore first.
     undone = _variables(live_restore.without_own_setting(engine, text), (), engine.own_mirrors or ())
     what = f"registry mirrors {', '.join(declared)}" if declared else "removal of registry mirrors"
-    command = Command(
+    command = FileCommand(
         name=f"{what} in {engine.config}",
         check=f"{head}{wanted}has_mirrors",
         apply=f"{head}{wanted}set_mirrors",

@@ -12,7 +12,8 @@ from collections.abc import Mapping
 
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
-from mesosctl.resources.types import Command, FileReverted, Resource
+from mesosctl.resources.file_command import FileCommand
+from mesosctl.resources.types import FileReverted, Resource
 from mesosctl.support.addresses import is_address
 from mesosctl.tasks.mesos.security import CIPHERS
 from mesosctl.templates.filters import sh
@@ -88,7 +89,7 @@ def files(cluster: Cluster, host: Host, directory: str) -> list[Resource]:
 
     gone = "; ".join((f"rm -f {CERTIFICATE} {KEY} {TRUSTED}", *(f"forget - {note}" for note in notes)))
     return [
-        Command(
+        FileCommand(
             name=f"certificate {directory}/{CERTIFICATE}",
             check=f"cd {sh(directory)} && {is_made} && {trusts}",
             apply=f"cd {sh(directory)} || exit\n{is_made} || {{\n{make}}}\n{trust}",

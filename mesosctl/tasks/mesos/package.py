@@ -15,6 +15,7 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Bundle, Clusterd, MesosTarball
+from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.types import Archive, Command, File, FileReverted, Link, Packages, Resource
 from mesosctl.tasks.common import runtime_programs
 from mesosctl.tasks.common.proxy_url import environment
@@ -185,7 +186,7 @@ def _links(part: ReleasePart, prefix: str, *, is_unpacked: bool, must_exist: boo
 
     remove = link_scripts.PLACED + link_scripts.REMOVE
     refresh = link_scripts.REFRESH if is_apache else ""
-    return Command(
+    return FileCommand(
         name=_name(part, prefix),
         check=check.format_map(values),
         apply=(link_scripts.WANTED + remove + link_scripts.PLACE + refresh).format_map(values),

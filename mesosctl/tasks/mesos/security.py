@@ -14,7 +14,8 @@ from mesosctl.facts import Facts
 from mesosctl.model import Authentication, Cluster, Host, Role, Secret
 from mesosctl.model.distribution import Capability
 from mesosctl.model.vault import AGENT, MARATHON, METRICS, OPERATOR, agent_principal
-from mesosctl.resources.types import Command, FileReverted, Resource
+from mesosctl.resources.file_command import FileCommand
+from mesosctl.resources.types import FileReverted, Resource
 from mesosctl.support.addresses import is_address
 from mesosctl.tasks.mesos import acls, logins
 from mesosctl.tasks.zookeeper import tls as zookeeper_tls
@@ -222,7 +223,7 @@ def executor_key(cluster: Cluster, host: Host, directory: str, facts: Facts) -> 
         new_key = f"{{ cat {sh(present_flag.removeprefix('file://'))} 2>/dev/null || {new_key}; }}"
 
     file, manifest_line = sh(path), sh(f"created {path}")
-    return Command(
+    return FileCommand(
         name=f"key {path}",
         check=f"[ -s {file} ]",
         apply=f"record {manifest_line} && {new_key} >{file}",

@@ -14,8 +14,9 @@ from shlex import quote
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.program import without_comments
-from mesosctl.resources.types import Command, Resource
+from mesosctl.resources.types import Resource
 from mesosctl.tasks.monitoring import alertmanager
 
 
@@ -27,7 +28,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     head = f"names={quote(' '.join(anchors))}\n{_functions()}"
     write_anchors = "".join(f"anchor {name} {quote(pem)} && " for name, pem in anchors.items())
 
-    command = Command(
+    command = FileCommand(
         name="the proxy's certificate authority" if anchors else "removal of the proxy's certificate authority",
         check=f"{head}is_as_declared",
         apply=f"{head}{write_anchors}update_store",
