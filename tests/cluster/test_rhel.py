@@ -240,7 +240,7 @@ def test_verify_finds_what_is_broken(cluster: Cluster) -> None:
         found = cluster.broken()
         for path, _ in broken.values():
             cluster.sh("h1", f"cp -a /root/{Path(path).name} {path}")
-        assert found == {("h1", test) for test in broken}
+        assert found == {("h1", test) for test in (*broken, "test_managed_files")}
 
 
 def test_variables_of_an_administrators_unit(cluster: Cluster) -> None:

@@ -24,6 +24,7 @@ MASTERS, AGENTS = ("h1", "h2", "h3"), ("h4", "h5")
 MESOS = "/usr/local/etc/mesos"
 SBIN = "/usr/local/sbin"
 PROFILE = "/etc/profile.d/proxy.sh"
+MANAGED_FILES = "test_managed_files"
 AGENT_HAS_READ = "until grep -qs :3129 /proc/$(systemctl show -p MainPID --value mesos-agent)/environ; do sleep 1; done"
 
 
@@ -38,6 +39,11 @@ class Break:
     repair: str = ":"
     also: str = ""
     """Tests that speak of the same thing."""
+
+    @property
+    def failing_tests(self) -> set[str]:
+        """All tests that must fail. Every file that a break edits is a managed one."""
+        return {self.test, *self.also.split(), *([MANAGED_FILES] if self.files else [])}
 
 
 def edit(path: str, script: str) -> dict[str, str]:
@@ -65,16 +71,22 @@ ANY = [
     Break("test_wget_proxy", **edit("/etc/wgetrc", "s/^use_proxy = on/use_proxy = off/")),
     Break("test_maven_proxy", **edit("/root/.m2/settings.xml", "s/3128/3129/")),
     Break("test_git_proxy", **edit("/etc/gitconfig", "s/127.0.0.9:3128/127.0.0.9:3129/")),
-    Break("test_git_protocol", "chmod a-x /usr/bin/gitproxy", repair="chmod 755 /usr/bin/gitproxy"),
+    Break("test_git_protocol", "chmod a-x /usr/bin/gitproxy", repair="chmod 755 /usr/bin/gitproxy", also=MANAGED_FILES),
     Break("test_package_manager_proxy", **edit("/etc/apt/apt.conf.d/90mesosctl-proxy", "s/3128/3129/")),
-    Break("test_password_is_kept", "chmod o+r /root/.wgetrc", repair="chmod o-r /root/.wgetrc"),
+    Break("test_password_is_kept", "chmod o+r /root/.wgetrc", repair="chmod o-r /root/.wgetrc", also=MANAGED_FILES),
     Break("test_open_files_of_a_login", **edit("/etc/security/limits.d/mesosctl.conf", "/^root soft nofile/d")),
+    Break(MANAGED_FILES, **edit("/usr/bin/gitproxy", "s/^PROXYPORT=.*/PROXYPORT=8080/")),
     Break("test_sudo_keeps_proxy", "rm /etc/sudoers.d/mesosctl-proxy", files="/etc/sudoers.d/mesosctl-proxy"),
 ]
 """Of every host."""
 OF_MASTERS = [
     Break("test_zookeeper_members", **edit("/etc/zookeeper/conf/zoo.cfg", "s/^server.2=.*:2888/&9/")),
-    Break("test_zookeeper_directories", "chmod o+w /var/lib/zookeeper", repair="chmod o-w /var/lib/zookeeper"),
+    Break(
+        "test_zookeeper_directories",
+        "chmod o+w /var/lib/zookeeper",
+        repair="chmod o-w /var/lib/zookeeper",
+        also=MANAGED_FILES,
+    ),
     Break("test_zookeeper_id", "echo 9 >/var/lib/zookeeper/myid", files="/var/lib/zookeeper/myid"),
     Break("test_zookeeper_purges", **edit("/etc/zookeeper/conf/zoo.cfg", "/purgeInterval/d")),
     Break("test_zookeeper_starts_again", **drop_in("zookeeper", "Restart=no")),
@@ -83,6 +95,7 @@ OF_MASTERS = [
     Break("test_master_environment", **edit(f"{MESOS}/mesos-master-env.sh", "s/^export MESOS_work_dir=.*/&2/")),
     Break("test_master_zookeeper", **edit(f"{MESOS}/mesos-master-env.sh", "/^export MESOS_zk=/s/:2181,/:2182,/")),
     Break("test_master_quorum", **edit(f"{MESOS}/mesos-master-env.sh", "/MESOS_quorum/s/2/1/")),
+    Break(MANAGED_FILES, **edit(f"{MESOS}/mesos-master-env.sh", "/MESOS_quorum/s/2/3/")),
     Break("test_lists_of_nodes", f"echo 192.0.2.9 >>{MESOS}/slaves", files=f"{MESOS}/slaves"),
     Break("test_start_scripts", f"rm {SBIN}/mesos-stop-agents.sh", files=f"{SBIN}/mesos-stop-agents.sh"),
     Break("test_master_program", f"ln -sf /bin/true {SBIN}/mesos-master", files=f"{SBIN}/mesos-master"),
@@ -105,7 +118,7 @@ OF_AGENTS = [
         "test_work_dir_survives_a_boot",
         "systemctl stop mesos-agent; mount -t tmpfs none /var/lib/mesos/agent",
         repair="umount /var/lib/mesos/agent; systemctl start mesos-agent",
-        also="test_agent_runs test_registered",
+        also=f"test_agent_runs test_registered {MANAGED_FILES}",
     ),
     Break("test_agent_master", **edit(f"{MESOS}/mesos-agent-env.sh", "/^export MESOS_master=/s/:2181,/:2182,/")),
     Break(
@@ -114,6 +127,7 @@ OF_AGENTS = [
         f"sed -i s/:3129/:3128/ {PROFILE}",
         repair="systemctl restart mesos-agent",
     ),
+    Break(MANAGED_FILES, **edit("/etc/systemd/system/docker.service.d/http-proxy.conf", "s/:3128/:3129/")),
     Break("test_agent_runs", **unit("mesos-agent", "stop", "start"), also="test_registered"),
     Break("test_engine_starts_with_the_host", **unit("docker", "disable", "enable")),
     Break("test_engine_answers", **unit("docker.socket docker", "stop", "start"), also="test_docker_proxy"),
@@ -160,6 +174,7 @@ def test_what_is_looked_at(sound: Cluster) -> None:
     assert {each["host"] for each in of_role["promises"]} == {*MASTERS, "cluster"}
     by_words = sound.report("verify", "-k", "wget and h4")
     assert [(each["host"], each["test"]) for each in by_words["promises"]] == [("h4", "test_wget_proxy")]
+    assert "Git Proxy" in {omission["chapter"] for omission in by_words["not_checked"]}
     assert "not OR" in sound.mesosctl("verify", "-k", "and (", expect=ExitCode.USAGE).stderr
     sound.mesosctl("verify", "-k", "nothing_of_the_kind", expect=ExitCode.FAILED)
     sound.mesosctl("verify", "--junit", "/nowhere/report.xml", expect=ExitCode.USAGE)
@@ -197,12 +212,7 @@ def test_each_broken_promise_is_found_and_no_other(sound: Cluster) -> None:
             for item in items:
                 do(sound, host, item)
         try:
-            expected = {
-                (host, test)
-                for host, items in broken.items()
-                for item in items
-                for test in (item.test, *item.also.split())
-            }
+            expected = {(host, test) for host, items in broken.items() for item in items for test in item.failing_tests}
             sound.comes_to_break(expected)
         finally:
             for host, items in broken.items():
@@ -216,7 +226,11 @@ def test_keys_where_they_should_not_be_and_none_where_they_should(sound: Cluster
     private = sound.sh("h1", "cat /root/.ssh/id_ed25519_mesosctl")
     sound.sh("h5", f"umask 077; cat >/root/.ssh/private <<'END'\n{private}END")
     try:
-        refused = {("h4", "test_nodes_key"), *((master, "test_masters_reach_all") for master in MASTERS)}
+        refused = {
+            ("h4", "test_nodes_key"),
+            ("h4", MANAGED_FILES),
+            *((master, "test_masters_reach_all") for master in MASTERS),
+        }
         sound.comes_to_break({*refused, ("h5", "test_agents_hold_no_private_key")})
     finally:
         sound.sh("h5", "rm /root/.ssh/private")

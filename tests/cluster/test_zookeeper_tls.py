@@ -54,7 +54,7 @@ def test_only_a_whole_bootstrap_changes_tls(cluster):
     assert switches(cluster) == {""}
     assert "pem" not in cluster.sh("h2", "ls /etc/zookeeper/conf")
     cluster.edit(lambda document: document.pop("zookeeper"))
-    checks = ("test_zookeeper_requires_tls", "test_zookeeper_certificate")
+    checks = ("test_zookeeper_requires_tls", "test_zookeeper_certificate", "test_managed_files")
     cluster.comes_to_break({(host, check) for host in ROLES for check in checks})
     assert cluster.changed("bootstrap", "--yes", "--limit", "h1") == []
     cluster.mesosctl("upgrade", "--yes")

@@ -9,16 +9,18 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from mesosctl.errors import MesosctlError, UsageError
-from mesosctl.model import Cluster, Host, Role, SelinuxMode
+from mesosctl.model import Cluster, FirewallMode, Host, Role, Secret, SelinuxMode
 from mesosctl.transport import Completed, TransportError
 from mesosctl.transport.ssh import SshTransport
+from mesosctl.verify.host_specs import select_hosts
 from mesosctl.verify.process_pool import map_forked
-from mesosctl.verify.results import FAILED, VerifyResult
+from mesosctl.verify.results import FAILED, NOT_APPLICABLE, VerifyResult
 from mesosctl.verify.run import Selection, run
 from tests import processes
 from tests.waiting import eventually
@@ -102,6 +104,27 @@ def test_the_users_own_options_for_pytest_deselect_no_check(cluster: Cluster, mo
     assert looked_at(look(cluster, Selection(HOSTS, words="names and a1"))["a1"]) == {"test_names"}
 
 
+@pytest.mark.parametrize(
+    ("cause", "status", "message"),
+    [
+        ("timeout", NOT_APPLICABLE, "m1, m2, m3 cannot be reached by SSH either"),
+        ("authentication", FAILED, "no connection to m1:2181"),
+    ],
+)
+def test_halted_servers_are_not_blamed_on_a_firewall(cluster, monkeypatch, cause, status, message) -> None:
+    def connect(self: SshTransport, host: Host) -> Mute:
+        if host in MASTERS:
+            raise TransportError(cause, "no login", host=host.name)
+        return Mute()
+
+    monkeypatch.setattr(SshTransport, "connect", connect)
+    found = look(replace(cluster, firewall=FirewallMode.MANAGED), Selection(HOSTS[3:], words="firewalls_let"))
+
+    [outcome] = found["a1"].outcomes
+    assert outcome.status == status
+    assert outcome.message.startswith(message)
+
+
 def test_a_bad_expression(cluster: Cluster) -> None:
     with pytest.raises(UsageError, match="not OR"):
         look(cluster, Selection(HOSTS, words="and ("))
@@ -173,12 +196,86 @@ def test_a_folder_of_own_tests_runs_with_the_suite(cluster: Cluster, tmp_path: P
     }
 
 
+def write_suite(folder: Path, name: str, text: str) -> Selection:
+    """Return the selection of a module's tests. Each test needs another name, because Python caches modules."""
+    (folder / f"{name}.py").write_text(text)
+    return Selection(HOSTS, words=name, folders=(folder,))
+
+
+SITE_TESTS = """
+import pytest
+
+testinfra_hosts = ["ssh://root@m1:22"]
+
+@pytest.mark.parametrize("name", ["socat", "absent"])
+def test_packages(node, name):
+    "Our packages are installed"
+    assert name.startswith("s")
+
+def test_settings(node, cluster):
+    assert {"word": cluster.proxy.password.reveal(), "port": 1} == {"word": "", "port": 2}
+"""
+
+
+def test_own_tests_have_a_name_for_each_case_and_pytests_explanation(cluster: Cluster, tmp_path: Path) -> None:
+    cluster = replace(cluster, proxy=replace(cluster.proxy, password=Secret("env:X", "not-for-output")))
+    found = look(cluster, write_suite(tmp_path, "test_site", SITE_TESTS))
+    assert set(found) == {"m1"}
+
+    present, absent, settings = found["m1"].outcomes
+    assert (present.test, present.promise) == ("test_packages[socat]", "Our packages are installed [socat]")
+    assert (absent.test, absent.status, present.details) == ("test_packages[absent]", FAILED, "")
+    assert "test_site.py:9: in test_packages" in absent.details
+    assert "'absent'.startswith" in absent.details
+
+    assert "{'port': 1} != {'port': 2}" in settings.details
+    assert "not-for-output" not in settings.message + settings.details
+
+
+def test_hosts_are_named_as_for_testinfra(cluster: Cluster) -> None:
+    def select(*specs: str) -> list[str]:
+        return [host.name for host in select_hosts(cluster, specs, source="--hosts")]
+
+    assert select("paramiko://192.0.2.2?sudo=true", "m3") == ["m3", "a1"]
+    assert select("ansible://zookeeper") == select("m*") == ["m1", "m2", "m3"]
+    assert select("ansible://all") == ["m1", "m2", "m3", "a1"]
+    for unknown in ("m9", "local://", "ingress"):
+        with pytest.raises(UsageError, match="no host of the inventory matches"):
+            select(unknown)
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "message"),
+    [
+        ("misnamed", "def test_fails(host): assert False", "the folder has no tests"),
+        ("test_nowhere", "testinfra_hosts = []\ndef test_a(host): ...", "none of the folder's tests applies"),
+        ("test_stranger", "testinfra_hosts = ['m9']\ndef test_a(host): ...", "test_stranger.py: no host .* 'm9'"),
+        ("conftest", "import no_such_module", r"(?s)--suite cannot be loaded.*no_such_module.*conftest\.py"),
+    ],
+)
+def test_a_folder_that_yields_no_test_is_an_error(cluster, tmp_path, name, text, message) -> None:
+    with pytest.raises(MesosctlError, match=message):
+        look(cluster, replace(write_suite(tmp_path, name, text), words=""))
+
+
+def test_a_folder_whose_tests_are_deselected_is_no_error(cluster: Cluster, tmp_path: Path) -> None:
+    selection = replace(write_suite(tmp_path, "test_other", "def test_a(host): ..."), words="names and a1")
+    assert looked_at(look(cluster, selection)["a1"]) == {"test_names"}
+
+
+def test_the_tests_of_mesosctl_itself_are_refused(cluster: Cluster) -> None:
+    with pytest.raises(UsageError, match="the tests of mesosctl itself"):
+        look(cluster, Selection(HOSTS, folders=(Path(__file__).parents[2],)))
+
+
 def test_a_test_run_of_ones_own_has_the_suite_and_its_fixtures(tmp_path: Path) -> None:
-    (tmp_path / "inventory.yaml").write_text("{name: c, hosts: {a: {address: 192.0.2.1, roles: [zookeeper]}}}")
+    (tmp_path / "inventory.yaml").write_text(
+        "{name: c, hosts: {a: {address: 192.0.2.1, roles: [zookeeper]}, b: {address: 192.0.2.2, roles: [zookeeper]}}}"
+    )
     (tmp_path / "test_disks.py").write_text("def test_everywhere(host): ...\ndef test_plain(tmp_path): ...\n")
     command = [sys.executable, "-m", "pytest", "-p", "mesosctl.verify.plugin", "-p", "no:cacheprovider"]
-    options = ["--collect-only", "-q", "--pyargs", "mesosctl.verify.suite", "test_disks.py"]
+    options = ["--hosts=a", "--collect-only", "-q", "--pyargs", "mesosctl.verify.suite", "test_disks.py"]
     done = subprocess.run([*command, *options], cwd=tmp_path, capture_output=True, text=True)
     found = set(re.findall(r"::(\S+)", done.stdout))
     assert {"test_everywhere[a]", "test_plain", "test_zookeeper_runs[a]"} <= found, done.stdout + done.stderr
-    assert "test_one_zookeeper_leads" not in found
+    assert not {"test_one_zookeeper_leads", "test_everywhere[b]"} & found
