@@ -81,7 +81,7 @@ def run(
         message = said.getvalue().strip().removeprefix("ERROR: ")
         if plugin.has_collected:  # only then does pytest read the expression
             raise UsageError(message, fix="use words joined by and, or, not")
-        raise UsageError(f"--suite cannot be loaded:\n{message}", fix="correct the conftest.py in or above that folder")
+        raise UsageError(f"--suite cannot be loaded:\n{message}", fix="correct that file, or choose another folder")
     if plugin.defects:
         raise MesosctlError("the suite cannot run:\n" + "\n".join(plugin.defects))
     if plugin.error:
@@ -93,7 +93,7 @@ def _refuse_tests_of_mesosctl(folder: Path) -> None:
     """Raise UsageError for the tests in a clone of mesosctl. They check no cluster, and some of them start labs."""
     resolved = folder.resolve()
     clone = resolved.parent if resolved.name == "tests" else resolved
-    if (clone / "mesosctl" / "verify" / "suite").is_dir() and (clone / "tests" / "conftest.py").is_file():
+    if (clone / "mesosctl" / "verify" / "suite").is_dir() and (clone / "tests" / "unit").is_dir():
         raise UsageError(
             f"--suite {folder}: this folder has the tests of mesosctl itself, not tests of a cluster",
             fix="put your tests into a folder of their own, such as acceptance/",
