@@ -10,4 +10,6 @@ The course of a playbook:
    `playbook` reads Ansible's inventory for that, and `transport` reaches all hosts from the one task.
 2. Ansible starts a process for each task and host. They find the gate's verdict in the `memory` of the run.
 3. Each task applies its components to its host (`action`, `components`). Services restart in `turns`.
+
+Only `internals` uses private parts of Ansible. `versions` has the newest release with which they were tested.
 """

@@ -25,6 +25,7 @@ from typing import Any
 
 from ansible.plugins.action import ActionBase
 
+from mesosctl.ansible import internals
 from mesosctl.ansible.components import FOR_ANY_HOST, Done, HostComponents, Part, Request
 from mesosctl.ansible.connection import BorrowedConnection
 from mesosctl.ansible.failures import as_task_failure
@@ -56,8 +57,9 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         result: dict[str, Any] = super().run(tmp, task_vars)
         _, arguments = self.validate_argument_spec(ARGUMENTS, required_one_of=[["chapters", "lost_roles"]])
         task_vars = task_vars or {}
-        playbook = Playbook(self, task_vars, arguments["inventory"])
         with as_task_failure():
+            playbook = Playbook(self, task_vars, arguments["inventory"])
+            memory, shows_diff = run_memory(), internals.is_diff_mode(self)
             self._require_lockstep(arguments, task_vars)
             done = self._apply(playbook, arguments, task_vars)
 
@@ -65,17 +67,17 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         result["warnings"] = playbook.warnings
         if arguments["look"]:
             host = task_vars["inventory_hostname"]
-            run_memory().put(f"look at {host}", {"host": host, "member": asdict(done.member), "pending": bool(changed)})
+            memory.put(f"look at {host}", {"host": host, "member": asdict(done.member), "pending": bool(changed)})
             return {**result, "changed": False}
 
         result["changed"] = bool(changed)
         result["resources"] = [_told(change) for change in changed]
-        if self._task.diff:
+        if shows_diff:
             result["diff"] = [{"prepared": _diff(change)} for change in changed]
         return result
 
     def _require_lockstep(self, arguments: Mapping[str, Any], task_vars: Mapping[str, Any]) -> None:
-        strategy = str(self._task.get_play().strategy)
+        strategy = internals.get_strategy(self)
         has_turns = arguments["look"] or arguments["request_restart"] or BEFORE_TURNS & set(arguments["chapters"])
         if has_turns and strategy.endswith(("free", "host_pinned")) and len(task_vars["ansible_play_batch"]) > 1:
             raise RefusedError(
@@ -99,9 +101,10 @@ class ActionModule(ActionBase):  # type: ignore[misc]
 
     def _request(self, arguments: Mapping[str, Any]) -> Request:
         only_looks = arguments["look"]
+        writes = not (internals.is_check_mode(self) or only_looks)
         return Request(
             components=arguments["chapters"],
-            mode=Mode(write=not (self._task.check_mode or only_looks), diff=bool(self._task.diff) and not only_looks),
+            mode=Mode(write=writes, diff=internals.is_diff_mode(self) and not only_looks),
             step_timeout=arguments["step_timeout"],
             part=Part(
                 shared=arguments["shared"],

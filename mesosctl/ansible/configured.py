@@ -2,31 +2,23 @@
 
 from __future__ import annotations
 
-from ansible import constants, context
-from ansible.playbook.task import Task
-from ansible.plugins.loader import connection_loader
+from ansible.plugins.action import ActionBase
 
+from mesosctl.ansible import internals
 from mesosctl.ansible.logins import ARGUMENTS
 
 ASKED = "asked for"
 """Stands for a password that the command line asks for or reads from a file."""
 
 
-def login_options(task: Task) -> dict[str, str]:
+def login_options(action: ActionBase) -> dict[str, str]:
     """The options that have a value, by their names in `mesosctl.ansible.logins.VARIABLES`."""
-    plugin = connection_loader.get("ssh", class_only=True)._load_name  # loading it declares its options
-    options = {
-        name: constants.config.get_config_value(name, plugin_type="connection", plugin_name=plugin)
-        for name in ("remote_user", "port", "private_key_file", *ARGUMENTS)
-    }
+    options = internals.get_ssh_options(("remote_user", "port", "private_key_file", *ARGUMENTS))
+    keywords = internals.get_task_keywords(action, ("connection", "remote_user", "port", "become_method"))
 
-    arguments = context.CLIARGS
-    stronger = {
-        "connection": task.connection,
-        "remote_user": task.remote_user,
-        "port": task.port,
-        "become_method": task.become_method,
+    arguments = internals.get_command_line_options()
+    passwords = {
         "password": (arguments.get("ask_pass") or arguments.get("connection_password_file")) and ASKED,
         "become_pass": (arguments.get("become_ask_pass") or arguments.get("become_password_file")) and ASKED,
     }
-    return {name: str(value) for source in (options, stronger) for name, value in source.items() if value}
+    return {name: str(value) for source in (options, keywords, passwords) for name, value in source.items() if value}

@@ -8,14 +8,15 @@ cannot do that: it also hides diffs and refusals, and the debug output ignores i
 from __future__ import annotations
 
 import json
+import posixpath
 import threading
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
 from ansible.plugins.action import ActionBase
-from ansible.utils.display import Display
 
+from mesosctl.ansible import internals
 from mesosctl.errors import MesosctlError
 
 NOT_ROOT = "mesosctl: not root"
@@ -37,28 +38,30 @@ class BorrowedConnection:
 
         The program reports its own failures. Without any output, it was never run.
         """
-        done = self._piped(AS_ROOT + program)
-        if done["stdout"].startswith(NOT_ROOT):
+        status, stdout, stderr = self._pipe_to_shell(AS_ROOT + program)
+        if stdout.startswith(NOT_ROOT):
             raise MesosctlError("Ansible is not root on this host", fix="set `become: true` for the play, or -b")
-        if done["rc"] != 0 and not done["stdout"].strip():
-            raise MesosctlError(f"the host's shell exited with status {done['rc']}: {done['stderr'].strip()[-2000:]}")
+        if status != 0 and not stdout.strip():
+            raise MesosctlError(f"the host's shell exited with status {status}: {stderr.strip()[-2000:]}")
 
-        for line in done["stdout"].split("\n"):
+        for line in stdout.split("\n"):
             on_line(line)
 
     def copy(self, source: Path, path: str) -> None:
         """Copy a file to a path of the host, where it belongs to root."""
-        action = self._action
-        folder = action._make_tmp_path()
+        folder = internals.create_remote_folder(self._action)
         try:
-            remote = action._transfer_file(str(source), action._connection._shell.join_path(folder, "archive"))
-            done = action._low_level_execute_command(
-                f"mkdir -p {path.rpartition('/')[0]} && install -m 0600 {remote} {path}.part && mv {path}.part {path}"
+            remote = posixpath.join(folder, "archive")
+            internals.get_connection(self._action).put_file(str(source), remote)
+
+            status, _, stderr = internals.run_command(
+                self._action,
+                f"mkdir -p {posixpath.dirname(path)} && install -m 0600 {remote} {path}.part && mv {path}.part {path}",
             )
-            if done["rc"] != 0:
-                raise MesosctlError(f"{path} could not be written: {done['stderr'].strip()}")
+            if status != 0:
+                raise MesosctlError(f"{path} could not be written: {stderr.strip()}")
         finally:
-            action._remove_tmp_path(folder)
+            internals.remove_remote_folder(self._action, folder)
 
     def ansible_facts(self, variables: Mapping[str, Any]) -> Any:
         """Ansible's facts as plain data, or None.
@@ -66,13 +69,12 @@ class BorrowedConnection:
         The environment is left out: it may have the proxy's password, and facts end up in caches.
         """
         arguments = {"gather_subset": ["all", "!env"]}
-        result = self._action._execute_module("ansible.legacy.setup", arguments, task_vars=dict(variables))
-        self._action.cleanup(force=True)
+        result = internals.run_module(self._action, "ansible.legacy.setup", arguments, variables)
         return json.loads(json.dumps(result.get("ansible_facts")))
 
-    def _piped(self, program: str) -> dict[str, Any]:
-        """The status and the output of a shell that reads a program from its standard input."""
-        connection = self._action._connection
+    def _pipe_to_shell(self, program: str) -> tuple[int, str, str]:
+        """Return the status, output and errors of a shell that reads a program from its standard input."""
+        connection = internals.get_connection(self._action)
         plugin = connection.transport.rpartition(".")[2]
         if plugin == "paramiko":
             raise MesosctlError(
@@ -84,8 +86,7 @@ class BorrowedConnection:
             connection.set_option("pipelining", True)
 
         with _DATA_HIDDEN:
-            done: dict[str, Any] = self._action._low_level_execute_command("sh -s", in_data=program.encode())
-        return done
+            return internals.run_command(self._action, "sh -s", stdin=program.encode())
 
 
 class _DataHidden:
@@ -103,22 +104,18 @@ class _DataHidden:
     def __enter__(self) -> None:
         with self._lock:
             if not self._threads:
-                display = Display()
-                self._verbose, self._debug = display.verbose, display.debug
-                display.verbose = self._about_the_login
-                display.debug = lambda *arguments, **options: None
+                self._restore_log = internals.filter_log(keep=_is_about_the_login)
             self._threads += 1
 
     def __exit__(self, *exception: object) -> None:
         with self._lock:
             self._threads -= 1
             if not self._threads:
-                display = Display()
-                display.verbose, display.debug = self._verbose, self._debug
+                self._restore_log()
 
-    def _about_the_login(self, msg: object, *arguments: Any, **options: Any) -> None:
-        if isinstance(msg, str) and msg.startswith(ABOUT_THE_LOGIN):
-            self._verbose(msg, *arguments, **options)
+
+def _is_about_the_login(message: object) -> bool:
+    return isinstance(message, str) and message.startswith(ABOUT_THE_LOGIN)
 
 
 _DATA_HIDDEN = _DataHidden()

@@ -12,9 +12,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from ansible.plugins.action import ActionBase
-
-from mesosctl.ansible import portable, variables
+from mesosctl.ansible import internals, portable, variables
 from mesosctl.ansible.configured import login_options
 from mesosctl.ansible.failures import as_task_failure
 from mesosctl.ansible.playbook import Playbook
@@ -22,10 +20,8 @@ from mesosctl.errors import MesosctlError
 from mesosctl.inventory.exported import HEAD, require_lost_hosts
 
 
-class ActionModule(ActionBase):  # type: ignore[misc]
+class ActionModule(internals.ConnectionlessAction):
     """The action plugin, under the name that Ansible expects."""
-
-    _requires_connection = False
 
     def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         result: dict[str, Any] = super().run(tmp, task_vars)
@@ -54,7 +50,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             task_vars["hostvars"],
             Path(task_vars.get("inventory_dir") or Path.cwd()),
             target=path.absolute().parent,
-            configured=login_options(self._task),
+            configured=login_options(self),
         )
 
     def _write(self, path: Path, text: str) -> bool:
@@ -66,7 +62,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
                     "the file was not written by this playbook, so it was left unchanged", where=str(path)
                 )
             require_lost_hosts(path, present, text)
-            if text != present and not self._task.check_mode:
+            if text != present and not internals.is_check_mode(self):
                 path.write_text(text)
         except OSError as error:
             raise MesosctlError(f"{path} cannot be written: {error.strerror}") from None

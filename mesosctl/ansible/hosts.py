@@ -12,9 +12,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ansible.plugins.action import ActionBase
-
-from mesosctl.ansible import variables
+from mesosctl.ansible import internals, variables
 from mesosctl.ansible.failures import as_task_failure
 from mesosctl.ansible.inventory import GROUPS
 from mesosctl.ansible.playbook import Playbook
@@ -23,10 +21,8 @@ MEMBERS = "mesosctl_members"
 PRESENT_AND_FORMER = "mesosctl_present_and_former"
 
 
-class ActionModule(ActionBase):  # type: ignore[misc]
+class ActionModule(internals.ConnectionlessAction):
     """The action plugin, under the name that Ansible expects."""
-
-    _requires_connection = False
 
     def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         result: dict[str, Any] = super().run(tmp, task_vars)
@@ -41,7 +37,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         first_members = (own.variables_of(names[0]) for names in own.groups.values() if names)
 
         for host_variables in (*first_members, task_vars):
-            templar = self._templar.copy_with_new_env(available_variables=host_variables)
+            templar = internals.create_templar(self, host_variables)
             inventory = str(templar.template(host_variables["common_inventory"]) or "")
             if inventory or variables.SETTINGS in host_variables:
                 return Playbook(self, host_variables, inventory)

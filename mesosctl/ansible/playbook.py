@@ -15,17 +15,16 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from ansible import constants
 from ansible.errors import AnsibleError, AnsibleUndefinedVariable
 from ansible.plugins.action import ActionBase
 from jinja2 import UndefinedError
 
-from mesosctl.ansible import variables
+from mesosctl.ansible import internals, variables
 from mesosctl.ansible.configured import login_options
 from mesosctl.ansible.connection import BorrowedConnection
 from mesosctl.ansible.gate import ACCEPT, Gate
 from mesosctl.ansible.memory import RunMemory
-from mesosctl.ansible.transport import AnsibleTransport, on_another_host
+from mesosctl.ansible.transport import AnsibleTransport
 from mesosctl.errors import InventoryError
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster, Host
@@ -36,8 +35,8 @@ UNDEFINED = (AnsibleUndefinedVariable, UndefinedError)
 
 
 def run_memory() -> RunMemory:
-    """It is in the private folder that Ansible removes when the playbook ends."""
-    return RunMemory(Path(constants.DEFAULT_LOCAL_TMP))
+    """Return the memory that all tasks of this playbook run share."""
+    return RunMemory(internals.get_run_folder())
 
 
 class Playbook:
@@ -47,8 +46,7 @@ class Playbook:
         self._action = action
         self._task_vars = task_vars
         self._inventory = Path(os.path.expandvars(inventory)).expanduser() if inventory else None
-        self._templar = action._templar.copy_with_new_env(available_variables=task_vars)
-        self._manager = action._task.get_variable_manager()
+        self._templar = internals.create_templar(action, task_vars)
         self.warnings: list[str] = []
 
     @cached_property
@@ -56,7 +54,7 @@ class Playbook:
         """Plays and roles may have different settings. Each declaration passes the gate once."""
         accepted = self._templar.template(self._task_vars.get(ACCEPT, []))
         ids = [str(name) for name in (accepted.split(",") if isinstance(accepted, str) else accepted) if name]
-        writes = not self._action._task.check_mode
+        writes = not internals.is_check_mode(self._action)
         return Gate(
             read=self.cluster,
             connect=self.transport,
@@ -135,7 +133,7 @@ class Playbook:
 
     @cached_property
     def _login_options(self) -> Mapping[str, str]:
-        return login_options(self._action._task)
+        return login_options(self._action)
 
     @cached_property
     def _settings(self) -> object:
@@ -152,9 +150,9 @@ class Playbook:
             return self._defined_settings()
 
         for name, facts in run_memory().once(f"facts of {self._grouped}", self._gather_facts).items():
-            self._manager.set_host_facts(name, facts)
+            internals.set_host_facts(self._action, name, facts)
         with_facts = self.variables_of(self._task_vars["inventory_hostname"])
-        self._templar = self._templar.copy_with_new_env(available_variables=with_facts)
+        self._templar = internals.create_templar(self._action, with_facts)
         return self._defined_settings()
 
     def _defined_settings(self) -> object:
@@ -176,7 +174,7 @@ class Playbook:
             gathering = {}
             for name in self._grouped:
                 host_variables = self.variables_of(name)
-                action = on_another_host(self._action, host_variables)
+                action = internals.copy_action_for_host(self._action, host_variables)
                 gathering[name] = pool.submit(copy_context().run, gather, action, host_variables)
         return {name: facts for name, future in gathering.items() if (facts := future.result())}
 
@@ -185,7 +183,7 @@ class Playbook:
     def transport(self, cluster: Cluster) -> AnsibleTransport:
         def action_on(host: Host) -> ActionBase | None:
             name = self.ansible_name(cluster, host)
-            return on_another_host(self._action, self.variables_of(name)) if name else None
+            return internals.copy_action_for_host(self._action, self.variables_of(name)) if name else None
 
         return AnsibleTransport(action_on)
 
@@ -198,9 +196,7 @@ class Playbook:
 
     def variables_of(self, name: str) -> Mapping[str, Any]:
         """The variables that this task would have on a host. Unlike `hostvars`, they include those of the play."""
-        task, host = self._action._task, self._manager._inventory.get_host(name)
-        found: Mapping[str, Any] = self._manager.get_vars(play=task.get_play(), host=host, task=task)
-        return found
+        return internals.get_task_variables(self._action, name)
 
     @cached_property
     def _members(self) -> Mapping[str, str]:
@@ -218,8 +214,7 @@ class Playbook:
 
     @cached_property
     def _selected(self) -> frozenset[str]:
-        """The hosts that `--limit` leaves, also those of other plays and batches."""
-        return frozenset(host.name for host in self._manager._inventory.get_hosts("all", ignore_restrictions=True))
+        return internals.list_hosts_within_limit(self._action)
 
     @property
     def _everyone(self) -> Sequence[str]:

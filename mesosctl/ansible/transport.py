@@ -7,16 +7,14 @@ not run the programs that depend on earlier answers.
 from __future__ import annotations
 
 import contextvars
-import copy
-import multiprocessing
 import threading
-from collections.abc import Callable, Mapping
-from typing import Any, cast
+from collections.abc import Callable
+from typing import cast
 
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
-from ansible.executor.task_executor import TaskExecutor
 from ansible.plugins.action import ActionBase
 
+from mesosctl.ansible import internals
 from mesosctl.ansible.connection import BorrowedConnection
 from mesosctl.ansible.failures import values_hidden
 from mesosctl.errors import InventoryError, MesosctlError
@@ -74,31 +72,4 @@ class _Connection:
         return Completed(0, "")
 
     def close(self) -> None:
-        self._action._connection.close()
-
-
-def on_another_host(action: ActionBase, variables: Mapping[str, Any]) -> ActionBase:
-    """A copy of an action with the connection that its task would get on the host with these variables.
-
-    Ansible has no interface for this, so the steps of its own executor are used. They know every connection plugin,
-    and every place where a setting or password can come from.
-    """
-    templar = action._templar.copy_with_new_env(available_variables=variables)
-    engine = getattr(templar, "_engine", templar)  # since ansible-core 2.19
-
-    # That of the action already has its own host's address and passwords in place of the command line's.
-    of_play = getattr(multiprocessing.current_process(), "_play_context", action._play_context)
-    play_context = of_play.set_task_and_variable_override(task=action._task, variables=variables, templar=engine)
-    play_context.post_validate(templar=engine)
-    play_context.remote_addr = play_context.remote_addr or variables["inventory_hostname"]
-
-    executor = TaskExecutor.__new__(TaskExecutor)
-    executor._task, executor._play_context = action._task, play_context
-    executor._shared_loader_obj, executor._new_stdin = action._shared_loader_obj, None
-    plugin = templar.template(variables.get("ansible_connection") or action._task.connection)
-    executor._connection = executor._get_connection(variables, engine, plugin)
-    executor._set_connection_options(variables, engine)
-
-    other = copy.copy(action)
-    other._connection, other._play_context, other._templar = executor._connection, play_context, templar
-    return other
+        internals.get_connection(self._action).close()

@@ -15,9 +15,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from typing import Any
 
-from ansible.plugins.action import ActionBase
-
 from mesosctl import tasks
+from mesosctl.ansible import internals
 from mesosctl.ansible.failures import as_task_failure
 from mesosctl.ansible.playbook import Playbook, run_memory
 from mesosctl.engine import rolling
@@ -33,10 +32,8 @@ Turn = dict[str, Any]
 """`hosts` that go at the same time, and whether they `wait` until their service is ready."""
 
 
-class ActionModule(ActionBase):  # type: ignore[misc]
+class ActionModule(internals.ConnectionlessAction):
     """The action plugin, under the name that Ansible expects."""
-
-    _requires_connection = False
 
     def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         result: dict[str, Any] = super().run(tmp, task_vars)
@@ -47,12 +44,14 @@ class ActionModule(ActionBase):  # type: ignore[misc]
                 "inventory": {"type": "str", "default": ""},
             }
         )
-        stage, check = tasks.stage(arguments["stage"]), self._task.check_mode
+        stage = tasks.stage(arguments["stage"])
 
-        # A handler runs only on the hosts that were notified, so the others have no look.
-        noted = (run_memory().take(f"look at {name}") for name in task_vars["ansible_play_batch"])
-        looks = [look for look in noted if look]
         with as_task_failure():
+            # A handler runs only on the hosts that were notified, so the others have no look.
+            noted = (run_memory().take(f"look at {name}") for name in task_vars["ansible_play_batch"])
+            looks = [look for look in noted if look]
+
+            check = internals.is_check_mode(self)
             group: Sequence[str] = ()
             outside: Sequence[Look] = ()
             if any(look["pending"] for look in looks) and not check:

@@ -15,16 +15,20 @@ if TYPE_CHECKING:
 
 ROLES = Path(__file__).parents[2] / "roles"
 BIN = Path(sys.executable).parent
+NEWEST_ANSIBLE = Path(os.environ.get("MESOSCTL_TESTS_ANSIBLE") or BIN).absolute()
+"""The programs of the environment in which CI has installed tests/newest-tools.txt, or else of this one."""
 PLAIN = {"ANSIBLE_NOCOLOR": "1", "NO_COLOR": "1", "LC_ALL": "C.UTF-8"}
 """No colours; Ansible refuses to work in a locale that is not UTF-8."""
 
 
-def run(command: list[str], folder: Path, environment: dict[str, str], *, works: bool = True) -> str:
-    """What a command prints. It finds the programs of the virtual environment first."""
+def run(
+    command: list[str], folder: Path, environment: dict[str, str], *, works: bool = True, programs: Path = BIN
+) -> str:
+    """Run a command and return what it prints. The folder `programs` comes first in its PATH."""
     done = subprocess.run(
         command,
         cwd=folder,
-        env={**environment, **PLAIN, "PATH": f"{BIN}:{os.environ['PATH']}"},
+        env={**environment, **PLAIN, "PATH": f"{programs}:{os.environ['PATH']}"},
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,
@@ -35,11 +39,16 @@ def run(command: list[str], folder: Path, environment: dict[str, str], *, works:
     return done.stdout
 
 
-def play(cluster: Cluster, *arguments: str, playbook: str = "site.yml") -> dict[str, int]:
-    """How many tasks changed something, by host."""
+def play(cluster: Cluster, *arguments: str, playbook: str = "site.yml", programs: Path = BIN) -> dict[str, int]:
+    """Run a playbook with the Ansible in the folder `programs`, and return `count_changes` of its output."""
+    command = cluster.command(str(programs / "ansible-playbook"), playbook, *arguments)
     with tempfile.TemporaryDirectory() as sockets:  # below a site's home, their paths would be too long
         environment = cluster.environment() | {"ANSIBLE_SSH_CONTROL_PATH_DIR": sockets}
-        screen = run(cluster.command("ansible-playbook", playbook, *arguments), ROLES, environment)
+        return count_changes(run(command, ROLES, environment, programs=programs))
+
+
+def count_changes(screen: str) -> dict[str, int]:
+    """Return how many tasks changed something on each host, according to a playbook's recap."""
     return {
         host: int(changed) for host, changed in re.findall(r"^(\S+) +: ok=\d+ +changed=(\d+)", screen, re.MULTILINE)
     }

@@ -57,7 +57,10 @@ def test_neither_an_answer_nor_a_broken_variable_is_logged(tmp_path: Path) -> No
 
 def test_only_one_module_uses_ansibles_connection() -> None:
     calls = re.compile(r"_low_level_execute_command|exec_command|_execute_module|_transfer_data")
-    assert [name for name, text in SOURCES.items() if calls.search(text)] == ["connection.py"]
+    assert [name for name, text in SOURCES.items() if calls.search(text)] == ["internals.py"]
+
+    wrappers = re.compile(r"\.run_command|\.run_module")
+    assert [name for name, text in SOURCES.items() if wrappers.search(text)] == ["connection.py"]
 
 
 def test_every_action_hides_the_values_in_its_failures() -> None:

@@ -1,0 +1,226 @@
+"""Everything that mesosctl needs from Ansible and that has no public interface.
+
+Any release of ansible-core may change these parts, so no other module uses them. That includes the members of an action
+whose names begin with an underscore. Each function raises IncompatibleAnsibleError if its part has changed. Private
+modules are imported inside the functions, so that a missing one is reported in the same way.
+"""
+
+from __future__ import annotations
+
+import copy
+import multiprocessing
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+from ansible.errors import AnsibleError
+from ansible.plugins.action import ActionBase
+from ansible.plugins.connection import ConnectionBase
+from ansible.release import __version__ as ansible_version
+from ansible.template import Templar
+from ansible.utils.display import Display
+from jinja2 import TemplateError
+
+from mesosctl.ansible.versions import IncompatibleAnsibleError
+from mesosctl.errors import MesosctlError
+
+
+@contextmanager
+def _private_call() -> Iterator[None]:
+    """Report an unexpected exception as an incompatible release. Ordinary failures of a host or a template pass."""
+    try:
+        yield
+    except (AnsibleError, MesosctlError, OSError, TemplateError):
+        raise
+    except (AttributeError, ImportError, TypeError) as error:
+        raise IncompatibleAnsibleError(ansible_version, f"{type(error).__name__}: {error}") from None
+    except Exception as error:
+        # The messages of other exceptions often quote a value, which may be a password.
+        raise IncompatibleAnsibleError(ansible_version, type(error).__name__) from None
+
+
+class ConnectionlessAction(ActionBase):  # type: ignore[misc]
+    """An action that needs no connection to its task's host."""
+
+    _requires_connection = False
+
+
+# The task
+
+
+@_private_call()
+def is_check_mode(action: ActionBase) -> bool:
+    """Unlike the variable `ansible_check_mode`, this also follows the keyword of a play or a task."""
+    return bool(action._task.check_mode)
+
+
+@_private_call()
+def is_diff_mode(action: ActionBase) -> bool:
+    """Unlike the variable `ansible_diff_mode`, this also follows the keyword of a play or a task."""
+    return bool(action._task.diff)
+
+
+@_private_call()
+def get_strategy(action: ActionBase) -> str:
+    return str(action._task.get_play().strategy)
+
+
+@_private_call()
+def get_task_keywords(action: ActionBase, names: Iterable[str]) -> dict[str, Any]:
+    """Return the values of keywords such as `remote_user`, which the task may have inherited from its play."""
+    return {name: getattr(action._task, name) for name in names}
+
+
+# Settings
+
+
+@_private_call()
+def get_command_line_options() -> Mapping[str, Any]:
+    from ansible import context
+
+    return dict(context.CLIARGS)
+
+
+@_private_call()
+def get_ssh_options(names: Iterable[str]) -> dict[str, Any]:
+    """Return the values that ansible.cfg and the environment give these options of the connection plugin `ssh`."""
+    from ansible import constants
+    from ansible.plugins.loader import connection_loader
+
+    plugin = connection_loader.get("ssh", class_only=True)._load_name  # loading it declares its options
+    get_value = constants.config.get_config_value
+    return {name: get_value(name, plugin_type="connection", plugin_name=plugin) for name in names}
+
+
+@_private_call()
+def get_run_folder() -> Path:
+    """Return the private folder on the control machine that Ansible removes when the playbook ends."""
+    from ansible import constants
+
+    return Path(constants.DEFAULT_LOCAL_TMP)
+
+
+# Hosts and their variables
+
+
+@_private_call()
+def create_templar(action: ActionBase, variables: Mapping[str, Any]) -> Templar:
+    """Return an evaluator of templates that sees these variables, and finds files where the task does."""
+    return action._templar.copy_with_new_env(available_variables=variables)
+
+
+@_private_call()
+def get_task_variables(action: ActionBase, host_name: str) -> Mapping[str, Any]:
+    """Return the variables that the task would have on a host. Unlike `hostvars`, they include those of the play."""
+    task = action._task
+    manager = task.get_variable_manager()
+    host = manager._inventory.get_host(host_name)
+    variables: Mapping[str, Any] = manager.get_vars(play=task.get_play(), host=host, task=task)
+    return variables
+
+
+@_private_call()
+def list_hosts_within_limit(action: ActionBase) -> frozenset[str]:
+    """Return the names of the hosts that `--limit` leaves, also those of other plays and batches."""
+    inventory = action._task.get_variable_manager()._inventory
+    return frozenset(host.name for host in inventory.get_hosts("all", ignore_restrictions=True))
+
+
+@_private_call()
+def set_host_facts(action: ActionBase, host_name: str, facts: Mapping[str, Any]) -> None:
+    """Make a host's facts visible to the templates that this task evaluates from now on."""
+    action._task.get_variable_manager().set_host_facts(host_name, facts)
+
+
+# Connections
+
+
+@_private_call()
+def get_connection(action: ActionBase) -> ConnectionBase:
+    return action._connection
+
+
+@_private_call()
+def copy_action_for_host(action: ActionBase, variables: Mapping[str, Any]) -> ActionBase:
+    """Return a copy of an action with the connection that its task would get on the host with these variables.
+
+    The steps of Ansible's own executor set it up. They know every connection plugin, and every place where a setting or
+    password can come from.
+    """
+    from ansible.executor.task_executor import TaskExecutor
+
+    templar = create_templar(action, variables)
+    engine = getattr(templar, "_engine", templar)  # since ansible-core 2.19
+
+    # The action's play context already has its own host's address and passwords in place of the command line's.
+    of_play = getattr(multiprocessing.current_process(), "_play_context", action._play_context)
+    play_context = of_play.set_task_and_variable_override(task=action._task, variables=variables, templar=engine)
+    play_context.post_validate(templar=engine)
+    play_context.remote_addr = play_context.remote_addr or variables["inventory_hostname"]
+
+    class PartialExecutor(TaskExecutor):  # type: ignore[misc]
+        """Has only what the two steps below read. The arguments of the real constructor differ between releases."""
+
+        _task = action._task  # overrides what is a read-only property since ansible-core 2.21
+        _play_context = play_context
+        _shared_loader_obj = action._shared_loader_obj
+        _new_stdin = None
+
+        def __init__(self) -> None: ...
+
+    executor = PartialExecutor()
+    plugin = templar.template(variables.get("ansible_connection") or action._task.connection)
+    executor._connection = executor._get_connection(variables, engine, plugin)
+    executor._set_connection_options(variables, engine)
+
+    other = copy.copy(action)
+    other._connection, other._play_context, other._templar = executor._connection, play_context, templar
+    return other
+
+
+@_private_call()
+def run_command(action: ActionBase, command: str, stdin: bytes | None = None) -> tuple[int, str, str]:
+    """Run a shell command on the action's host, with `become` if that is set. Return its status, output and errors."""
+    done = action._low_level_execute_command(command, in_data=stdin)
+    return done["rc"], done["stdout"], done["stderr"]
+
+
+@_private_call()
+def run_module(action: ActionBase, name: str, arguments: dict[str, Any], variables: Mapping[str, Any]) -> Any:
+    """Run one of Ansible's modules on the action's host, and return its result."""
+    result = action._execute_module(name, arguments, task_vars=dict(variables))
+    action.cleanup(force=True)
+    return result
+
+
+@_private_call()
+def create_remote_folder(action: ActionBase) -> str:
+    """Create a temporary folder on the action's host, into which the user who logs in can upload files."""
+    return str(action._make_tmp_path())
+
+
+@_private_call()
+def remove_remote_folder(action: ActionBase, folder: str) -> None:
+    action._remove_tmp_path(folder)
+
+
+# The log
+
+
+@_private_call()
+def filter_log(keep: Callable[[object], bool]) -> Callable[[], None]:
+    """Drop this process' debug messages, and the verbose ones that `keep` rejects. Return a function that ends that."""
+    display = Display()  # a singleton
+    verbose, debug = display.verbose, display.debug
+
+    def filtered_verbose(msg: object, *arguments: Any, **options: Any) -> None:
+        if keep(msg):
+            verbose(msg, *arguments, **options)
+
+    def restore() -> None:
+        display.verbose, display.debug = verbose, debug
+
+    display.verbose = filtered_verbose
+    display.debug = lambda *arguments, **options: None
+    return restore

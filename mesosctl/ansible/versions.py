@@ -1,0 +1,23 @@
+"""The newest tested release of ansible-core, and the error for a release whose internals have changed."""
+
+from __future__ import annotations
+
+import shlex
+import sys
+
+from mesosctl.errors import MesosctlError
+
+NEWEST_TESTED = "2.22.0"
+"""The version that tests/newest-tools.txt pins for CI."""
+
+
+class IncompatibleAnsibleError(MesosctlError):
+    """A private part of Ansible does not work as `mesosctl.ansible.internals` expects."""
+
+    def __init__(self, installed_version: str, reason: str) -> None:
+        # With an upper bound instead of a pin, pip also finds a release for a Python that is too old for the newest.
+        command = shlex.join([sys.executable, "-m", "pip", "install", "--upgrade", f"ansible-core<={NEWEST_TESTED}"])
+        super().__init__(
+            f"a call to an internal interface of ansible-core {installed_version} failed ({reason})",
+            fix=f"mesosctl is tested with ansible-core up to {NEWEST_TESTED}. To install a tested one, run: {command}",
+        )
