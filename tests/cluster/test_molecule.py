@@ -21,3 +21,5 @@ def scenarios():
 def test_scenario_passes(role, scenario):
     screen = run(["molecule", "test", "--scenario-name", scenario], ROLES / role, dict(os.environ))
     assert "Molecule executed 1 scenario (1 successful)" in screen
+    assert "Unable to parse" not in screen
+    assert "Failed to parse" not in screen

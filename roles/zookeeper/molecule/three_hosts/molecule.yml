@@ -1,5 +1,5 @@
 ---
-# Hosts of a local lab (`mesosctl lab`), with the roles' own inventory script.
+# Hosts of a local lab (`mesosctl lab`), from the inventory that `create` writes.
 prerun: false # it would install the collection for the user
 driver:
   name: default
@@ -12,7 +12,7 @@ platforms:
   - name: h3
 provisioner:
   name: ansible
-  ansible_args: [--inventory, ../../../hosts]
+  ansible_args: [--inventory, ../../../molecule/hosts]
   config_options:
     defaults:
       host_key_checking: true
