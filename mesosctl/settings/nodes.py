@@ -126,6 +126,8 @@ def _syntax(error: yaml.MarkedYAMLError, text: str) -> str:
         line = lines[mark.line]
         if "cannot start any token" in problem and line[mark.column : mark.column + 1] == "\t":
             return "a tab; YAML is indented with spaces"
+        if line.lstrip().startswith("```"):
+            return "remove the lines with ```, which are Markdown"
         if "mapping values are not allowed" in problem and re.fullmatch(r" +[\w.-]+", line[: mark.column]):
             return "a key that is indented below a value; a key has either a value or further keys, not both"
     return _SYNTAX.get(problem, problem)
