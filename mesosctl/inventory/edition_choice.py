@@ -23,6 +23,16 @@ def is_open(cluster: Cluster) -> bool:
     return cluster.origins.omits_edition and not ClusterState(cluster.state_dir).record.exists()
 
 
+def describe_assumption(cluster: Cluster) -> str:
+    """Return a note for commands that ask no host, if `bootstrap` may choose another edition than they show; or ""."""
+    if not is_open(cluster) or cluster.defaults == LATEST:
+        return ""
+    return (
+        f"this shows edition {cluster.defaults} of the defaults, but `bootstrap` gives a new cluster edition {LATEST}. "
+        f"If the cluster is new, add `defaults: {LATEST}` to {cluster.path.name} to see what it will get"
+    )
+
+
 def chosen(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     """The cluster in the edition that these facts decide on."""
     if not cluster.origins.omits_edition:

@@ -210,10 +210,19 @@ def _effective_settings(loaded: Loaded) -> list[EffectiveSetting]:
     return effective_settings(loaded.cluster, loaded.lines) if loaded.cluster else []
 
 
-def _notes(loaded: Loaded) -> list[str]:
+def _collect_notes(loaded: Loaded, *, lists_settings: bool) -> list[str]:
     from mesosctl.model.origins import notes
 
-    return notes(loaded.cluster.origins.left_out) if loaded.cluster else []
+    if not loaded.cluster:
+        return []
+
+    sentences = notes(loaded.cluster.origins.left_out)
+    if lists_settings:
+        from mesosctl.inventory.edition_choice import describe_assumption
+
+        if assumption := describe_assumption(loaded.cluster):
+            sentences.append(assumption)
+    return sentences
 
 
 def _print_settings(settings: Sequence[EffectiveSetting]) -> None:
@@ -239,7 +248,7 @@ def _summary(inventory: Path, loaded: Loaded) -> str:
 def _show(inventory: Path, settings: Sequence[EffectiveSetting] | None, loaded: Loaded) -> None:
     for problem in loaded.problems:
         echo(str(problem), err=True)
-    for note in _notes(loaded):
+    for note in _collect_notes(loaded, lists_settings=settings is not None):
         echo(f"note: {note}", err=True)
     _print_settings(settings or ())
     echo(_summary(inventory, loaded), err=bool(loaded.errors))
@@ -253,7 +262,7 @@ def _document(inventory: Path, settings: Sequence[EffectiveSetting] | None, load
         "cluster": cluster.name if cluster else None,
         "hosts": [host.name for host in cluster.hosts] if cluster else [],
         "problems": [problem.as_dict() for problem in loaded.problems],
-        "notes": _notes(loaded),
+        "notes": _collect_notes(loaded, lists_settings=settings is not None),
     }
     if settings is not None:
         result["settings"] = [setting.as_dict() for setting in settings]

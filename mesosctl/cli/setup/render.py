@@ -11,6 +11,7 @@ from mesosctl.cli.common import dry_run_option, inventory_option, output_option
 from mesosctl.cli.screen import Fields, echo, would
 from mesosctl.cli.screen import render as render_result
 from mesosctl.errors import ExitCode
+from mesosctl.inventory.edition_choice import describe_assumption
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster
 from mesosctl.operations.setup.file_trees import SHARED, FileTrees, write_files
@@ -57,6 +58,8 @@ def _document(family: str, trees: FileTrees) -> Fields:
 
 
 def _warn(cluster: Cluster) -> None:
+    if note := describe_assumption(cluster):
+        echo(f"note: {note}", err=True)
     if cluster.secure and not has_secrets(cluster):
         echo("warning: this machine has no certificates and passwords yet; the files contain placeholders", err=True)
     for warning in proxy_advice.warnings(cluster):
