@@ -29,9 +29,11 @@ IDS = (
     declare(
         IdKind.REFUSAL,
         "zookeeper-id",
-        meaning="The inventory has a different `zookeeper_id` from the server's, or one that the ensemble would not "
-        "accept.",
-        advice="Set the id that the message names.",
+        meaning="A server's `myid` file, the `server.N` lines of zoo.cfg and the inventory disagree about its id, or "
+        "the ensemble would not accept that id.",
+        advice="If `myid` is wrong, write the id that zoo.cfg gives the server's address into that file. If the "
+        "inventory is wrong, set the `zookeeper_id` that the message advises. On a clone of another server, empty "
+        "ZooKeeper's data directory.",
     ),
     declare(
         IdKind.REFUSAL,

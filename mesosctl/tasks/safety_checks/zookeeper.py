@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 
 from mesosctl.facts import Facts
-from mesosctl.facts.zookeeper import CONF, ZooKeeperFacts, ZooKeeperProcess
+from mesosctl.facts.zookeeper import CONF, Peer, ZooKeeperFacts, ZooKeeperProcess
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.support.text import bracketed
@@ -156,22 +156,15 @@ def _place(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
 
 
 def _own_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """A server that changes its id forgets its votes, and may take part twice."""
+    """Refuse a change of a server's id: it would forget its votes, and could take part twice."""
+    configured = ensembles(cluster, facts)
     for host in cluster.with_role(Role.ZOOKEEPER):
-        present = _myid(cluster, facts.get(host.name))
-        if present and present != str(host.zookeeper_id):
-            what = f"its ZooKeeper has the id {present}, the inventory says {host.zookeeper_id}"
-            fix = (
-                f"set zookeeper_id: {present}, or remove the host from the ensemble and empty its data "
-                "directory before it returns with another id"
-            )
-            if cluster.origins.has_lists:
-                what = f"its ZooKeeper has the id {present}, which belongs to another server of the ensemble"
-                fix = "check its address. If it is a clone of that server, empty its ZooKeeper data directory"
-            yield Problem("zookeeper-id", (host.name,), what, fix)
+        if host.name in facts:
+            yield from _check_myid(cluster, host, facts[host.name], configured)
+
     ids = {bracketed(alias): host for host in cluster.with_role(Role.ZOOKEEPER) for alias in (host.entry, host.address)}
     told: set[str] = set()
-    for ensemble in ensembles(cluster, facts):
+    for ensemble in configured:
         for number, peer in ensemble.items():
             host_now = ids.get(peer.address)
             if not host_now or host_now.zookeeper_id == number or host_now.name in told:
@@ -185,6 +178,47 @@ def _own_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
                 f"the ensemble knows {peer.address} as server {number}, the inventory says {host_now.zookeeper_id}",
                 f"set zookeeper_id: {number}",
             )
+
+
+def _check_myid(
+    cluster: Cluster, host: Host, facts: Facts, configured: Sequence[Mapping[int, Peer]]
+) -> Iterator[Problem]:
+    """Refuse a `myid` that contradicts the inventory or the `configured` ensembles, and say which of them is wrong."""
+    present = _myid(cluster, facts)
+    if not present:
+        return
+
+    path = f"{facts.zookeeper.data_dir or cluster.zookeeper.data_dir}/myid"
+    addresses = {bracketed(host.entry), bracketed(host.address)}
+    listed = {number for ensemble in configured for number, peer in ensemble.items() if peer.address in addresses}
+    is_declared = int(present) == host.zookeeper_id
+
+    if len(listed) == 1 and int(present) not in listed:
+        [expected] = listed
+        # An inventory with lists declares no ids. It adopts any id from the file that no other server has.
+        is_adopted = cluster.origins.has_lists and not any(int(present) in ensemble for ensemble in configured)
+        if expected == host.zookeeper_id or is_adopted:
+            yield Problem(
+                "zookeeper-id",
+                (host.name,),
+                f"its ZooKeeper has the id {present} in {path}, but zoo.cfg gives its address the id {expected}",
+                f"write {expected} into {path} on that host, and run this again. If the machine is really another "
+                "server, correct its address instead; if it is a clone of one, empty its ZooKeeper data directory",
+            )
+            return
+
+    if is_declared:
+        return
+    if cluster.origins.has_lists:
+        what = f"its ZooKeeper has the id {present} in {path}, which belongs to another server of the ensemble"
+        fix = "check its address. If it is a clone of that server, empty its ZooKeeper data directory"
+    else:
+        what = f"its ZooKeeper has the id {present} in {path}, the inventory says {host.zookeeper_id}"
+        fix = (
+            f"set zookeeper_id: {present}, or remove the host from the ensemble and empty its data "
+            "directory before it returns with another id"
+        )
+    yield Problem("zookeeper-id", (host.name,), what, fix)
 
 
 def _myid(cluster: Cluster, facts: Facts | None) -> str:

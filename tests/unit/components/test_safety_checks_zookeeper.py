@@ -162,7 +162,29 @@ def test_ids_stay() -> None:
     other = member(3, members, directories={DATA: replace(WRITTEN, myid="9")})
     (refusal,) = found(cluster(members), {1: member(1, members), 2: member(2, members), 3: other})
     assert (refusal.id, refusal.where) == ("zookeeper-id", "z3")
-    assert "zookeeper_id: 9" in refusal.fix
+    assert f"write 3 into {DATA}/myid" in refusal.fix
+
+
+def test_an_id_that_only_the_inventory_contradicts_is_corrected_there() -> None:
+    members = [1, 2, 3]
+    declared = cluster(members)
+    declared = replace(declared, hosts=(*declared.hosts[:2], replace(server(3), zookeeper_id=4)))
+    refusals = found(declared, {number: member(number, members) for number in members})
+    [fix] = (refusal.fix for refusal in refusals if refusal.id == "zookeeper-id")
+    assert "set zookeeper_id: 3" in fix
+
+
+@pytest.mark.parametrize(("myid", "learned"), [("2", 1), ("9", 9)])
+def test_a_wrong_myid_is_repaired_in_its_file_if_the_inventory_has_lists(myid: str, learned: int) -> None:
+    members = [1, 2, 3]
+    declared = cluster(members)
+    hosts = (replace(server(1), zookeeper_id=learned), *declared.hosts[1:])
+    declared = replace(declared, hosts=hosts, origins=replace(declared.origins, has_lists=True))
+    wrong = member(1, members, directories={DATA: replace(WRITTEN, myid=myid)})
+    refusals = found(declared, {1: wrong, 2: member(2, members, "leader"), 3: member(3, members)})
+    [refusal] = (refusal for refusal in refusals if refusal.id == "zookeeper-id")
+    assert refusal.text == f"its ZooKeeper has the id {myid} in {DATA}/myid, but zoo.cfg gives its address the id 1"
+    assert refusal.fix.startswith(f"write 1 into {DATA}/myid")
 
 
 def test_an_id_that_others_know_stays_even_if_its_host_is_down() -> None:
