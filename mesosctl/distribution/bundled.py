@@ -59,8 +59,11 @@ LAUNCHER = """\
 #!/bin/sh
 # Runs {module} with the Python packages next to it, wherever this prefix is.
 self=$(readlink -f "$0")
-exec "${{self%{path}}}lib/mesosctl/bin/python3" -I -m {module} "$@"
+release=${{self%/{path}}}
+{first_step}exec "$release/lib/mesosctl/bin/python3" -I -m {module} "$@"
 """
+FIRST_STEPS = {runtime_programs.MARATHON.path: '. "$release/lib/mesosctl/marathon-by-hand.sh"\n'}
+"""Lines that a launcher runs before its program."""
 _ROOT = "mesos"
 """The first folder level, which is dropped when the archive is unpacked."""
 
@@ -155,7 +158,8 @@ def entries(platform: Platform, packages: Mapping[PurePosixPath, Path]) -> dict[
     for path, file in _tree(importlib.resources.files(__package__).joinpath("prefix"), ""):
         content[path] = ArchiveEntry(file.read_bytes(), path.startswith("sbin/"))
     for path, module in LAUNCHERS.items():
-        content[path] = ArchiveEntry(LAUNCHER.format(module=module, path=path).encode(), executable=True)
+        launcher = LAUNCHER.format(module=module, path=path, first_step=FIRST_STEPS.get(path, ""))
+        content[path] = ArchiveEntry(launcher.encode(), executable=True)
     return content
 
 
@@ -195,7 +199,15 @@ def _tree(folder: Traversable, prefix: str) -> Iterator[tuple[str, Traversable]]
 
 def _fingerprint(platform: Platform) -> str:
     """A fingerprint of a bundle's inputs, computed without reading their content."""
-    parts = [FORMAT, repr(platform), repr(dependencies.DIRECT), repr(LAUNCHERS), repr(LINKS), LAUNCHER]
+    parts = [
+        FORMAT,
+        repr(platform),
+        repr(dependencies.DIRECT),
+        repr(LAUNCHERS),
+        repr(LINKS),
+        LAUNCHER,
+        repr(FIRST_STEPS),
+    ]
     parts += _installed_versions(platform)
     own = [*_own_files(), *_tree(importlib.resources.files(__package__).joinpath("prefix"), "")]
     for path, file in own:
