@@ -97,6 +97,8 @@ class ZooKeeperFacts:
     acl_ids: frozenset[str] = field(default=frozenset(), repr=False)
     """The logins of a secured cluster that its data have ever belonged to, as `USER:DIGEST`. They are only searched for
     where mesosctl's server is not installed."""
+    foreign_scripts: frozenset[str] = frozenset()
+    """The names, such as `zkCli.sh`, of the scripts that mesosctl would install but the host has from somebody else."""
 
     @property
     def data_dir(self) -> str:
@@ -170,6 +172,7 @@ def read(answer: PrintedValues) -> ZooKeeperFacts:
         processes=tuple(_process(text) for text in answer.all("zookeeper_process")),
         without_snapshot=frozenset(answer.all("zookeeper_no_snapshot")),
         acl_ids=frozenset(answer.all("zookeeper_acl_id")),
+        foreign_scripts=frozenset(answer.all("zookeeper_foreign_script")),
     )
 
 

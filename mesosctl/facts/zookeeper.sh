@@ -113,6 +113,22 @@ zk_directory() {
 	tell zookeeper_directory "$1 $_snapshots $_logs $_commits $_is ${_free:-0} $_myid"
 }
 
+# zk_foreign_script NAME FOLDER [OTHER FOLDERS]: reports the script if somebody else has put one of that name into any
+# of the folders, where ours would replace or hide it. Ours is in the first folder, and has our mark in its second line.
+zk_foreign_script() {
+	_script=$1
+	shift
+	if [ -f "$1/$_script" ] && [ ! -L "$1/$_script" ] && { read -r _line && read -r _line; } <"$1/$_script"; then
+		case $_line in "# Written by mesosctl"*) return ;; esac
+	fi
+	for _folder; do
+		if [ -e "$_folder/$_script" ] || [ -L "$_folder/$_script" ]; then
+			tell zookeeper_foreign_script "$_script"
+			return
+		fi
+	done
+}
+
 zk_file=$zk_conf/zoo.cfg
 if [ -n "$zk_data" ] || [ -e "$zk_file" ] || [ -L "$zk_file" ]; then
 	# Other servers matter only while ours is not in place, or something else has one of its ports.
@@ -150,6 +166,8 @@ if [ -n "$zk_data" ] || [ -e "$zk_file" ] || [ -L "$zk_file" ]; then
 		LC_ALL=C grep -zashoE 'mesos:[A-Za-z0-9+/]{27}=' "$zk_data"/version-2/* "$zk_log"/version-2/log.* |
 			tr '\0' '\n' | sort -u | sed "s/^/$n zookeeper_acl_id /"
 	fi
+	for _name in zkServer.sh zkCli.sh; do zk_foreign_script $_name /usr/local/bin /usr/local/sbin /usr/bin /usr/sbin; done
+	zk_foreign_script zookeeper-env.sh "$zk_conf"
 	[ ! -e "$S/dirty/zookeeper" ] || tell zookeeper_pending 1
 	if [ -f "$S/manifest" ]; then
 		sed -n -e "s#^\(created\|original\) \(.*/myid\|$zk_conf/[a-z]*store\.pem\|$zk_conf/zoo\.cfg\(\.next\)\{0,1\}\)\$#$n zookeeper_record \1 \2#p" \

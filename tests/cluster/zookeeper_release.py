@@ -10,6 +10,14 @@ from pathlib import Path
 from mesosctl.tasks.zookeeper.package import TLS_JARS
 
 SHARE = Path("/usr/share/java")
+SERVER_SCRIPT = """\
+#!/bin/bash
+ZOOCFGDIR=$(dirname "$0")/../conf
+settings=$ZOOCFGDIR/zookeeper-env.sh
+[ ! -f "$settings" ] || . "$settings"
+echo "The release's script would now start a server."
+"""
+"""A fake zkServer.sh. Like the real one, it first reads `zookeeper-env.sh`."""
 
 
 def make(folder: Path, version: str = "3.8.0", share: Path = SHARE) -> Path:
@@ -27,7 +35,8 @@ def make(folder: Path, version: str = "3.8.0", share: Path = SHARE) -> Path:
             jars.add(jar)
             wanted += _class_path(jar)
     script = folder / "zkServer.sh"
-    script.write_text("#!/bin/sh\n")
+    script.write_text(SERVER_SCRIPT)
+    script.chmod(0o755)
     with tarfile.open(release, "w:gz", compresslevel=1, dereference=True) as archive:
         archive.add(script, f"{name}/bin/zkServer.sh")
         for jar in sorted(jars):

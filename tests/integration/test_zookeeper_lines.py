@@ -25,7 +25,7 @@ from mesosctl.model.distribution import Tarball
 from mesosctl.resources.types import File, Service
 from mesosctl.runtime.coordination.registry_zookeeper import READS_AT_ONCE, ZooKeeperStorage
 from mesosctl.tasks.safety_checks import zookeeper_versions
-from mesosctl.tasks.zookeeper import configuration, package, service, snapshots, tls
+from mesosctl.tasks.zookeeper import configuration, package, scripts, service, snapshots, tls
 from tests.integration.zookeeper_jars import DEBIAN, LINES, jars
 from tests.integration.zookeeper_session import connected
 from tests.ports import free_port
@@ -56,6 +56,7 @@ class Server:
         self.cluster = replace(cluster, zookeeper=zookeeper)
         self.process: subprocess.Popen[bytes] | None = None
         self.data.mkdir(parents=True)
+        (folder / "cli").mkdir()
 
     def start(self, line: str, *, with_tls: bool) -> None:
         tarball = None if line in DEBIAN else Tarball(f"apache-zookeeper-{line}.tar.gz", "")
@@ -63,13 +64,17 @@ class Server:
         for resource in configuration.resources(self.cluster, self.host, assumed("debian")):
             if isinstance(resource, File):
                 path = self.data if resource.path.endswith("/myid") else self.folder
+                if resource.path.startswith(scripts.CLIENT_CONF):
+                    path = self.folder / "cli"
                 (path / Path(resource.path).name).write_text(self._moved(resource.content))
-        launcher = self.folder / "zookeeper-server"
-        launcher.write_text(launcher.read_text().replace(f"{package.HOME}/lib", "/usr/share/java"))
-        script = 'mount --bind "$0" /usr/share/java && JVMFLAGS=-XX:TieredStopAtLevel=1 exec sh "$1"'
-        command = ["unshare", "--mount", "sh", "-c", script, jars(line), launcher]
+        command = self.build_command(line, "zookeeper-server")
         with (self.folder / "output").open("w") as output:
             self.process = subprocess.Popen(command, stdout=output, stderr=output)
+
+    def build_command(self, line: str, name: str, *arguments: str) -> list[str]:
+        """Return the command that runs one of the server's scripts with the jars of a release line."""
+        script = 'mount --bind "$0" /usr/share/java && JVMFLAGS=-XX:TieredStopAtLevel=1 exec bash "$@"'
+        return ["unshare", "--mount", "sh", "-c", script, str(jars(line)), str(self.folder / name), *arguments]
 
     def stop(self) -> None:
         if self.process:
@@ -115,7 +120,8 @@ class Server:
             client.close()
 
     def _moved(self, text: str) -> str:
-        return text.replace(zookeeper_facts.CONF, str(self.folder))
+        text = text.replace(f"{package.HOME}/lib", "/usr/share/java")
+        return text.replace(zookeeper_facts.CONF, str(self.folder)).replace(scripts.CLIENT_CONF, f"{self.folder}/cli")
 
 
 @pytest.fixture
@@ -151,6 +157,14 @@ def test_an_ensemble_starts_and_opens_sessions(line: str, servers: list[Server])
         assert int(after, 16) > int(before, 16), "the probe's session is a transaction"
         assert server.facts().zookeeper.version.startswith(f"{line}.")
         assert (server.folder / "zookeeper.log").stat().st_size, server.log()
+
+    def run(*words: str) -> str:
+        command = servers[1].build_command(line, *words)
+        return subprocess.run(command, capture_output=True, text=True, check=True, timeout=SECONDS).stdout
+
+    assert "[mesos, zookeeper]" in run("zkCli.sh", "ls", "/")
+    assert run("zkServer.sh", "status") in ("Mode: leader\n", "Mode: follower\n")
+    assert f"{line}." in run("zkServer.sh", "version")
 
 
 @pytest.mark.parametrize("line", LINES)

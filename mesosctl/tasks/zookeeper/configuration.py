@@ -18,7 +18,7 @@ from mesosctl.facts.zookeeper import CONF
 from mesosctl.model import Cluster, Host, Role, TlsPhase
 from mesosctl.resources.types import Account, Directory, File, FileReverted, Resource, ServiceRemoved
 from mesosctl.support.text import bracketed
-from mesosctl.tasks.zookeeper import place, snapshots, tls
+from mesosctl.tasks.zookeeper import place, scripts, snapshots, tls
 from mesosctl.tasks.zookeeper.package import class_path
 from mesosctl.templates import render
 
@@ -77,6 +77,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         *_java_files(cluster, facts),
         _myid(host, place_before_move or place.declared(cluster)),
         *_service_files(cluster, facts),
+        *scripts.build_files(cluster, host, facts, zoo_cfg=ZOO_CFG, launcher=LAUNCHER),
     ]
 
 
@@ -175,7 +176,7 @@ def _java_files(cluster: Cluster, facts: Facts) -> list[File]:
 
 
 def _service_files(cluster: Cluster, facts: Facts) -> list[File]:
-    """The launcher, which takes the place of the guide's `zkServer.sh start`, and the unit or script that runs it."""
+    """Return the launcher, which runs the server in the foreground, and the unit or script that runs the launcher."""
     process = _process_settings(cluster, facts)
     launcher = _templated(LAUNCHER, process, mode="0755")
 
@@ -209,4 +210,8 @@ def _retired_server(facts: Facts) -> list[Resource]:
 
     service_file = UNIT if facts.init == "systemd" else INIT_SCRIPT
     paths = (ZOO_CFG, NEXT_ZOO_CFG, *JAVA_FILES, LAUNCHER, service_file)
-    return [ServiceRemoved(name=SERVICE, manager=facts.init), *(FileReverted(path=path) for path in paths)]
+    return [
+        ServiceRemoved(name=SERVICE, manager=facts.init),
+        *(FileReverted(path=path) for path in paths),
+        *scripts.remove_files(facts),
+    ]

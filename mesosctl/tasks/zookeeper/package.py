@@ -9,15 +9,18 @@ from __future__ import annotations
 from pathlib import Path
 
 from mesosctl.facts import Facts
+from mesosctl.facts.zookeeper import CONF
 from mesosctl.model import Cluster, Host, Role, TlsPhase
 from mesosctl.model.distribution import Tarball
-from mesosctl.resources.types import Archive, Packages, Resource
+from mesosctl.resources.types import Archive, Command, Packages, Resource
 from mesosctl.tasks.common.proxy_url import environment
 from mesosctl.tasks.zookeeper import tls
 
 TITLE = "ZooKeeper software"
 
 HOME = "/opt/zookeeper"
+RELEASE_HOOK = f"{CONF}/zookeeper-env.sh"
+"""The scripts of a release read a file of this name from their `conf` folder before they do anything."""
 PACKAGE = "libzookeeper-java"
 TLS_JARS = ("netty-codec", "netty-resolver", "netty-transport-native-unix-common")
 PINNED_VERSION = "3.9.7"
@@ -30,10 +33,24 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
     if tarball := release(cluster, facts):
         source = archive_file(cluster, tarball)
-        return [Archive(source=source, sha256=tarball.sha256, path=HOME, notify=("zookeeper",))]
+        return [Archive(source=source, sha256=tarball.sha256, path=HOME, notify=("zookeeper",)), _link_release_hook()]
 
     proxy = environment(cluster)
     return [Packages(names=(PACKAGE,), manager="apt", proxy=proxy, notify=("zookeeper",), may_go_early=True)]
+
+
+def _link_release_hook() -> Command:
+    """Return the resource that makes the release's own zkServer.sh read `RELEASE_HOOK`.
+
+    A link does not count as an edit of the unpacked files, and is removed with them. A file that the release brings is
+    left in place.
+    """
+    link = f"{HOME}/conf/zookeeper-env.sh"
+    return Command(
+        name=f"link {link}",
+        check=f"[ -L {link} ] || [ -e {link} ]",
+        apply=f"umask 022 && mkdir -p {HOME}/conf && ln -s {RELEASE_HOOK} {link}",
+    )
 
 
 def release(cluster: Cluster, facts: Facts) -> Tarball | None:
@@ -60,15 +77,20 @@ def archive_file(cluster: Cluster, tarball: Tarball) -> Path:
 
 
 def class_path(cluster: Cluster, facts: Facts) -> str:
-    """Java's class path: the configuration (for logging), then the server.
+    """Return the server's class path: the configuration (for logging), then the jars."""
+    return ":".join([CONF, *list_jars(cluster, facts, with_tls=tls.phase_of(cluster) is not TlsPhase.OFF)])
+
+
+def list_jars(cluster: Cluster, facts: Facts, *, with_tls: bool) -> list[str]:
+    """Return the entries of a class path for ZooKeeper's server or client.
 
     Debian's jar names its own dependencies, but no logging back end: Debian 12 has log4j's, later releases have
     logback's. Nor does it name all parts of Netty that TLS needs, or, in 3.4, the logging API.
     """
     if release(cluster, facts):
-        return f"/etc/zookeeper/conf:{HOME}/lib/*:{HOME}/*"
+        return [f"{HOME}/lib/*", f"{HOME}/*"]
 
     jars = ["zookeeper", "slf4j-api", "slf4j-log4j12", "log4j-1.2", "logback-classic", "logback-core"]
-    if tls.phase_of(cluster) is not TlsPhase.OFF:
+    if with_tls:
         jars += TLS_JARS
-    return ":".join(["/etc/zookeeper/conf", *(f"/usr/share/java/{jar}.jar" for jar in jars)])
+    return [f"/usr/share/java/{jar}.jar" for jar in jars]

@@ -1,0 +1,67 @@
+"""The commands `zkServer.sh` and `zkCli.sh`, which the guide and ZooKeeper's own manual tell people to type.
+
+Debian's `libzookeeper-java` has neither. Those of a release tarball are not on the PATH, and know nothing of the
+service or of TLS. The server reads none of the files here, so changing them restarts nothing.
+"""
+
+from __future__ import annotations
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host
+from mesosctl.resources.types import File, FileReverted
+from mesosctl.support.text import bracketed
+from mesosctl.tasks.zookeeper import package, service, tls
+from mesosctl.templates import render
+
+SERVER_SCRIPT = "/usr/local/bin/zkServer.sh"
+CLIENT_SCRIPT = "/usr/local/bin/zkCli.sh"
+CLIENT_CONF = "/etc/zookeeper/cli"
+"""The client has its own settings for logging. With the server's, it would write into the server's log."""
+CLIENT_LOGGING = (f"{CLIENT_CONF}/log4j.properties", f"{CLIENT_CONF}/logback.xml")
+
+
+def build_files(cluster: Cluster, host: Host, facts: Facts, *, zoo_cfg: str, launcher: str) -> list[File]:
+    """Return the scripts and their settings, except for scripts that the host already has from somebody else."""
+    has_systemd = facts.init == "systemd"
+    class_path = ":".join([CLIENT_CONF, *package.list_jars(cluster, facts, with_tls=True)])
+
+    server_script = render(
+        SERVER_SCRIPT,
+        zoo_cfg=zoo_cfg,
+        launcher=launcher,
+        has_systemd=has_systemd,
+        class_path=class_path,
+        log=service.log_file(cluster),
+    )
+    client_script = render(
+        CLIENT_SCRIPT,
+        zoo_cfg=zoo_cfg,
+        truststore=tls.TRUSTSTORE,
+        address=bracketed(host.address),
+        class_path=class_path,
+    )
+    release_hook = render(
+        package.RELEASE_HOOK,
+        zoo_cfg=zoo_cfg,
+        release_conf=f"{package.HOME}/conf",
+        server_script=SERVER_SCRIPT,
+        service_command="systemctl start|stop|status zookeeper" if has_systemd else "/etc/init.d/zookeeper",
+    )
+
+    files = [
+        *(File(path=path, content=render(path)) for path in CLIENT_LOGGING),
+        File(path=SERVER_SCRIPT, content=server_script, mode="0755"),
+        File(path=CLIENT_SCRIPT, content=client_script, mode="0755"),
+        File(path=package.RELEASE_HOOK, content=release_hook),
+    ]
+    return [file for file in files if not _is_foreign(file.path, facts)]
+
+
+def remove_files(facts: Facts) -> list[FileReverted]:
+    """Return the resources that remove these files from a host that no longer runs ZooKeeper."""
+    paths = (*CLIENT_LOGGING, SERVER_SCRIPT, CLIENT_SCRIPT, package.RELEASE_HOOK)
+    return [FileReverted(path=path) for path in paths if not _is_foreign(path, facts)]
+
+
+def _is_foreign(path: str, facts: Facts) -> bool:
+    return path.rpartition("/")[2] in facts.zookeeper.foreign_scripts
