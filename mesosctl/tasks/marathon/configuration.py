@@ -14,7 +14,8 @@ from collections.abc import Mapping
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.resources.types import Command, File, FileReverted, Resource, ServiceRemoved
+from mesosctl.resources.file_command import FileCommand
+from mesosctl.resources.types import File, FileReverted, Resource, ServiceRemoved
 from mesosctl.settings.references import MARATHON_SECRETS
 from mesosctl.tasks.common import configuration_directory
 from mesosctl.tasks.marathon import secret_keys
@@ -114,7 +115,7 @@ def _keystore(cluster: Cluster, host: Host) -> Resource:
 
     record_if_new = f"{{ [ -e {file} ] || record {manifest_line}; }}"
     write = f"printf %s {certified.keystore} | base64 -d >{file}.new && chmod 600 {file}.new"
-    return Command(
+    return FileCommand(
         name=f"keystore {path}",
         check=f"{has_content} && {is_private}",
         apply=f"{record_if_new} && {write} && mv {file}.new {file}",
