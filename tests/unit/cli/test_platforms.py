@@ -7,9 +7,9 @@ import sys
 
 import pytest
 
-# click is imported first because it would load the real Windows console.
+# click and shutil are imported first, because on "win32" they would load modules that only a real Windows has.
 PRETEND = """
-import click, runpy, sys
+import click, runpy, shutil, sys
 sys.platform, module = sys.argv.pop(1), sys.argv.pop(1)
 if sys.platform == "win32":
     sys.modules.update(dict.fromkeys(["fcntl", "termios", "pwd", "grp", "resource"]))
