@@ -18,18 +18,23 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - runner: ubuntu-22.04
-            python: "3.14" # its own is too old
-          - runner: ubuntu-24.04
+          - runner: ubuntu-24.04 # with its own Python, 3.12
           - runner: ubuntu-24.04-arm
+          - {runner: ubuntu-24.04, python: "3.11"}
+          - {runner: ubuntu-24.04, python: "3.13"}
+          - {runner: ubuntu-24.04, python: "3.14"}
+          - {runner: ubuntu-24.04, python: "3.15"}
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
         if: matrix.python
         with:
           python-version: ${{ matrix.python }}
-      - run: make test COMPLETE=1
+      # Without PYTHON, make would prefer the distribution's Python to the one that the previous step has installed.
+      - run: make test COMPLETE=1 PYTHON=python3
   readme:
+    # These systems have never been tried, and their images change without us, so they do not decide about a push.
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04 # the newest systemd needs its cgroup v2
     timeout-minutes: 30
     strategy:

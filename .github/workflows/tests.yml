@@ -1,5 +1,8 @@
 ---
 # The slow tier every night, and the others for every push. See CONTRIBUTING.md.
+#
+# These jobs need a runner of your own: Debian 12, root, and a Docker engine that they can start. They are skipped until
+# you add such a runner, with the label debian-12, and set the repository variable MESOSCTL_PRIVATE_RUNNER to true.
 name: tests
 on: # not pull_request: code from forks must not get root on the runner
   push:
@@ -8,8 +11,7 @@ on: # not pull_request: code from forks must not get root on the runner
   workflow_dispatch:
 jobs:
   tests:
-    if: github.event_name == 'push'
-    # A runner of your own: the tests need Debian 12, root, and a Docker engine that they can start.
+    if: vars.MESOSCTL_PRIVATE_RUNNER == 'true' && github.event_name == 'push'
     runs-on: [self-hosted, debian-12]
     timeout-minutes: 60
     steps:
@@ -23,7 +25,7 @@ jobs:
           name: reports
           path: build/reports
   slow-tests:
-    if: github.event_name != 'push'
+    if: vars.MESOSCTL_PRIVATE_RUNNER == 'true' && github.event_name != 'push'
     runs-on: [self-hosted, debian-12]
     timeout-minutes: 60 # for each part, with what it has to install
     strategy:

@@ -15,6 +15,18 @@ def test_github_runs_every_part():
     assert "AGAIN=1" in job["steps"][-1]["run"], "CI skips nothing because it passed earlier"
 
 
+def test_no_github_job_waits_for_a_private_runner_unless_it_is_switched_on():
+    jobs = [
+        job
+        for path in ROOT.glob(".github/workflows/*.yml")
+        for job in yaml.safe_load(path.read_text())["jobs"].values()
+    ]
+    private_jobs = [job for job in jobs if "self-hosted" in job["runs-on"]]
+    assert private_jobs
+    for job in private_jobs:
+        assert job["if"].startswith("vars.MESOSCTL_PRIVATE_RUNNER == 'true' &&")
+
+
 def test_gitlab_runs_every_part():
     job = yaml.safe_load((ROOT / ".gitlab-ci.yml").read_text())["slow-tests"]
     assert job["parallel"]["matrix"] == [{"PART": [*FEATURES, *MATRICES]}]
