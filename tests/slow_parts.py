@@ -84,7 +84,7 @@ MATRICES = {
         "cluster/test_offline",
         "cluster/test_other_hosts",
     ),
-    "versions": ("integration/test_floors", "integration/test_zookeeper_lines", "versions/*"),
+    "versions": ("integration/test_dependency_versions", "integration/test_zookeeper_lines", "versions/*"),
     "apache": (
         "cluster/test_apache",
         "integration/test_native_driver",
