@@ -16,11 +16,15 @@ HOSTS_NEED := $(shell sh tests/why-no-hosts.sh)
 REPORTS := $(VENV)/reports
 # With COMPLETE=1, as in CI, a skipped test is a failure.
 LEFT_OUT := $(BIN)/python -m tests.left_out $(if $(COMPLETE),--complete)
+# The newest Python that we support. It is pinned, like the newest ansible-core in tests/newest-tools.txt, so that
+# somebody else's release cannot break CI. `make test-slow PART=versions` tries whatever is newest today.
+NEWEST_PYTHON := 3.15.1
+NEWEST := $(VENV)/newest
 FOR_HOSTS := chromium vagrant prometheus prometheus-alertmanager
 # With it, every pytest worker would compile the tests again, and every command of an earlier release its modules.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo demo-down test unit unit-with-needs test-programs test-hosts test-slow compiled system fuzz
+.PHONY: demo demo-down test unit unit-newest newest unit-with-needs test-programs test-hosts test-slow compiled system fuzz
 .PHONY: lint lint-style lint-types lint-roles bench bench-runtime chaos clean
 
 ifneq ($(HOSTS_NEED),)
@@ -61,6 +65,11 @@ test: lint-style  ## The same for everybody: ruff, mypy, the unit tests, and one
 unit: $(VENV)/.dev  ## The unit tests that need nothing of the machine
 	$(UNIT_TESTS) -n auto --exitfirst -m 'not needs and not slow' --junitxml $(REPORTS)/unit.xml
 
+unit-newest: newest  ## The same on the newest Python
+	PYTHONHASHSEED=0 $(NEWEST)/bin/pytest --quiet tests/unit -n $(or $(WORKERS),auto) -m 'not needs and not slow' \
+		-p no:cacheprovider --junitxml $(REPORTS)/unit-newest.xml
+	@$(LEFT_OUT) $(REPORTS)/unit-newest.xml
+
 unit-with-needs: $(VENV)/.ready
 	$(UNIT_TESTS) --quiet -m 'needs and not slow' --junitxml $(REPORTS)/unit-with-needs.xml
 
@@ -71,15 +80,18 @@ test-programs: $(if $(HOSTS_NEED),,system) compiled  ## ansible-lint, what needs
 	@$(LEFT_OUT) $(REPORTS)/unit-with-needs.xml $(REPORTS)/loopback.xml
 
 # Chromium drops its requests whenever a network interface appears, so the pages are tested after the labs.
-test-hosts: system compiled  ## What can lose data or quorum, on real hosts; the RHEL stand-in, Vagrant, Ansible, the pages
+test-hosts: export MESOSCTL_TESTS_ANSIBLE = $(abspath $(NEWEST))/bin
+test-hosts: system compiled newest  ## What can lose data or quorum, on real hosts; the RHEL stand-in, Vagrant, Ansible, the pages
 	sh tests/install-system-packages.sh $(FOR_HOSTS)
 	$(PYTEST) -n 2 -m 'hosts and not slow and not browser' --junitxml $(REPORTS)/hosts.xml --ignore tests/unit tests
 	$(PYTEST) -n 3 -m 'browser and not slow' --junitxml $(REPORTS)/browser.xml tests/integration
 	@$(LEFT_OUT) $(REPORTS)/hosts.xml $(REPORTS)/browser.xml
 
 # It continues where a run of the same commit stopped. AGAIN=1, as in CI, also runs what has passed.
+test-slow: export MESOSCTL_TESTS_NEWEST_PYTHON = $(abspath $(VENV))/python-latest/bin/python
 test-slow: system compiled  ## Everything else; PART=feature, PART=matrix or a subject of tests/slow_parts.py for some of it
 	sh tests/install-system-packages.sh $(FOR_HOSTS) btrfs-progs createrepo-c dnf docker-registry golang-go musl-tools rpm user-mode-linux xfsprogs
+	$(BIN)/python -m tests.install_python $(VENV)/python-latest
 	PYTHONHASHSEED=0 $(BIN)/python -m tests.slow_run $(if $(AGAIN),--again) $(if $(COMPLETE),--complete) $(PART)
 
 # Programs that tests start as another user cannot write bytecode, so each of them would compile its modules.
@@ -140,6 +152,18 @@ chaos: system $(VENV)/.ready  ## What faults do to a cluster that works meanwhil
 
 system:
 	@sh tests/install-system-packages.sh
+
+newest: $(NEWEST)/.python-$(NEWEST_PYTHON)
+
+# A second virtual environment, with the newest Python and the newest ansible-core. Its other packages have the same
+# versions as in the first, because hosts get the control machine's versions and both environments manage one lab.
+$(NEWEST)/.python-$(NEWEST_PYTHON): pyproject.toml tests/newest-tools.txt | $(VENV)/.ready
+	$(BIN)/python -m tests.install_python $(VENV)/python-pinned $(NEWEST_PYTHON)
+	$(VENV)/python-pinned/bin/python -m venv --clear $(NEWEST)
+	$(BIN)/pip freeze --exclude-editable --exclude ansible-core --exclude resolvelib >$(NEWEST)/constraints.txt
+	$(NEWEST)/bin/pip install --quiet --no-compile --constraint $(NEWEST)/constraints.txt \
+		--requirement tests/newest-tools.txt --editable '.[dev]'
+	touch $@
 
 $(VENV)/.ready: $(VENV)/.dev
 	$(INSTALL) '.[test]'
