@@ -18,6 +18,7 @@ from ssl import SSLContext
 from aiohttp import web
 
 from mesosctl.runtime.http.connections import Connections
+from mesosctl.runtime.http.https_hint import send_https_hint
 
 log = logging.getLogger(__name__)
 
@@ -113,6 +114,7 @@ class ListeningPort(web.BaseSite):
                 await self._readable(connection)
                 first = connection.recv(1, socket.MSG_PEEK)
                 if first != _HANDSHAKE and not (first and self._may_be_plain(connection)):
+                    await send_https_hint(connection)
                     raise ConnectionAbortedError
                 tls = tls if first == _HANDSHAKE else None
         except (OSError, asyncio.CancelledError):
