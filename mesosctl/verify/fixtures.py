@@ -6,7 +6,7 @@ A test that takes `host` (testinfra's) or `node` (the inventory's) runs once for
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 import pytest
@@ -17,11 +17,13 @@ from mesosctl.errors import UsageError
 from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.transport import TransportError
+from mesosctl.transport.http import HttpAnswer
 from mesosctl.transport.ssh import SshTransport
+from mesosctl.verify import session_fixtures
 from mesosctl.verify.backend import Backend, SuiteHost
 from mesosctl.verify.checks import MARK, Scope
 from mesosctl.verify.host_specs import select_hosts
-from mesosctl.verify.http import Ask, get
+from mesosctl.verify.http import get
 from mesosctl.verify.managed_files import FileComparison, compare_managed_files
 from mesosctl.verify.results import WHOLE
 
@@ -40,6 +42,11 @@ class Fixtures:
 
     def pytest_configure(self, config: pytest.Config) -> None:
         config.addinivalue_line("markers", f"{MARK}(check): what the test is about")
+
+        config.stash[session_fixtures.CLUSTER] = self._cluster
+        config.stash[session_fixtures.ON] = self._on
+        config.stash[session_fixtures.ASK] = self._request
+        config.pluginmanager.register(session_fixtures)
 
     @pytest.hookimpl(tryfirst=True)  # so that the id of every parametrized case begins with its host
     def pytest_generate_tests(self, metafunc: pytest.Metafunc) -> None:
@@ -63,26 +70,11 @@ class Fixtures:
         names = {node.name for node in named}
         return [node for node in self._nodes if node.name in names]
 
-    @pytest.fixture(scope="session")
-    def cluster(self) -> Cluster:
-        """The cluster that the inventory declares."""
-        return self._cluster
-
-    @pytest.fixture(scope="session")
-    def on(self) -> Callable[[Node], Host]:
-        """testinfra's host for any host of the inventory."""
-        return self._on
-
     @pytest.fixture
     def host(self, node: Node) -> Host:
         return self._on(node)
 
-    @pytest.fixture(scope="session")
-    def ask(self) -> Ask:
-        """HTTP to the programs of the cluster."""
-        return lambda node, role, path: get(self._asking(node), self._cluster, node, role, path, sender=self._place)
-
-    @pytest.fixture(scope="session")
+    @pytest.fixture
     def file_comparisons(self) -> Mapping[str, FileComparison]:
         """How the managed files of each host differ from the inventory, by host name."""
         if self._file_comparisons is None:
@@ -95,6 +87,9 @@ class Fixtures:
         if check.once:
             return set(self._nodes) == set(self._cluster.hosts) and check.applies(self._cluster, None, self._role)
         return place_of(item) != WHOLE  # pytest creates the test without a host if none matches
+
+    def _request(self, node: Node, role: Role, path: str) -> HttpAnswer:
+        return get(self._asking(node), self._cluster, node, role, path, sender=self._place)
 
     def _asking(self, node: Node) -> Host:
         """The host that sends a request to a node's program: the node itself, as its own programs do. For checks of

@@ -137,6 +137,9 @@ def test_login_shell_direct(host: Host, cluster: Cluster) -> None:
 @check(Role.AGENT, when=lambda cluster: tool("profile")(cluster) or tool("containers")(cluster))
 def test_agent_proxy(host: Host, cluster: Cluster) -> None:
     """The running agent gives the proxy to its fetcher and to new tasks"""
+    if cluster.proxy.password:
+        reveal_password(cluster.proxy.password)  # the comparison below needs it
+
     running = proxy_processes.read(answer_to(host, proxy_processes.program()))
     if running is None:
         pytest.skip("the agent is not running")

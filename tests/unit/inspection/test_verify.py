@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.errors import MesosctlError, UsageError
-from mesosctl.model import Cluster, FirewallMode, Host, Role, Secret, SelinuxMode
+from mesosctl.model import Cluster, FirewallMode, Host, ProxyUrl, Role, Secret, SelinuxMode
 from mesosctl.transport import Completed, TransportError
 from mesosctl.transport.ssh import SshTransport
 from mesosctl.verify.host_specs import select_hosts
@@ -123,6 +123,14 @@ def test_halted_servers_are_not_blamed_on_a_firewall(cluster, monkeypatch, cause
     [outcome] = found["a1"].outcomes
     assert outcome.status == status
     assert outcome.message.startswith(message)
+
+
+def test_checks_that_need_a_missing_proxy_password_are_skipped(cluster: Cluster) -> None:
+    proxy = replace(cluster.proxy, http=ProxyUrl("http", "192.0.2.9", 3128), username="anna")
+    cluster = replace(cluster, proxy=replace(proxy, password=Secret("env:X", None)))
+
+    [outcome] = look(cluster, Selection(HOSTS[3:], words="test_agent_proxy"))["a1"].outcomes
+    assert (outcome.status, outcome.message) == (NOT_APPLICABLE, "the proxy's password (env:X) is not available")
 
 
 def test_a_bad_expression(cluster: Cluster) -> None:

@@ -1,0 +1,37 @@
+"""The fixtures that last a whole run: `cluster`, `on` and `ask`. `fixtures.Fixtures` provides their values.
+
+They are functions of a module, because pytest has deprecated such fixtures as methods of a plugin.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import pytest
+from testinfra.host import Host
+
+from mesosctl.model import Cluster
+from mesosctl.model import Host as Node
+from mesosctl.verify.http import Ask
+
+CLUSTER = pytest.StashKey[Cluster]()
+ON = pytest.StashKey[Callable[[Node], Host]]()
+ASK = pytest.StashKey[Ask]()
+
+
+@pytest.fixture(scope="session")
+def cluster(pytestconfig: pytest.Config) -> Cluster:
+    """The cluster that the inventory declares."""
+    return pytestconfig.stash[CLUSTER]
+
+
+@pytest.fixture(scope="session")
+def on(pytestconfig: pytest.Config) -> Callable[[Node], Host]:
+    """testinfra's host for any host of the inventory."""
+    return pytestconfig.stash[ON]
+
+
+@pytest.fixture(scope="session")
+def ask(pytestconfig: pytest.Config) -> Ask:
+    """HTTP to the programs of the cluster."""
+    return pytestconfig.stash[ASK]
