@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import io
 import os
+import sys
 from collections.abc import Callable, Sequence
-from contextlib import redirect_stderr
+from contextlib import redirect_stderr, redirect_stdout
 from dataclasses import dataclass
 from importlib.resources import as_file, files
 from pathlib import Path
@@ -30,10 +31,11 @@ from mesosctl.verify.outcomes import chapter_of, read_outcome
 from mesosctl.verify.process_pool import map_forked
 from mesosctl.verify.results import WHOLE, CheckOutcome, Omission, VerifyResult
 
-QUIETLY = ("-p", "no:terminal", "-p", "no:cacheprovider", "-p", "no:doctest", "--capture=no")
-"""pytest neither prints nor writes, and does not capture others' output."""
-FULL_EXPLANATIONS = ("-o", "truncation_limit_lines=0", "-o", "truncation_limit_chars=0")
-"""`verify` has no `-vv` with which a user could ask for the rest of an explanation."""
+PLAINLY = ("-p", "no:cacheprovider", "-p", "no:doctest", "--capture=no", "--color=no")
+"""pytest writes no cache, collects only functions, and does not capture others' output."""
+EXPLANATIONS = ("--tb=short", "-o", "truncation_limit_lines=0", "-o", "truncation_limit_chars=0")
+"""The long style would print every argument of a test, and so the whole cluster. Nothing is cut off, because `verify`
+has no `-vv` with which a user could ask for the rest."""
 PER_CPU = 4
 """Hosts that are checked at the same time for each processor: most of the time is spent on the network."""
 
@@ -70,10 +72,13 @@ def run(
 
     words = ["-k", selection.words] if selection.words else []
     folders = [str(folder.resolve()) for folder in selection.folders]
-    with as_file(files("mesosctl.verify").joinpath("suite")) as suite, redirect_stderr(io.StringIO()) as said:
+    with as_file(files("mesosctl.verify").joinpath("suite")) as suite:
         plugin = Plugin(cluster, selection, suite, parallel=parallel, tell=tell)
-        options = ["-c", os.devnull, f"--rootdir={suite}", *QUIETLY, *FULL_EXPLANATIONS, *words]
-        status = pytest.main([str(suite), *folders, *options], [plugin])
+        options = ["-c", os.devnull, f"--rootdir={suite}", *PLAINLY, *EXPLANATIONS, *words]
+
+        # pytest's own report is discarded. Its terminal plugin has to stay: pytest 8 explains no comparison without it.
+        with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()) as said:
+            status = pytest.main([str(suite), *folders, *options], [plugin])
 
     if status is pytest.ExitCode.INTERRUPTED:
         raise KeyboardInterrupt
@@ -119,6 +124,8 @@ class Plugin(Fixtures):
         super().__init__(cluster, selection.hosts, selection.role)
         self._selection, self._suite, self._parallel, self._tell = selection, suite, parallel, tell
         self._mask = Mask(cluster)
+        self._stdout = sys.stdout
+        """Where the output of a user's tests goes, unlike that of pytest."""
 
         self._collected: list[pytest.Item] = []
         """All tests, whether or not they are selected."""
@@ -140,10 +147,6 @@ class Plugin(Fixtures):
 
     def list_omissions(self) -> list[Omission]:
         return list_omissions(self._cluster, self._selected_checks, self._check_outcomes)
-
-    def pytest_sessionstart(self, session: pytest.Session) -> None:
-        # The long style would print every argument of a test, and so the whole cluster.
-        session.config.option.tbstyle = "short"
 
     def pytest_itemcollected(self, item: pytest.Item) -> None:
         self._collected.append(item)
@@ -168,7 +171,8 @@ class Plugin(Fixtures):
         try:
             for folder in self._selection.folders:
                 self._require_tests_in(folder, session.items)
-            self._run_tests(session.items)
+            with redirect_stdout(self._stdout):
+                self._run_tests(session.items)
         except MesosctlError as error:
             self.error = error
         return True
