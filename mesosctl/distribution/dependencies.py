@@ -41,6 +41,11 @@ _OF_THE_INSTALLATION = {"INSTALLER", "RECORD", "REQUESTED", "direct_url.json"}
 _OLDER_NAMES = {"manylinux1": (2, 5), "manylinux2010": (2, 12), "manylinux2014": (2, 17)}
 _TIMEOUT = 600
 """Seconds for pip."""
+_NEUTRAL_OPTIONS = ("--no-user", "--prefix=", "--root=/")
+"""They undo settings of the user's pip.conf or environment that conflict with `--target`, or install somewhere else.
+Settings that say where packages come from, or which ones are allowed, stay in effect."""
+_NEUTRAL_VARIABLES = {"PIP_DRY_RUN": "0", "PIP_REQUIRE_VIRTUALENV": "0", "PIP_REQUIRE_VENV": "0"}
+"""The same for settings that no option can switch off. A variable takes precedence over pip.conf."""
 
 
 @dataclass(slots=True)
@@ -187,7 +192,9 @@ def _pip(wanted: Platform, folder: Path, packages: Iterable[str], environment: M
     command = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile"]
     command += ["--no-deps", "--only-binary=:all:", "--implementation=cp", f"--python-version={version}"]
     command += [f"--abi={_interpreter(wanted)}", *(f"--platform={name}" for name in _platforms(wanted))]
-    command += [f"--target={folder}", *packages]
+    command += [*_NEUTRAL_OPTIONS, f"--target={folder}", *packages]
+    environment = {**environment, **_NEUTRAL_VARIABLES}
+
     try:
         done = subprocess.run(
             command, capture_output=True, text=True, timeout=_TIMEOUT, env=environment, stdin=subprocess.DEVNULL
@@ -206,8 +213,9 @@ def _pip(wanted: Platform, folder: Path, packages: Iterable[str], environment: M
         raise MesosctlError(
             f"the runtime's packages for Python {version} on {wanted.architecture} ({wanted.libc}) cannot be "
             f"fetched:\n{said}",
-            fix="give pip access to a package index (PIP_INDEX_URL, https_proxy), or run mesosctl on Linux with "
-            f"Python {version}; without internet, use a bundle that was made by this version of mesosctl",
+            fix="give pip access to a package index (PIP_INDEX_URL, https_proxy) and check its other settings "
+            f"(pip config list), or run mesosctl on Linux with Python {version}; without internet, use a bundle that "
+            "was made by this version of mesosctl",
         )
 
 

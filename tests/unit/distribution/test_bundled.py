@@ -176,6 +176,22 @@ def test_requirements_are_those_of_the_hosts_python_and_machine(
     assert fetched == {**dict.fromkeys(dependencies.DIRECT, "1.0"), **indirect}
 
 
+def test_pip_settings_for_the_users_own_installations_do_not_apply(tmp_path, monkeypatch):
+    wheel(tmp_path, "only", "1.0")
+    settings = tmp_path / "pip.conf"
+    settings.write_text(
+        f"[global]\nno-index = true\nfind-links = {tmp_path}\nrequire-virtualenv = true\n"
+        f"[install]\nuser = true\ndry-run = true\nno-binary = :all:\nprefix = {tmp_path}/elsewhere\n"
+    )
+    monkeypatch.setenv("PIP_CONFIG_FILE", str(settings))
+    monkeypatch.setenv("PIP_ROOT", str(tmp_path / "elsewhere"))
+    monkeypatch.delenv("PIP_FIND_LINKS", raising=False)
+    monkeypatch.setattr(dependencies, "DIRECT", ("only",))
+
+    assert [package.name for package in dependencies.fetch(OTHER, tmp_path / "packages")] == ["only"]
+    assert not (tmp_path / "elsewhere").exists()
+
+
 def test_pip_falls_back_to_the_inventorys_proxy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     proxies = []
 
