@@ -60,6 +60,8 @@ class DockerFacts:
     """The running containers, by the id of their Mesos task or by name; empty if live-restore is already on."""
     sources: tuple[AptSource, ...] = ()
     """Package sources of Docker's repository, except mesosctl's own."""
+    uses_centos_8_folder: bool = False
+    """The host's docker-ce.repo points to the folder linux/centos/8 of Docker's repository."""
     separate_client: bool = False
     """The distribution's docker.io leaves the client to the package docker-cli. A host without package lists cannot
     tell."""
@@ -108,6 +110,7 @@ def read(answer: PrintedValues) -> DockerFacts:
         has_mirror_flag=bool(answer.first("docker_mirror_flag")),
         containers=tuple(sorted(task or name for name, task in answer.pairs("docker_container"))),
         sources=tuple(AptSource(*words) for line in answer.all("docker_source") if len(words := line.split()) == 4),
+        uses_centos_8_folder=bool(answer.first("docker_centos_8")),
         separate_client=bool(answer.first("docker_cli")),
         podman=bool(answer.first("docker_podman")),
     )

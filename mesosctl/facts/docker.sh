@@ -116,6 +116,8 @@ if [ -n "$docker_repository" ] && command -v apt-get >/dev/null; then
 				--format "$n docker_source $_file \$(SITE) \$(RELEASE) \$(COMPONENT)" 'Created-By: Packages' 2>/dev/null
 	done
 fi
+_file=/etc/yum.repos.d/docker-ce.repo
+if [ -f $_file ] && grep -qs '^baseurl=.*/linux/centos/8/' $_file; then note docker_centos_8 1; fi
 # since Debian 13 docker.io only recommends its client, docker-cli
 if [ -n "$docker_repository" ] && command -v dpkg-query >/dev/null; then
 	docker_installed

@@ -191,6 +191,11 @@ DOCKER = Section(
         common=True,
     ),
     Key("repository", form.HTTP_URL, "Docker's repository, or a mirror of it."),
+    Key(
+        "rpm_folder",
+        Choice({word: word for word in ("auto", "rhel", "centos")}),
+        "Folder of the repository for RHEL and its rebuilds. auto: rhel for RHEL and new hosts of release 8.",
+    ),
     Key("channel", form.WORD, "Channel of the repository."),
     Key(
         "gpg_key",

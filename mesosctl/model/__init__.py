@@ -307,6 +307,8 @@ class DockerSettings:
     family, docker on the RHEL family, whose own repositories have no engine. Installed on agents."""
     repository: str = "https://download.docker.com"
     """Docker's repository or a mirror of it."""
+    rpm_folder: str = "auto"
+    """The folder of that repository for RHEL and its rebuilds: `rhel`, `centos`, or `auto` to choose for each host."""
     channel: str = "stable"
     gpg_key: str | None = None
     """Address of the repository's signing key; None: the one below `repository`."""

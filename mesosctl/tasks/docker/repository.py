@@ -12,12 +12,13 @@ from urllib.parse import urlsplit
 
 from mesosctl.facts import Facts
 from mesosctl.facts.docker import AptSource
-from mesosctl.model import Cluster, Host, Role
-from mesosctl.resources.types import File, FileReverted, Packages, Resource
+from mesosctl.model import Cluster, DockerSettings, Host, Role
+from mesosctl.resources.types import Command, File, FileReverted, Packages, Resource
 from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.common.proxy_url import environment
 from mesosctl.tasks.packages.apt_key import signing_key
 from mesosctl.templates import render
+from mesosctl.templates.filters import sh
 
 TITLE = "Docker repository"
 
@@ -70,7 +71,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if facts.package_manager == "apt":
         return _apt(cluster, facts) if wanted else [FileReverted(path=SOURCES, notify=("apt-lists",))]
     if facts.package_manager in ("dnf", "yum"):
-        return [_yum(cluster, facts)] if wanted else [FileReverted(path=REPO)]
+        if not wanted:
+            return [FileReverted(path=REPO)]
+        return [_yum(cluster, facts), *_notes_on_outdated_folder(cluster, facts)]
     return []
 
 
@@ -91,10 +94,51 @@ def address_and_key(cluster: Cluster, facts: Facts) -> tuple[str, str]:
         base = _apt_address(cluster, facts)
         address = f"{base} {facts.os_codename} {docker.channel}"
     else:
-        distribution = facts.os_id if facts.os_id in ("fedora", "rhel") else "centos"
-        base = f"{docker.repository.rstrip('/')}/linux/{distribution}"
-        address = f"{base}/{facts.os_version.partition('.')[0]}/$basearch/{docker.channel}"
+        base = f"{docker.repository.rstrip('/')}/linux/{_choose_rpm_folder(cluster, facts)}"
+        address = f"{base}/{_major_release(facts)}/$basearch/{docker.channel}"
     return address, docker.gpg_key or f"{base}/gpg"
+
+
+def _choose_rpm_folder(cluster: Cluster, facts: Facts) -> str:
+    """Return the folder below `linux/` in Docker's repository that has the host's rpms.
+
+    Rebuilds of RHEL use `centos`. For release 8 that folder ends with Docker 26.1.3, whereas `rhel` is maintained.
+    """
+    if facts.os_id == "fedora":
+        return "fedora"
+    if cluster.docker.rpm_folder != "auto":
+        return cluster.docker.rpm_folder
+    if facts.os_id == "rhel":
+        return "rhel"
+    if _major_release(facts) != "8":
+        return "centos"
+
+    # With another folder, the next `dnf upgrade` would restart the engine in a much newer version.
+    engine = facts.docker_engine
+    if engine.path and engine.uses_centos_8_folder:
+        return "centos"
+
+    # A mirror may have copied only the folder that its cluster has used so far.
+    is_mirror = cluster.docker.repository.rstrip("/") != DockerSettings().repository
+    return "centos" if is_mirror else "rhel"
+
+
+def _notes_on_outdated_folder(cluster: Cluster, facts: Facts) -> list[Resource]:
+    """Return a note for a host that stays with the folder centos/8, unless the inventory asks for that folder."""
+    is_outdated = _major_release(facts) == "8" and _choose_rpm_folder(cluster, facts) == "centos"
+    if not is_outdated or cluster.docker.rpm_folder != "auto":
+        return []
+
+    text = (
+        "note: Docker no longer updates its folder centos/8, which ends with 26.1.3. For security fixes, set "
+        "docker.rpm_folder to rhel, and run mesosctl bootstrap and then mesosctl patch; "
+        "see docs/systems.md#docker-on-release-8"
+    )
+    return [Command(name="outdated folder of Docker's repository", check=f"echo {sh(text)}", apply=":")]
+
+
+def _major_release(facts: Facts) -> str:
+    return facts.os_version.partition(".")[0]
 
 
 def _apt_address(cluster: Cluster, facts: Facts) -> str:

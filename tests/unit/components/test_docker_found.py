@@ -125,3 +125,30 @@ def test_engines_that_agents_cannot_use_are_refused(engine: DockerFacts, refusal
     assert (found.id, found.where) == (refusal, "a1")
     assert reason in found.text
     assert safety_checks.refusals(with_source("none"), facts) == []
+
+
+FROM_CENTOS_8 = replace(CE, ours=True, uses_centos_8_folder=True)
+
+
+@pytest.mark.parametrize(
+    ("settings", "engine", "folder", "has_note"),
+    [
+        pytest.param({}, DockerFacts(), "rhel", False, id="new host"),
+        pytest.param({}, replace(CE, ours=True), "rhel", False, id="its second run"),
+        pytest.param({}, DockerFacts(uses_centos_8_folder=True), "rhel", False, id="interrupted before the engine"),
+        pytest.param({}, FROM_CENTOS_8, "centos", True, id="existing host"),
+        pytest.param({"rpm_folder": "rhel"}, FROM_CENTOS_8, "rhel", False, id="moved on request"),
+        pytest.param({"rpm_folder": "centos"}, FROM_CENTOS_8, "centos", False, id="kept on request"),
+        pytest.param({"repository": "https://mirror.example"}, DockerFacts(), "centos", True, id="mirror"),
+        pytest.param({"repository": "https://download.docker.com/"}, DockerFacts(), "rhel", False, id="no mirror"),
+    ],
+)
+def test_release_8_gets_the_maintained_folder_unless_that_could_surprise(settings, engine, folder, has_note):
+    cluster = replace(CLUSTER, docker=DockerSettings(**settings))
+    facts = replace(REDHAT, os_id="rocky", os_version="8.10", docker_engine=engine)
+
+    repository, *notes = docker_repository.resources(cluster, AGENT, facts)
+
+    assert f"/linux/{folder}/8/$basearch/stable\n" in repository.content
+    assert not repository.notify, "a new folder restarts nothing"
+    assert ["docker.rpm_folder" in note.check for note in notes] == [True] * has_note

@@ -115,7 +115,8 @@ def test_docker_repository_of_ubuntu_is_set_up_in_order() -> None:
         ("rocky", "9.4", "centos/9"),
         ("rhel", "9.2", "rhel/9"),
         ("rhel", "10.0", "rhel/10"),
-        ("ol", "8.10", "centos/8"),
+        ("ol", "8.10", "rhel/8"),
+        ("rocky", "8.10", "rhel/8"),
         ("fedora", "41", "fedora/41"),
     ],
 )
