@@ -1,9 +1,17 @@
 ---
+# Only unit-tests runs by default. The other jobs would wait for runners of your own, so each kind is switched on by a
+# variable with the value true, under Settings > CI/CD > Variables:
+#
+#   MESOSCTL_VAGRANT_RUNNER    you have a runner with the tag vagrant
+#   MESOSCTL_PRIVATE_RUNNER    you have a runner with the tag debian-12
+
 # A cluster on virtual machines, checked with testinfra. It needs a runner with the shell executor on a machine with KVM,
 # Vagrant, vagrant-libvirt and Python 3.11 or newer, and with the tag vagrant. The first job builds the box, for which the
 # runner needs sudo and the programs in docs/local.md#vagrant; or set MESOSCTL_VAGRANT_BOX to the address of a box.
 vagrant:
   tags: [vagrant]
+  rules:
+    - if: $MESOSCTL_VAGRANT_RUNNER == "true" && $CI_PIPELINE_SOURCE != "merge_request_event"
   resource_group: vagrant # one at a time: the machines have fixed addresses
   variables:
     MESOSCTL_INVENTORY: inventory.vagrant.yaml
@@ -18,9 +26,11 @@ vagrant:
       fi
   script:
     - vagrant up
+    - mesosctl proxy set --yes
     - mesosctl bootstrap --yes
     - mesosctl start-cluster
-    - mesosctl example web | mesosctl app apply -
+    - vagrant/nginx.sh
+    - mesosctl app apply examples/nginx.json
     - mesosctl verify --junit report.xml
     - mesosctl plan
   after_script:
@@ -51,7 +61,7 @@ unit-tests:
 tests:
   extends: .suite
   rules:
-    - if: $CI_PIPELINE_SOURCE != "schedule"
+    - if: $MESOSCTL_PRIVATE_RUNNER == "true" && $CI_PIPELINE_SOURCE != "schedule"
   script:
     - .ci/run # runs make test as an ordinary user, and the next tiers as root
   artifacts:
@@ -89,6 +99,6 @@ slow-tests:
           - tooling
           - simulations
   rules:
-    - if: $CI_PIPELINE_SOURCE == "schedule"
+    - if: $MESOSCTL_PRIVATE_RUNNER == "true" && $CI_PIPELINE_SOURCE == "schedule"
   script:
     - make test-slow AGAIN=1 COMPLETE=1 PART=$PART

@@ -7,8 +7,10 @@ require_relative "vagrant/failure"
 require_relative "vagrant/host_key"
 require_relative "vagrant/machines"
 require_relative "vagrant/provision"
+require_relative "vagrant/proxy"
 
 inventory_file = Machines.inventory(__dir__)
+inventory = Machines.parse(inventory_file)
 machines = Machines.read(inventory_file)
 release = ENV.fetch("MESOSCTL_VAGRANT_RELEASE", "bookworm") # or trixie, Debian 13
 box = ENV["MESOSCTL_VAGRANT_BOX"].then { |value| value unless value == "" }
@@ -70,6 +72,12 @@ Vagrant.configure("2") do |config|
       machine.trigger.after :up do |trigger|
         trigger.name = "SSH host key"
         trigger.ruby { |_, vm| HostKey.trust(vm, host.name, inventory_file) }
+      end
+      if (proxy_port = Proxy.port_on(host, inventory))
+        machine.trigger.after :up do |trigger|
+          trigger.name = "The cluster's proxy"
+          trigger.ruby { |_, vm| Proxy.start(vm, proxy_port, machines) }
+        end
       end
       if provision
         machine.trigger.after :up do |trigger|

@@ -4,6 +4,11 @@ name: vagrant
 on:
   push:
   pull_request:
+permissions:
+  contents: read
+defaults:
+  run:
+    shell: bash # with pipefail
 jobs:
   vagrant:
     runs-on: ubuntu-24.04
@@ -18,11 +23,12 @@ jobs:
           python-version: "3.12"
       - name: Install Vagrant and libvirt
         run: |
-          curl -fsSL https://apt.releases.hashicorp.com/gpg | sudo gpg --dearmor -o /usr/share/keyrings/hashicorp.gpg
+          curl -fsSL https://apt.releases.hashicorp.com/gpg | sudo gpg --batch --yes --dearmor -o /usr/share/keyrings/hashicorp.gpg
           echo "deb [signed-by=/usr/share/keyrings/hashicorp.gpg] https://apt.releases.hashicorp.com noble main" |
             sudo tee /etc/apt/sources.list.d/hashicorp.list
           sudo apt-get update
-          sudo apt-get install -y vagrant qemu-system-x86 libvirt-daemon-system libvirt-dev build-essential acl
+          sudo apt-get install -y vagrant qemu-system-x86 libvirt-daemon-system libvirt-clients dnsmasq-base \
+            libvirt-dev build-essential pkg-config acl
           # Ubuntu opens the socket only to the group libvirt, and the job's shells do not get a group that is added now.
           sudo usermod --append --groups libvirt "$(id -un)"
           sudo systemctl start libvirtd.socket libvirtd.service
@@ -40,9 +46,11 @@ jobs:
       - name: Make the machines, and a cluster on them
         run: |
           vagrant up
+          mesosctl proxy set --yes
           mesosctl bootstrap --yes
           mesosctl start-cluster
-          mesosctl example web | mesosctl app apply -
+          vagrant/nginx.sh
+          mesosctl app apply examples/nginx.json
           mesosctl verify --junit report.xml
           mesosctl plan
       - name: Fetch the hosts' logs

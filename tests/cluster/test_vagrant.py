@@ -14,6 +14,7 @@ import tarfile
 from collections.abc import Iterator
 from contextlib import nullcontext
 from pathlib import Path
+from xml.etree import ElementTree
 
 import pytest
 import yaml
@@ -23,10 +24,10 @@ from mesosctl.lab import ImageKind
 from mesosctl.lab.state import locked
 from tests import lab_proxy
 from tests.conftest import LabFactory
-from tests.demo import readme_inventory
+from tests.demo import get, readme_inventory
 
 ROOT = Path(__file__).parents[2]
-CLONE = ("Vagrantfile", "vagrant", "inventory.vagrant.yaml")
+CLONE = (".gitignore", "Vagrantfile", "examples", "vagrant", "inventory.vagrant.yaml")
 INVENTORY = "small.yaml"
 BUILD = (sys.executable, "-S", str(ROOT / "vagrant" / "build.py"), "docker")
 """Without installed packages, like the Python that sudo finds after `pipx install`."""
@@ -46,6 +47,7 @@ class Desk:
             copy(ROOT / name, self.folder / name)
         document = yaml.safe_load((self.folder / CLONE[-1]).read_text())
         document.update(masters=[f"{NETWORK}.11"], zookeepers=[f"{NETWORK}.11"], agents=[f"a1={NETWORK}.21"])
+        document["proxy"] = re.sub(r"\d+\.\d+\.\d+(?=\.)", NETWORK, document["proxy"])
         (self.folder / INVENTORY).write_text(yaml.safe_dump(document, sort_keys=False))
         self.environment = {
             **{name: value for name, value in os.environ.items() if not name.startswith(("VAGRANT_", "MESOSCTL_"))},
@@ -113,10 +115,21 @@ def test_the_chain(desk: Desk) -> None:
     assert states == {host.name: "not_created" for host in load_inventory(ROOT / CLONE[-1]).hosts}
 
     desk.run(*BUILD)
+    desk.type("git init --quiet && git add --all")
     said = {line: desk.type(line) for line in job()}
     assert "status vagrant: green" in said["mesosctl start-cluster"]
     assert "verify vagrant: passed" in said["mesosctl verify --junit report.xml"]
-    assert "<testsuite name=" in (desk.folder / "report.xml").read_text()
+    assert desk.run("git", "ls-files", "--modified", "--others", "--exclude-standard") == ""
+
+    cases = ElementTree.parse(desk.folder / "report.xml").iter("testcase")
+    passed = {case.attrib["classname"] for case in cases if case.find("skipped") is None}
+    assert "vagrant.a1.Proxy" in passed
+    assert "created /usr/bin/gitproxy on 2 hosts" in said["mesosctl proxy set --yes"]
+    [task] = re.findall(rf"{NETWORK}\.21:\d+", said["mesosctl app apply examples/nginx.json"])
+    assert "Welcome to nginx!" in get(f"http://{task}/")
+    requests = desk.run("mesosctl", "exec", "--limit", "master", "journalctl --unit=vagrant-proxy")
+    assert "/nginx_" in requests, "the agent fetched the package without the proxy"
+
     keys = desk.known_keys()
     assert set(keys) == {f"{NETWORK}.11", f"{NETWORK}.21"}
 
@@ -133,13 +146,18 @@ def test_the_chain(desk: Desk) -> None:
 
 
 @pytest.mark.slow
-def test_vagrant_up_ends_with_a_running_cluster_whose_logs_can_be_kept(desk: Desk) -> None:
+def test_vagrant_up_ends_with_a_running_cluster_whose_logs_can_be_kept(desk: Desk, tmp_path: Path) -> None:
     said = desk.run("vagrant", "up", expect=1, MESOSCTL_VAGRANT_RELEASE="unbuilt")
     assert "sudo python3 vagrant/build.py docker unbuilt" in said
     assert "box.rb" not in said, "there is a backtrace"
 
     desk.run(*BUILD)
     assert "status vagrant: green" in desk.run("vagrant", "up", MESOSCTL_VAGRANT_PROVISION="1")
+
+    with lab_proxy.running(f"{NETWORK}.11", tmp_path / "proxy") as company:
+        assert company.password not in desk.run("vagrant", "up", MESOSCTL_VAGRANT_PROXY=company.url)
+        desk.run("vagrant/nginx.sh")
+        assert any("/nginx_" in request for request in company.requests())
 
     desk.run("vagrant/logs.sh")
     logs = desk.folder / "build/logs"
@@ -164,5 +182,4 @@ def test_the_inventory_of_the_readme_needs_only_vagrants_login(desk: Desk, tmp_p
         inventory.write_text(readme_inventory(addresses, proxy.url) + login)
         said = "".join(desk.type(line) for line in commands)
         assert re.search(r"verify \S+: passed", said)
-        desk.run("mesosctl", "exec", "-i", INVENTORY, "--limit", addresses[-1], "apt-get update")
-        assert any("InRelease" in request for request in proxy.requests())
+        assert any("/nginx_" in request for request in proxy.requests())

@@ -43,7 +43,8 @@ def test_machines_are_named_nowhere_else() -> None:
 
 def test_the_documentation_names_every_variable() -> None:
     pattern = r"MESOSCTL_VAGRANT_\w+"
-    read = set(re.findall(pattern, (ROOT / "Vagrantfile").read_text() + (ROOT / "vagrant/machines.rb").read_text()))
+    files = [ROOT / "Vagrantfile", ROOT / ".gitlab-ci.yml", *ROOT.glob("vagrant/*.rb")]
+    read = {variable for file in files for variable in re.findall(pattern, file.read_text())}
     assert set(re.findall(pattern, (ROOT / "docs/local.md").read_text())) == read
 
 
@@ -124,6 +125,18 @@ def test_the_readme_shows_the_commands_of_the_ci_job() -> None:
         "vagrant up --provider=docker",
         *commands,
     ]
+
+
+def test_no_gitlab_job_waits_for_a_private_runner_unless_it_is_switched_on():
+    switches = {"vagrant": "MESOSCTL_VAGRANT_RUNNER", "debian-12": "MESOSCTL_PRIVATE_RUNNER"}
+    document = yaml.safe_load((ROOT / ".gitlab-ci.yml").read_text())
+    jobs = [document.get(job.get("extends"), {}) | job for name, job in document.items() if not name.startswith(".")]
+    private_jobs = [job for job in jobs if "tags" in job]
+    assert 0 < len(private_jobs) < len(jobs)
+
+    for job in private_jobs:
+        [tag], [rule] = job["tags"], job["rules"]
+        assert rule["if"].startswith(f'${switches[tag]} == "true" &&')
 
 
 def test_the_vagrantfile_knows_every_list() -> None:
