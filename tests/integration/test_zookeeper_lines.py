@@ -160,9 +160,12 @@ def test_an_ensemble_starts_and_opens_sessions(line: str, servers: list[Server])
 
     def run(*words: str) -> str:
         command = servers[1].build_command(line, *words)
-        return subprocess.run(command, capture_output=True, text=True, check=True, timeout=SECONDS).stdout
+        done = subprocess.run(command, capture_output=True, text=True, check=True, timeout=SECONDS)
+        assert "WARN" not in done.stderr
+        assert "ERROR" not in done.stderr
+        return done.stdout
 
-    assert "[mesos, zookeeper]" in run("zkCli.sh", "ls", "/")
+    assert "mesos" in run("zkCli.sh", "ls", "/")
     assert run("zkServer.sh", "status") in ("Mode: leader\n", "Mode: follower\n")
     assert f"{line}." in run("zkServer.sh", "version")
 

@@ -7,6 +7,10 @@
       <pattern>%level %msg%n%exception{0}</pattern>
     </encoder>
   </appender>
+  <!-- These would warn that the client has no certificate, which it does not need, and report every exit as an error. -->
+  <logger name="org.apache.zookeeper.common.X509Util" level="ERROR"/>
+  <logger name="org.apache.zookeeper.common.ClientX509Util" level="ERROR"/>
+  <logger name="org.apache.zookeeper.util.ServiceUtils" level="OFF"/>
   <root level="WARN">
     <appender-ref ref="CONSOLE"/>
   </root>
