@@ -24,7 +24,7 @@ from mesosctl import lab
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from tests import lab_proxy
-from tests.cluster import proxy_site, rhel
+from tests.cluster import guide_commands, proxy_site, rhel
 from tests.cluster.desk import Desk
 from tests.cluster.proxy_site import PASSWORD, USER
 from tests.cluster.sites import Site, arranged, site_of
@@ -182,6 +182,7 @@ def test_four_lines_and_three_commands_make_a_cluster(site: Site, proxies: list[
     if hosts.image == ImageKind.PLAIN:
         assert sum("/docker.io_" in request for request in first.requests()) == 2
     verify(desk, site)
+    guide_commands.assert_commands_help(hosts, "h1", guide_commands.ACCOUNT)
 
     index = re.findall(r"GET (\S+/InRelease)", "\n".join(first.requests()))[0]
     run_fetching_app(desk, index)
