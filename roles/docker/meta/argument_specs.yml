@@ -52,6 +52,15 @@ argument_specs:
                 type: str
                 description: Docker's repository, or a mirror of it.
                 default: https://download.docker.com
+              rpm_folder:
+                type: str
+                description: 'Folder of the repository for RHEL and its rebuilds. auto: rhel for RHEL and
+                  new hosts of release 8.'
+                choices:
+                  - auto
+                  - rhel
+                  - centos
+                default: auto
               channel:
                 type: str
                 description: Channel of the repository.
