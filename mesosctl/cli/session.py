@@ -44,8 +44,8 @@ class Session(Events):
 
     Reads the inventory (its warnings go to standard error), narrows it with --limit, and asks for passwords, all
     before anything is contacted. `stages` are the names that --limit may give besides hosts and roles; `bundle` is a
-    file to install from instead of the inventory's. Without `uses_proxy` the proxy's password may be missing.
-    Raises InvalidInventory and UsageError.
+    file to install from instead of the inventory's. Without `uses_proxy` the proxy's password may be missing, and
+    without `copies_secrets` so may the secrets that are only copied to hosts. Raises InvalidInventory and UsageError.
     """
 
     def __init__(
@@ -56,22 +56,30 @@ class Session(Events):
         stages: Sequence[str] = (),
         bundle: Path | None = None,
         uses_proxy: bool = True,
+        copies_secrets: bool = True,
     ) -> None:
         self.options = options
         self._is_named = self._has_caught_up = False
         self._requires_secrets = isinstance(inventory, Path)
         self._uses_proxy = uses_proxy
+        self._copies_secrets = copies_secrets
         self._stages = stages
         self._bundle = bundle
         self._planned: list[Fields] = []
         self._written: list[Fields] = []
-        cluster = load(inventory, uses_proxy=uses_proxy) if isinstance(inventory, Path) else inventory
-        self.context = self._context_of(cluster)
+        if isinstance(inventory, Path):
+            inventory = load(inventory, uses_proxy=uses_proxy, copies_secrets=copies_secrets)
+        self.context = self._context_of(inventory)
         ask_passwords(options)
 
     def reload(self) -> None:
         """Read the inventory and the cluster's state again, without repeating warnings or questions."""
-        cluster = load_inventory(self.cluster.path, require_secrets=self._requires_secrets, uses_proxy=self._uses_proxy)
+        cluster = load_inventory(
+            self.cluster.path,
+            require_secrets=self._requires_secrets,
+            uses_proxy=self._uses_proxy,
+            copies_secrets=self._copies_secrets,
+        )
         self.context = replace(self._context_of(cluster), open_apis=self.context.open_apis)
 
     def catch_up(self, *, only_if_behind: bool = False) -> Record | None:
@@ -234,9 +242,11 @@ def ask_passwords(options: RunOptions) -> None:
         typed[Purpose.SUDO] = questions.ask_secret("sudo password", fix=fix)
 
 
-def load(inventory: Path, *, require_secrets: bool = True, uses_proxy: bool = True) -> Cluster:
+def load(
+    inventory: Path, *, require_secrets: bool = True, uses_proxy: bool = True, copies_secrets: bool = True
+) -> Cluster:
     """The cluster of an inventory, its warnings printed to standard error. Raises InvalidInventory."""
-    loaded = read(inventory, require_secrets=require_secrets, uses_proxy=uses_proxy)
+    loaded = read(inventory, require_secrets=require_secrets, uses_proxy=uses_proxy, copies_secrets=copies_secrets)
     if loaded.cluster is None:
         raise InvalidInventory(inventory, loaded.problems)
     for warning in loaded.warnings:

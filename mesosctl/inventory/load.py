@@ -46,19 +46,29 @@ class Loaded:
         return tuple(problem for problem in self.problems if problem.severity is Severity.WARNING)
 
 
-def load_inventory(path: Path, *, require_secrets: bool = True, uses_proxy: bool = True) -> Cluster:
+def load_inventory(
+    path: Path, *, require_secrets: bool = True, uses_proxy: bool = True, copies_secrets: bool = True
+) -> Cluster:
     """The cluster that an inventory declares. Raises InvalidInventory with every problem.
 
     Without `require_secrets` a secret whose variable or file is missing has the value None instead of being an error.
-    Without `uses_proxy` that holds for the proxy's password.
+    Without `uses_proxy` that holds for the proxy's password, and without `copies_secrets` for the secrets that
+    mesosctl only copies to hosts.
     """
-    loaded = read(path, require_secrets=require_secrets, uses_proxy=uses_proxy)
+    loaded = read(path, require_secrets=require_secrets, uses_proxy=uses_proxy, copies_secrets=copies_secrets)
     if loaded.cluster is None:
         raise InvalidInventory(path, loaded.problems)
     return loaded.cluster
 
 
-def read(path: Path, *, require_secrets: bool = True, require_logins: bool = False, uses_proxy: bool = True) -> Loaded:
+def read(
+    path: Path,
+    *,
+    require_secrets: bool = True,
+    require_logins: bool = False,
+    uses_proxy: bool = True,
+    copies_secrets: bool = True,
+) -> Loaded:
     """Like `load_inventory`, but returns the problems, warnings included. Raises nothing."""
     try:
         with path.open("rb") as file:
@@ -68,7 +78,14 @@ def read(path: Path, *, require_secrets: bool = True, require_logins: bool = Fal
         return _unreadable(path, f"the inventory cannot be read: {reason}")
     if len(data) > MAX_SIZE:
         return _unreadable(path, f"the inventory is larger than {MAX_SIZE // 1024 // 1024} MiB")
-    return read_bytes(data, path, require_secrets=require_secrets, require_logins=require_logins, uses_proxy=uses_proxy)
+    return read_bytes(
+        data,
+        path,
+        require_secrets=require_secrets,
+        require_logins=require_logins,
+        uses_proxy=uses_proxy,
+        copies_secrets=copies_secrets,
+    )
 
 
 def read_bytes(
@@ -78,6 +95,7 @@ def read_bytes(
     require_secrets: bool = True,
     require_logins: bool = False,
     uses_proxy: bool = True,
+    copies_secrets: bool = True,
     alone: Mapping[str, str] = NOTHING,
 ) -> Loaded:
     """Like `read`, for the present or future content of the file `path`.
@@ -89,6 +107,7 @@ def read_bytes(
         require_secrets=require_secrets,
         require_logins=require_logins,
         uses_proxy=uses_proxy,
+        copies_secrets=copies_secrets,
         elsewhere=elsewhere,
     )
     source = Source(path, data, reader)
@@ -102,6 +121,7 @@ def read_bytes(
             require_secrets=require_secrets,
             require_logins=require_logins,
             uses_proxy=uses_proxy,
+            copies_secrets=copies_secrets,
             alone=alone,
         )
         errors = {finding.message for finding in findings if finding.severity is Severity.ERROR}

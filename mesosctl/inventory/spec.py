@@ -17,7 +17,7 @@ from mesosctl.settings import flags
 from mesosctl.settings import formats as form
 from mesosctl.settings.flag_values import KINDS, FlagValue
 from mesosctl.settings.kinds import BOOLEAN, Choice, Either, Integer, ListOf, MapOf, Number, Text
-from mesosctl.settings.references import LOGIN_SECRET, SECRET, MarathonFlagValue
+from mesosctl.settings.references import COPIED_SECRET, LOGIN_SECRET, SECRET, MarathonFlagValue
 from mesosctl.settings.section import REQUIRED, Key, Overrides, Section, Variants
 from mesosctl.settings.tarball import EMPTY_SHA256, TARBALL
 from mesosctl.tasks.sections.ingress import SETTINGS as INGRESS
@@ -178,7 +178,7 @@ REGISTRY_LOGIN = Section(
     model.RegistryLogin,
     "The login at a registry of images.",
     Key("username", form.REGISTRY_USER, "User name.", example="deploy"),
-    Key("password", SECRET, "Password or access token.", example="env:REGISTRY_PASSWORD"),
+    Key("password", COPIED_SECRET, "Password or access token.", example="env:REGISTRY_PASSWORD"),
 )
 
 DOCKER = Section(

@@ -48,6 +48,7 @@ class SettingsReader:
         require_secrets: bool = True,
         require_logins: bool = False,
         uses_proxy: bool = True,
+        copies_secrets: bool = True,
         elsewhere: Callable[[str], str] = lambda _: "",
     ) -> None:
         self.folder = folder
@@ -58,6 +59,8 @@ class SettingsReader:
         """Whether the secrets for SSH and sudo must have values too."""
         self.uses_proxy = uses_proxy
         """False if the proxy's password need not have a value."""
+        self.copies_secrets = copies_secrets
+        """False if the secrets that mesosctl only copies to hosts, such as a registry's password, need no values."""
         self.findings: dict[UnplacedProblem, None] = {}
         self.hidden: dict[int, int] = {}
         """Lines of the text with the column from which on they are not to be shown."""

@@ -104,12 +104,20 @@ class ProxyPasswordKind(SecretKind):
         return reader.require_secrets and reader.uses_proxy
 
 
+class CopiedSecretKind(SecretKind):
+    """A secret that mesosctl only copies to hosts, and never uses itself. It may be missing for `verify`."""
+
+    def _is_required(self, reader: SettingsReader) -> bool:
+        return reader.require_secrets and reader.copies_secrets
+
+
 SECRET = SecretKind()
+COPIED_SECRET = CopiedSecretKind()
 LOGIN_SECRET = LoginSecretKind()
 PROXY_PASSWORD = ProxyPasswordKind()
 
 
-class PemSecretKind(SecretKind):
+class PemSecretKind(CopiedSecretKind):
     """A secret of several lines."""
 
     def _checked(self, reference: str, value: str | None, node: nodes.Scalar, reader: SettingsReader) -> Any:

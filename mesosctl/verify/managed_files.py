@@ -29,6 +29,8 @@ from mesosctl.resources.types import Block, Directory, File, FileReverted, Link,
 from mesosctl.tasks.mesos.package import CURRENT, MARATHON_RELEASE
 from mesosctl.tasks.safety_checks import authority
 from mesosctl.tasks.safety_checks.check import SurveyedRun
+from mesosctl.tasks.sections.ingress import Ingress
+from mesosctl.tasks.sections.monitoring import Monitoring
 
 FILE_RESOURCES = (File, FileReverted, Block, SettingLine, Link, Directory, FileCommand)
 COMPONENTS = frozenset(tasks.COMPONENT_NAMES) - {"mesos_package"}
@@ -49,6 +51,10 @@ class FileComparison:
 
 def compare_managed_files(cluster: Cluster, hosts: Sequence[Host], *, parallel: int) -> dict[str, FileComparison]:
     """Return the comparison of each of these hosts, by name. No thread or connection outlives the call."""
+    if missing := _find_missing_references(cluster):
+        omission = f"the files cannot be rendered without {', '.join(missing)}"
+        return {host.name: FileComparison(omission=omission) for host in hosts}
+
     limit = Limit(hosts=tuple(hosts), stages=None)
     context = Context(cluster=cluster, limit=limit, action="verify", options=Options(parallel=parallel))
 
@@ -61,6 +67,16 @@ def compare_managed_files(cluster: Cluster, hosts: Sequence[Host], *, parallel: 
         return {host.name: FileComparison(error=error.what.partition("\n")[0]) for host in hosts}
     finally:
         context.ledger.end_survey()
+
+
+def _find_missing_references(cluster: Cluster) -> list[str]:
+    """Return the `env:` and `file:` references without a value, among the secrets that are only copied to hosts."""
+    copied_secrets = [
+        *(login.password for login in cluster.docker.logins.values()),
+        *cluster.settings(Monitoring).secrets,
+        *cluster.settings(Ingress).certificates,
+    ]
+    return sorted({secret.reference for secret in copied_secrets if secret.value is None})
 
 
 def _compare_hosts(context: Context) -> dict[str, FileComparison]:

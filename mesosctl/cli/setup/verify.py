@@ -120,7 +120,7 @@ def verify(
     if junit and not junit.absolute().parent.is_dir():
         raise UsageError(f"--junit: the folder {junit.parent} does not exist")
 
-    session = Session(inventory, options, uses_proxy=False)
+    session = Session(inventory, options, uses_proxy=False, copies_secrets=False)
     session.catch_up()
     selected_role = Role.AGENT if role == "slave" else Role(role) if role else None
     findings, omissions = _run_checks(session, selected_role, words, folders)

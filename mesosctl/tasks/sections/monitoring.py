@@ -12,7 +12,7 @@ from mesosctl.settings import formats as form
 from mesosctl.settings import nodes
 from mesosctl.settings.kinds import Boolean, Integer, ListOf, Text, Wrong
 from mesosctl.settings.reader import KeyPath, SettingsReader
-from mesosctl.settings.references import LITERAL, SECRET, SecretKind
+from mesosctl.settings.references import COPIED_SECRET, LITERAL, CopiedSecretKind
 from mesosctl.settings.section import REQUIRED, Key, Section
 from mesosctl.settings.tarball import TARBALL
 from mesosctl.support.frozen import frozen
@@ -70,7 +70,7 @@ class Monitoring:
         return (*self.alerts.webhooks, *([mail.password] if mail and mail.password else []))
 
 
-class WebhookKind(SecretKind):
+class WebhookKind(CopiedSecretKind):
     """A URL, or a reference to one. Messages never repeat it, because it may contain a token."""
 
     expected = "an http or https URL, env:NAME or file:PATH"
@@ -123,7 +123,7 @@ _MAIL = Section(
     Key("from", _ADDRESS, "The sender.", default=REQUIRED, example="alerts@example.com"),
     Key("server", Text("HOST:PORT", parse=_server), "The SMTP server.", example="smtp.example.com:587"),
     Key("username", Text("a user name"), "The login at the server.", example="alerts"),
-    Key("password", SECRET, "Its password.", example="env:SMTP_PASSWORD"),
+    Key("password", COPIED_SECRET, "Its password.", example="env:SMTP_PASSWORD"),
     Key("tls", Boolean(), "Require TLS: STARTTLS, or on port 465 from the start."),
     Key("ca", form.AUTHORITIES, "File with the server's authority, if hosts do not trust it.", example="mail-ca.pem"),
     finish=_mail,

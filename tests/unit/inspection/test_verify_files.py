@@ -121,6 +121,25 @@ def test_without_the_proxys_password_the_other_files_are_compared(installed, mon
     assert "env:PROXY_PASSWORD" in comparisons["a1"].omission
 
 
+@pytest.mark.parametrize(
+    "setting",
+    [
+        "docker: {logins: {registry.example: {username: anna, password: 'env:ABSENT'}}}",
+        "monitoring: {alerts: {webhooks: ['env:ABSENT']}}",
+        "ingress: {certificates: ['env:ABSENT']}",
+    ],
+)
+def test_a_missing_secret_that_only_hosts_use_is_reported_as_not_checked(cli, installed, monkeypatch, setting):
+    monkeypatch.delenv("ABSENT", raising=False)
+    Path("inventory.yaml").write_text(INVENTORY.replace("[agent]", "[agent, ingress, monitoring]") + setting)
+
+    report = json.loads(cli("verify -k managed_files -o json").out)
+
+    reasons = {omission["chapter"]: omission["reason"] for omission in report["not_checked"]}
+    assert "env:ABSENT" in reasons["Managed files"]
+    assert "ABSENT is not set" in cli("plan", 3).err
+
+
 def test_without_the_clusters_secrets_nothing_is_compared(cli, hosts):
     Path("inventory.yaml").write_text(INVENTORY + "secure: true\n")
     cli("bootstrap --yes")
