@@ -26,7 +26,7 @@ from mesosctl.operations.context import Context
 from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Block, Directory, File, FileReverted, Link, Resource, SettingLine
-from mesosctl.tasks.mesos.package import CURRENT, MARATHON_RELEASE
+from mesosctl.tasks.mesos.package import bundled_release
 from mesosctl.tasks.safety_checks import authority
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.sections.ingress import Ingress
@@ -119,7 +119,7 @@ def _explain_other_release(cluster: Cluster, host: Host, facts: Mapping[str, Fac
 
 def _find_runtime_version(cluster: Cluster, facts: Facts) -> str:
     """Return the version of the bundled runtime that a host uses, or "" if it has none."""
-    link = CURRENT if cluster.distribution == "bundled" else MARATHON_RELEASE
+    link = bundled_release(cluster)
     digests = dict(facts.releases)
 
     # The link leads to a folder that is named VERSION-BUILD, and both have the same digest.

@@ -330,7 +330,7 @@ TABLE: list[tuple[str, str, dict[str, Any], Severity, str]] = [
         Severity.ERROR,
         "Connection refused",
     ),
-    ("safety", "m1", {"zookeeper": OTHER_ID}, Severity.ERROR, "has the id 7, the inventory says 1"),
+    ("safety", "m1", {"zookeeper": OTHER_ID}, Severity.ERROR, "has the id 7 in /var/lib/zookeeper/myid"),
 ]
 
 
