@@ -91,10 +91,13 @@ GUIDE = (
 )
 
 
-def list_omissions(cluster: Cluster, selected: Collection[str], outcomes: Sequence[CheckOutcome]) -> list[Omission]:
+def list_omissions(
+    cluster: Cluster, selected: Collection[str], outcomes: Sequence[CheckOutcome], *, compared: Collection[str] = ()
+) -> list[Omission]:
     """Return the chapters of which no check passed or failed, and the hosts whose files were not compared.
 
-    `selected` has the names of the shipped tests that were to run, and `outcomes` their results.
+    `selected` has the names of the shipped tests that were to run, and `outcomes` their results. `compared` has the
+    names of the hosts whose files were to be compared.
     """
     omissions = []
     for chapter in GUIDE:
@@ -106,11 +109,15 @@ def list_omissions(cluster: Cluster, selected: Collection[str], outcomes: Sequen
         if outcome.test == MANAGED_FILES_TEST and outcome.status == NOT_APPLICABLE:
             hosts_by_reason.setdefault(outcome.message, []).append(outcome.host)
 
+    reached = {outcome.host for outcome in outcomes if outcome.test == MANAGED_FILES_TEST}
+    if reached and (unreached := set(compared) - reached):
+        hosts_by_reason["the host could not be reached"] = list(unreached)
+
     order = {host.name: position for position, host in enumerate(cluster.hosts)}
     for reason, hosts in hosts_by_reason.items():
         omissions.append(Omission(MANAGED_FILES, reason, tuple(sorted(hosts, key=order.__getitem__))))
 
-    if not any(outcome.test == MANAGED_FILES_TEST for outcome in outcomes):
+    if not reached:
         omissions.append(Omission(MANAGED_FILES, UNREACHED if MANAGED_FILES_TEST in selected else DESELECTED))
     return omissions
 

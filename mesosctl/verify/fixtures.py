@@ -57,13 +57,11 @@ class Fixtures:
 
     def _select_nodes(self, metafunc: pytest.Metafunc) -> Sequence[Node]:
         """Return the run's hosts that a module's `testinfra_hosts` names. As in testinfra, `--hosts` overrides it."""
-        specs = getattr(metafunc.module, "testinfra_hosts", None)
-        if specs is None or metafunc.config.getoption("hosts", None):
+        if metafunc.config.getoption("hosts", None):
             return self._nodes
 
         try:
-            source = f"testinfra_hosts in {metafunc.definition.path}"
-            named = select_hosts(self._cluster, [specs] if isinstance(specs, str) else specs, source=source)
+            named = find_module_hosts(self._cluster, metafunc.definition)
         except UsageError as error:
             raise pytest.Collector.CollectError(str(error)) from None
 
@@ -113,6 +111,14 @@ class Fixtures:
             self._hosts[node.name] = SuiteHost(backend)
             backend.set_host(self._hosts[node.name])
         return self._hosts[node.name]
+
+
+def find_module_hosts(cluster: Cluster, test: pytest.Function) -> Sequence[Node]:
+    """Return the hosts in `testinfra_hosts` of a test's module, or all hosts if it has none. Raises UsageError."""
+    specs = getattr(test.module, "testinfra_hosts", None)
+    if specs is None:
+        return cluster.hosts
+    return select_hosts(cluster, [specs] if isinstance(specs, str) else specs, source=f"testinfra_hosts in {test.path}")
 
 
 def check_of(item: pytest.Item) -> Scope:

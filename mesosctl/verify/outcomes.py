@@ -3,18 +3,24 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable
+import re
+from collections.abc import Callable, Sequence
 
 import pytest
 
 from mesosctl.verify.fixtures import place_of
 from mesosctl.verify.results import FAILED, NOT_APPLICABLE, PASSED, WHOLE, CheckOutcome
 
+LINE_LENGTH = 400
+"""A longer line of an explanation loses its middle."""
+BARE_ASSERTION = re.compile(r"(assert (?:not )?(?:True|False|None))\n \+ +(where .*)")
+"""An explanation whose first line says nothing without the second."""
+
 
 def read_outcome(
-    item: pytest.Item, report: pytest.TestReport, *, is_shipped: bool, mask: Callable[[str], str]
+    item: pytest.Item, reports: Sequence[pytest.TestReport], *, is_shipped: bool, mask: Callable[[str], str]
 ) -> CheckOutcome:
-    """Return the outcome of a test.
+    """Return the outcome of a test from the reports of its phases and subtests. It fails if any of them has failed.
 
     The message of a shipped check says all that the operator needs, and pytest's explanation could quote a password.
     A user's own test often has no message, so it gets that explanation, with the cluster's secrets masked.
@@ -22,15 +28,18 @@ def read_outcome(
     assert isinstance(item, pytest.Function)
 
     status, message, details = PASSED, "", ""
-    if report.skipped:
-        status, message = NOT_APPLICABLE, _read_skip_reason(report)
-    elif report.failed and is_shipped:
-        status, message = FAILED, _read_failure(report)
-    elif report.failed:
-        status, message, details = FAILED, mask(_read_failure(report)), mask(report.longreprtext)
+    if failures := [report for report in reports if report.failed]:
+        status, message = FAILED, _read_failure(failures[0])
+    elif reports[-1].skipped:
+        status, message = NOT_APPLICABLE, read_skip_reason(reports[-1])
+
+    parameters = _read_parameters(item)
+    if not is_shipped:
+        message, parameters = _shorten_lines(mask(message)), mask(parameters)
+        details = _shorten_lines(mask("\n".join(report.longreprtext for report in failures)))
 
     docstring = (inspect.getdoc(item.function) or "").removesuffix(".")
-    case = _format_parameters(item)
+    case = f"[{parameters}]" if parameters else ""
     test = item.originalname + case
     return CheckOutcome(
         host=place_of(item),
@@ -39,7 +48,7 @@ def read_outcome(
         promise=f"{docstring} {case}".rstrip() if docstring else test,
         status=status,
         message=message.strip().partition("\n")[0],
-        seconds=report.duration,
+        seconds=max(report.duration for report in reports),
         details=details,
     )
 
@@ -50,15 +59,15 @@ def chapter_of(item: pytest.Item) -> str:
     return str(getattr(item.module, "TITLE", item.module.__name__.removeprefix("test_")))
 
 
-def _format_parameters(item: pytest.Function) -> str:
-    """Return the id of a parametrized case without its host, such as `[socat]`; "" if it has no other parameters."""
+def _read_parameters(item: pytest.Function) -> str:
+    """Return the id of a parametrized case without its host, such as `socat`; "" if it has no other parameters."""
     parameters = item.name.removeprefix(item.originalname)[1:-1]
     if (host := place_of(item)) != WHOLE:
         parameters = parameters.removeprefix(host).removeprefix("-")
-    return f"[{parameters}]" if parameters else ""
+    return parameters
 
 
-def _read_skip_reason(report: pytest.TestReport) -> str:
+def read_skip_reason(report: pytest.TestReport | pytest.CollectReport) -> str:
     if isinstance(report.longrepr, tuple):
         return report.longrepr[2].removeprefix("Skipped: ")
     return f"expected to fail: {getattr(report, 'wasxfail', '')}".removesuffix(": ")
@@ -70,4 +79,14 @@ def _read_failure(report: pytest.TestReport) -> str:
     text: str = crash.message if crash else report.longreprtext
     for prefix in ("AssertionError: ", "mesosctl.transport.TransportError: ", "Failed: "):
         text = text.removeprefix(prefix)
-    return text
+
+    if bare := BARE_ASSERTION.match(text):
+        text = f"{bare[1]}, {bare[2]}"
+    return f"in teardown: {text}" if report.when == "teardown" else text
+
+
+def _shorten_lines(text: str) -> str:
+    """Cut the middle out of long lines. The text must be masked first, because the cut may go through a secret."""
+    half = LINE_LENGTH // 2
+    lines = (line if len(line) <= LINE_LENGTH else f"{line[:half]}...{line[-half:]}" for line in text.split("\n"))
+    return "\n".join(lines)

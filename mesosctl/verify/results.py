@@ -36,7 +36,7 @@ class CheckOutcome:
 
 @dataclass(frozen=True, slots=True)
 class Omission:
-    """A chapter of the install guide that was not checked, or a comparison of managed files that was not made."""
+    """What was not checked: a chapter of the install guide, the managed files, or a user's own test or module."""
 
     chapter: str
     reason: str
@@ -61,6 +61,11 @@ def outcomes_of(results: Sequence[VerifyResult]) -> list[CheckOutcome]:
 def count_by_status(results: Sequence[VerifyResult]) -> dict[str, int]:
     statuses = [outcome.status for outcome in outcomes_of(results)]
     return {status: statuses.count(status) for status in (PASSED, FAILED, NOT_APPLICABLE)}
+
+
+def has_shipped_check_failed(results: Sequence[VerifyResult]) -> bool:
+    """Whether a check of mesosctl has failed. The failure of a user's own test differs in that it has details."""
+    return any(outcome.status == FAILED and not outcome.details for outcome in outcomes_of(results))
 
 
 def have_passed(results: Sequence[VerifyResult]) -> bool:

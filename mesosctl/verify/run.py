@@ -9,7 +9,7 @@ from __future__ import annotations
 import io
 import os
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Generator, Sequence
 from contextlib import redirect_stderr, redirect_stdout
 from dataclasses import dataclass
 from importlib.resources import as_file, files
@@ -27,15 +27,17 @@ from mesosctl.verify.chapters import MANAGED_FILES_TEST, list_omissions
 from mesosctl.verify.checks import CHAPTERS
 from mesosctl.verify.fixtures import Fixtures, place_of
 from mesosctl.verify.managed_files import compare_managed_files
-from mesosctl.verify.outcomes import chapter_of, read_outcome
+from mesosctl.verify.masking import ReportMask
+from mesosctl.verify.outcomes import chapter_of, read_outcome, read_skip_reason
 from mesosctl.verify.process_pool import map_forked
 from mesosctl.verify.results import WHOLE, CheckOutcome, Omission, VerifyResult
+from mesosctl.verify.unmatched import explain_unmatched
 
 PLAINLY = ("-p", "no:cacheprovider", "-p", "no:doctest", "--capture=no", "--color=no")
 """pytest writes no cache, collects only functions, and does not capture others' output."""
-EXPLANATIONS = ("--tb=short", "-o", "truncation_limit_lines=0", "-o", "truncation_limit_chars=0")
-"""The long style would print every argument of a test, and so the whole cluster. Nothing is cut off, because `verify`
-has no `-vv` with which a user could ask for the rest."""
+EXPLANATIONS = ("--tb=short", "-o", "verbosity_assertions=2")
+"""The long style would print every argument of a test, and so the whole cluster. pytest must not shorten values,
+because a secret has to be whole when it is masked."""
 PER_CPU = 4
 """Hosts that are checked at the same time for each processor: most of the time is spent on the network."""
 
@@ -78,7 +80,11 @@ def run(
 
         # pytest's own report is discarded. Its terminal plugin has to stay: pytest 8 explains no comparison without it.
         with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()) as said:
-            status = pytest.main([str(suite), *folders, *options], [plugin])
+            try:
+                status = pytest.main([str(suite), *folders, *options], [plugin, plugin.report_mask])
+            except pytest.skip.Exception as skipped:  # pytest does not expect it from a folder's topmost conftest
+                reason = f"--suite cannot be loaded: its conftest skips itself: {plugin.report_mask(str(skipped))}"
+                raise UsageError(reason, fix="move the skip into the test modules") from None
 
     if status is pytest.ExitCode.INTERRUPTED:
         raise KeyboardInterrupt
@@ -86,9 +92,10 @@ def run(
         message = said.getvalue().strip().removeprefix("ERROR: ")
         if plugin.has_collected:  # only then does pytest read the expression
             raise UsageError(message, fix="use words joined by and, or, not")
-        raise UsageError(f"--suite cannot be loaded:\n{message}", fix="correct that file, or choose another folder")
+        fix = "correct that file, or choose another folder"
+        raise UsageError(f"--suite cannot be loaded:\n{plugin.report_mask(message)}", fix=fix)
     if plugin.defects:
-        raise MesosctlError("the suite cannot run:\n" + "\n".join(plugin.defects))
+        raise MesosctlError("the suite cannot run:\n" + plugin.report_mask("\n".join(plugin.defects)))
     if plugin.error:
         raise plugin.error
     return plugin.list_omissions()
@@ -124,6 +131,7 @@ class Plugin(Fixtures):
         super().__init__(cluster, selection.hosts, selection.role)
         self._selection, self._suite, self._parallel, self._tell = selection, suite, parallel, tell
         self._mask = Mask(cluster)
+        self.report_mask = ReportMask(cluster)
         self._stdout = sys.stdout
         """Where the output of a user's tests goes, unlike that of pytest."""
 
@@ -133,6 +141,8 @@ class Plugin(Fixtures):
         """The names of the shipped checks that are to run."""
         self._check_outcomes: list[CheckOutcome] = []
         """The outcomes of the shipped checks on all hosts. A user's test does not count, even with the same name."""
+        self._own_omissions: list[Omission] = []
+        """The user's modules that skip themselves, and the user's tests that apply to no host."""
 
         self._reports: list[pytest.TestReport] = []
         """In a host's process, the reports of the present test."""
@@ -146,14 +156,25 @@ class Plugin(Fixtures):
         """The error that stopped this plugin."""
 
     def list_omissions(self) -> list[Omission]:
-        return list_omissions(self._cluster, self._selected_checks, self._check_outcomes)
+        compared = self._file_comparisons or ()
+        omissions = list_omissions(self._cluster, self._selected_checks, self._check_outcomes, compared=compared)
+        return [*omissions, *dict.fromkeys(self._own_omissions)]  # the cases of a parametrized test are listed once
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_make_collect_report(
+        self, collector: pytest.Collector
+    ) -> Generator[None, pytest.CollectReport, pytest.CollectReport]:
+        report = yield
+        if report.skipped:
+            reason = self.report_mask(read_skip_reason(report)).strip().partition("\n")[0]
+            self._own_omissions.append(Omission(self._format_path(collector.path), reason))
+        return report
 
     def pytest_itemcollected(self, item: pytest.Item) -> None:
         self._collected.append(item)
 
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
         self.has_collected = True
-        items[:] = [item for item in items if self.is_wanted(item)]
         order = {chapter: number for number, chapter in enumerate(CHAPTERS)}
         items.sort(key=lambda item: order.get(chapter_of(item), len(order)))
 
@@ -168,11 +189,19 @@ class Plugin(Fixtures):
         if self.defects:
             return True
 
+        # pytest has applied `-k` by now, so a test that it excludes is not listed as unmatched.
+        items = []
+        for item in session.items:
+            if self.is_wanted(item):
+                items.append(item)
+            elif not self._is_shipped(item):
+                self._record_unmatched(item)
+
         try:
             for folder in self._selection.folders:
-                self._require_tests_in(folder, session.items)
+                self._require_tests_in(folder, items)
             with redirect_stdout(self._stdout):
-                self._run_tests(session.items)
+                self._run_tests(items)
         except MesosctlError as error:
             self.error = error
         return True
@@ -185,6 +214,19 @@ class Plugin(Fixtures):
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         if not self._failure and (report.when == "call" or not report.passed):
             self._reports.append(report)
+
+    def _record_unmatched(self, item: pytest.Item) -> None:
+        """List a user's test as not checked, unless it is only `--limit` or `--role` that excludes it."""
+        assert isinstance(item, pytest.Function)
+        if reason := explain_unmatched(item, self._cluster):
+            self._own_omissions.append(Omission(f"{self._format_path(item.path)}::{item.originalname}", reason))
+
+    def _format_path(self, path: Path) -> str:
+        """Return the path of a user's module, beginning with the name of its `--suite` folder."""
+        for folder in map(Path.resolve, self._selection.folders):
+            if path.is_relative_to(folder):
+                return str(path.relative_to(folder.parent))
+        return str(path)
 
     def _require_tests_in(self, folder: Path, selected: Sequence[pytest.Item]) -> None:
         """Raise MesosctlError if a folder yields no test, unless the command's options have deselected its tests."""
@@ -236,11 +278,12 @@ class Plugin(Fixtures):
                 self._reports = []
                 item.config.hook.pytest_runtest_protocol(item=item, nextitem=following)
 
-                is_shipped = self._is_shipped(item)
-                own = [read_outcome(item, report, is_shipped=is_shipped, mask=self._mask) for report in self._reports]
-                outcomes += own
-                if is_shipped:
-                    check_outcomes += own
+                if self._reports:
+                    is_shipped = self._is_shipped(item)
+                    outcome = read_outcome(item, self._reports, is_shipped=is_shipped, mask=self.report_mask)
+                    outcomes.append(outcome)
+                    if is_shipped:
+                        check_outcomes.append(outcome)
                 if self._failure:
                     break
         finally:

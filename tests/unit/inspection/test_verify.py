@@ -259,6 +259,7 @@ def test_hosts_are_named_as_for_testinfra(cluster: Cluster) -> None:
         ("test_nowhere", "testinfra_hosts = []\ndef test_a(host): ...", "none of the folder's tests applies"),
         ("test_stranger", "testinfra_hosts = ['m9']\ndef test_a(host): ...", "test_stranger.py: no host .* 'm9'"),
         ("conftest", "import no_such_module", r"(?s)--suite cannot be loaded.*conftest\.py.*no_such_module"),
+        ("conftest", "from pytest import importorskip\nimportorskip('absent')", "conftest skips itself: .*'absent'"),
     ],
 )
 def test_a_folder_that_yields_no_test_is_an_error(cluster, tmp_path, name, text, message) -> None:

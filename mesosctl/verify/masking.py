@@ -1,0 +1,112 @@
+"""Keeps the cluster's secrets out of what `verify` reports about a user's own tests.
+
+The mask of the other commands recognizes a whole secret. pytest shortens values, and cuts them apart in its diffs, so
+this module masks the operands of a comparison before pytest explains it, and also masks pieces of secrets.
+"""
+
+from __future__ import annotations
+
+import re
+from functools import cached_property
+from urllib.parse import quote
+
+import pytest
+
+from mesosctl.model import Cluster
+from mesosctl.settings.mask import HIDDEN, Mask
+from mesosctl.settings.references import masks
+
+PIECE_LENGTH = 8
+"""So many consecutive characters of a secret are masked wherever they appear. Fewer would match ordinary words."""
+
+
+class ReportMask:
+    """Masks secrets, and pieces of them, in a text. As a plugin of pytest, it masks the operands of comparisons."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._mask = Mask(cluster)
+
+    def __call__(self, text: str) -> str:
+        # Without a line break, the mask would take the text for one line of a stream, and remember an unfinished key.
+        text = self._mask(f"{text}\n").removesuffix("\n")
+
+        spans: list[list[int]] = []
+        for start in range(len(text) - PIECE_LENGTH + 1):
+            end = start + PIECE_LENGTH
+            if text[start:end] not in self._pieces:
+                continue
+            if spans and start <= spans[-1][1]:
+                spans[-1][1] = end
+            else:
+                spans.append([start, end])
+
+        for start, end in reversed(spans):
+            text = text[:start] + HIDDEN + text[end:]
+        return text
+
+    @cached_property
+    def _spellings(self) -> set[str]:
+        """Each secret as it is, as a URL has it, and as Python and pytest escape it."""
+        spellings = set()
+        for secret in masks(self._cluster):
+            if "\n" in secret.strip():  # a key, whose lines are listed as well
+                continue
+            secret = re.sub(r"^https?://", "", secret.strip())  # the scheme of a webhook is that of any other URL
+            escaped = (repr(secret)[1:-1], ascii(secret)[1:-1], repr(secret.encode(errors="replace"))[2:-1])
+            spellings |= {secret, quote(secret, safe="", errors="replace"), *escaped}
+        return spellings
+
+    @cached_property
+    def _pieces(self) -> set[str]:
+        return {
+            spelling[start : start + PIECE_LENGTH]
+            for spelling in self._spellings
+            for start in range(len(spelling) - PIECE_LENGTH + 1)
+        }
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_assertrepr_compare(
+        self, config: pytest.Config, op: str, left: object, right: object
+    ) -> list[str] | None:
+        """Explain a comparison of values that contain a secret. For any other, pytest's own explanation is used."""
+        try:
+            masked_left, masked_right = self._mask_value(left), self._mask_value(right)
+            texts = repr(masked_left), repr(masked_right)
+            has_changed = texts != (repr(left), repr(right))
+        except Exception:  # the user's `__repr__` is broken, or the value contains itself
+            return None
+
+        summary = f"{self(texts[0])} {op} {self(texts[1])}"
+        if not has_changed and summary == f"{texts[0]} {op} {texts[1]}":
+            return None
+        if op == "==" and texts[0] == texts[1]:
+            return [summary, "The values differ only in a masked part."]
+        if op != "==" or not (_is_plain_data(masked_left) and _is_plain_data(masked_right)):
+            return [summary]
+
+        explain = config.pluginmanager.subset_hook_caller("pytest_assertrepr_compare", [self])
+        explanations = explain(config=config, op=op, left=masked_left, right=masked_right)
+        return [summary, *next((list(lines)[1:] for lines in explanations), [])]
+
+    def _mask_value(self, value: object) -> object:
+        """Return a copy of plain data with its texts masked. Any other object is returned as it is."""
+        if isinstance(value, str):
+            masked = self(value)
+            return value if masked == value else masked  # a member of a StrEnum keeps its type
+        if isinstance(value, bytes):
+            return self(value.decode(errors="surrogateescape")).encode(errors="surrogateescape")
+        if type(value) is dict:
+            return {self._mask_value(key): self._mask_value(item) for key, item in value.items()}
+        if type(value) is list or type(value) is tuple or type(value) is set:
+            return type(value)(map(self._mask_value, value))
+        return value
+
+
+def _is_plain_data(value: object) -> bool:
+    """Whether a value consists only of types whose texts `_mask_value` reaches."""
+    if type(value) is dict:
+        return all(map(_is_plain_data, value.items()))
+    if type(value) is list or type(value) is tuple or type(value) is set:
+        return all(map(_is_plain_data, value))
+    return value is None or isinstance(value, str | bytes | int | float)

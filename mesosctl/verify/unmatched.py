@@ -1,0 +1,28 @@
+"""Explains why a user's own test can run on no host of a cluster."""
+
+from __future__ import annotations
+
+import pytest
+
+from mesosctl.model import Cluster
+from mesosctl.verify.fixtures import check_of, find_module_hosts
+
+
+def explain_unmatched(item: pytest.Function, cluster: Cluster) -> str:
+    """Return why a test would not run even without `--limit` and `--role`, or "" if it would."""
+    check = check_of(item)
+    if check.role and not cluster.with_role(check.role):
+        return f"no host has the role {check.role}"
+    if check.when and not check.when(cluster):
+        return "the condition `when` of its @check is false for this cluster"
+    if check.once:
+        return ""
+    if "node" not in item.fixturenames:
+        return "its @check needs once=True, because the test takes neither `host` nor `node`"
+
+    hosts = find_module_hosts(cluster, item)
+    if not hosts:
+        return "testinfra_hosts is empty"
+    if check.role and not any(host.has(check.role) for host in hosts):
+        return f"no host in testinfra_hosts has the role {check.role}"
+    return ""
