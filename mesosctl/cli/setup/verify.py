@@ -32,6 +32,7 @@ from mesosctl.verify.results import (
     Omission,
     VerifyResult,
     count_by_status,
+    has_shipped_check_failed,
     have_passed,
     outcomes_of,
 )
@@ -194,7 +195,7 @@ def _show(cluster: str, omissions: Sequence[Omission], findings: Sequence[Verify
     if counts[FAILED]:
         verdict = click.style("failed", fg="red", bold=True)
     echo(f"\nverify {cluster}: {verdict}; {counted}")
-    if counts[FAILED]:
+    if has_shipped_check_failed(findings):
         echo("→ `mesosctl plan` shows what bootstrap would fix, `mesosctl status` what start-cluster would start")
 
 

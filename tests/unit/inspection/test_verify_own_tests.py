@@ -139,13 +139,15 @@ def test_bare(cluster):
 """
 
 
-def test_a_failure_is_one_case_with_a_telling_message(cli):
+def test_a_failure_is_one_case_with_a_telling_message_and_no_advice_to_bootstrap(cli):
     write_modules(test_failing=FAILING_TESTS)
-    cli("verify --suite site -k test_failing --junit report.xml", 1)
+    assert "mesosctl plan" not in cli("verify --suite site -k test_failing --junit report.xml", 1).out
 
     teardown, bare = Xml.parse("report.xml").findall("*/testcase[@classname='demo.cluster.failing']")
     assert teardown.find("failure").get("message") == "in teardown: RuntimeError: cannot clean up"
     assert bare.find("failure").get("message").startswith("assert False, where False = ")
+
+    assert "mesosctl plan" in cli("verify -k managed_files", 1).out
 
 
 def test_the_files_of_an_unreachable_host_are_listed_as_not_checked(cli, hosts):
