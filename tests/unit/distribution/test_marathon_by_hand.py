@@ -53,6 +53,7 @@ def start(release, tmp_path):
     ("arguments", "state", "secured", "advice"),
     [
         (GUIDE, "active", False, "already running"),
+        (GUIDE, "active", True, "run mesosctl status on the control machine"),
         (GUIDE, "activating", True, "already running"),
         ((), "active", True, "already running"),
         (GUIDE, "inactive", True, "sudo systemctl start marathon"),

@@ -36,7 +36,7 @@ is_service_running() {
 bin=$(dirname "$0")
 if [ -e "$bin/start-marathon" ] && is_guide_command "$@"; then
 	if is_service_running; then
-		refuse "Marathon is already running here, as the service marathon: mesosctl status prints its address."
+		refuse "Marathon is already running here, as the service marathon. For its address, run mesosctl status on the control machine."
 	fi
 
 	start_service="systemctl start marathon"
