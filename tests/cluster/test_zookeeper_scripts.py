@@ -17,6 +17,7 @@ import yaml
 from mesosctl import lab
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
+from mesosctl.tasks.zookeeper.configuration import ZOO_CFG
 from tests.cluster import zookeeper_release
 from tests.cluster.conftest import Cluster, page
 from tests.cluster.guide_commands import (
@@ -85,6 +86,7 @@ def test_the_commands_work_or_print_one_line(cluster, user):
     for command, expected in {"start-foreground": 1, "print-cmd": 0, "version": 0, "start other.cfg": 1, "": 1}.items():
         status, output = type_on(cluster.lab, "h1", f"zkServer.sh {command}", user)
         assert (status, len(output.splitlines())) == (expected, 1), output
+        assert "${" not in output
 
     for server in ("localhost:2181", cluster.servers()):
         assert "marathon" in type_on(cluster.lab, "h1", f"zkCli.sh -server {server} ls /", user)[1]
@@ -132,10 +134,28 @@ def test_only_root_stops_and_starts_zookeeper(cluster):
     advice = "ZooKeeper is a service here, and only root can {0} it: sudo systemctl {0} zookeeper\n"
     assert type_on(cluster.lab, "h2", "zkServer.sh stop", ACCOUNT) == (1, advice.format("stop"))
     assert type_on(cluster.lab, "h2", "zkServer.sh stop") == (0, "The service zookeeper has stopped.\n")
-    assert type_on(cluster.lab, "h2", "zkServer.sh status")[0] == 1
+    for user in ("root", ACCOUNT):
+        status, output = type_on(cluster.lab, "h2", "zkServer.sh status", user)
+        assert (status, output.startswith("ZooKeeper is stopped")) == (1, True), output
 
     assert type_on(cluster.lab, "h2", "zkServer.sh start", ACCOUNT) == (1, advice.format("start"))
     assert type_on(cluster.lab, "h2", "zkServer.sh start") == (0, "The service zookeeper has started.\n")
+    assert type_on(cluster.lab, "h2", "zkServer.sh restart") == (0, "The service zookeeper has restarted.\n")
+    assert type_on(cluster.lab, "h2", "zkServer.sh status")[1].startswith(("Mode: ", "ZooKeeper is running"))
+    eventually(lambda: type_on(cluster.lab, "h2", "zkServer.sh status")[0] == 0)
+
+
+def test_a_server_that_keeps_crashing_is_reported_with_its_log(cluster):
+    log = "/var/log/zookeeper/zookeeper.log"
+    cluster.sh("h2", f"cp {ZOO_CFG} /root/zoo.cfg && sed -i 's/^tickTime=.*/tickTime=abc/' {ZOO_CFG}")
+    try:
+        for command, user in [("restart", "root"), ("start", "root"), ("status", "root"), ("status", ACCOUNT)]:
+            status, output = type_on(cluster.lab, "h2", f"zkServer.sh {command}", user)
+            assert (status, log in output, "To start it" in output) == (1, True, False), output
+        assert "abc" in cluster.sh("h2", f"grep NumberFormatException {log}")
+    finally:
+        cluster.sh("h2", f"cat /root/zoo.cfg >{ZOO_CFG}")
+
     assert type_on(cluster.lab, "h2", "zkServer.sh restart") == (0, "The service zookeeper has restarted.\n")
     eventually(lambda: type_on(cluster.lab, "h2", "zkServer.sh status")[0] == 0)
 

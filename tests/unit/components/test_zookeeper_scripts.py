@@ -51,6 +51,15 @@ def test_hosts_tell_our_scripts_from_those_of_others(tmp_path, path, prepare, is
     assert subprocess.check_output(["sh", "-c", script + "; true"], cwd=tmp_path, text=True) == "zk\n" * is_foreign
 
 
+FAKE_SYSTEMCTL = """#!/bin/sh
+if [ "$1" = is-active ]; then echo "${STATE-inactive}"; else echo systemctl "$@"; touch started pauses; fi
+"""
+FAKE_SERVER = """#!/bin/sh
+[ -e started ] && [ "$(wc -l <pauses)" -ge "${ANSWERS_AFTER-0}" ] && echo not currently serving requests
+"""
+"""Takes the place of `timeout`. Once started, it answers like a server without a quorum after so many pauses."""
+
+
 @pytest.fixture
 def type_command(tmp_path):
     """A function that runs a line on a fake host whose server is stopped, and returns all output."""
@@ -66,9 +75,11 @@ def type_command(tmp_path):
     for path, file in find_files(replace(member(1, [1]), init="systemd")).items():
         write(path, file.content)
     write(configuration.ZOO_CFG, "")
-    write("fakes/systemctl", '#!/bin/sh\necho systemctl "$@"\n')
+    write("fakes/systemctl", FAKE_SYSTEMCTL)
+    write("fakes/sleep", "#!/bin/sh\necho >>pauses\n")
+    write("fakes/java", "#!/bin/sh\necho 'Apache ZooKeeper, version 3.8.0-${mvngit.commit.id}, built on 2024'\n")
     write("fakes/id", '#!/bin/sh\necho "${FAKE_UID-0}"\n')
-    write("fakes/timeout", "#!/bin/sh\nexit 1\n")
+    write("fakes/timeout", FAKE_SERVER)
     write(f"{package.HOME}/conf/zoo_sample.cfg", "")
     release_script = (
         f'#!/bin/bash\nZOOCFGDIR=${{ZOOCFGDIR-{package.HOME}/conf}}\n. {package.RELEASE_HOOK}\necho "release $1"\n'
@@ -96,7 +107,9 @@ STARTED = "systemctl start zookeeper\nThe service zookeeper has started.\n"
         ("zkServer.sh start other.cfg", "ZooKeeper is a service here, and reads only"),
         ("zkServer.sh --config other start", "ZooKeeper is a service here, and reads only"),
         ("zkServer.sh start-foreground", "ZooKeeper is a service here: run sudo"),
-        ("zkServer.sh status", "ZooKeeper does not answer"),
+        ("zkServer.sh status", "ZooKeeper is stopped"),
+        ("STATE= zkServer.sh status", "ZooKeeper is stopped"),
+        ("zkServer.sh version", "Apache ZooKeeper, version 3.8.0, built on 2024\n"),
         ("FAKE_UID=1000 zkServer.sh restart", "ZooKeeper is a service here, and only root can restart it"),
         ("opt/zookeeper/bin/zkServer.sh start", STARTED),
         ("opt/zookeeper/bin/zkServer.sh start etc/zookeeper/conf/zoo.cfg", STARTED),
@@ -108,3 +121,32 @@ STARTED = "systemctl start zookeeper\nThe service zookeeper has started.\n"
 )
 def test_commands_control_the_service_unless_they_name_another_server(type_command, line, expected):
     assert type_command(line).startswith(expected)
+
+
+@pytest.mark.parametrize("command", ["start", "restart"])
+def test_a_start_waits_until_the_server_answers_even_without_a_quorum(type_command, command):
+    output = type_command(f"STATE=active ANSWERS_AFTER=3 zkServer.sh {command} && wc -l <pauses")
+    assert output.endswith(f"has {command}ed.\n3\n")
+
+
+@pytest.mark.parametrize(
+    ("state", "command", "expected"),
+    [
+        ("activating", "start", "exited while it was starting"),
+        ("activating", "restart", "exited while it was starting"),
+        ("failed", "start", "exited while it was starting"),
+        ("active", "start", "has not answered within"),
+        ("active", "status", "still starting, or keeps crashing"),
+        ("activating", "status", "has crashed"),
+    ],
+)
+def test_a_server_that_does_not_answer_is_reported_with_its_log(type_command, state, command, expected):
+    type_command("sed -i 's/^start_seconds=.*/start_seconds=0/' usr/local/bin/zkServer.sh")
+
+    output = type_command(f"STATE={state} ANSWERS_AFTER=9 zkServer.sh {command}; echo exit $?")
+
+    assert "exit 1\n" in output
+    assert expected in output
+    assert "/zookeeper.log" in output
+    assert "The service zookeeper has" not in output
+    assert "To start it" not in output
