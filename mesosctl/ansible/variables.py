@@ -11,6 +11,7 @@ variable that it is in.
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -259,12 +260,21 @@ def _path(problem: InventoryProblem, places: Places) -> KeyPath:
 def _described(problem: InventoryProblem, places: Places) -> str:
     """A problem with its variable in front."""
     path = _path(problem, places)
+    # A problem points at the host itself if its name is wrong, or if it lacks an id, which then has no place.
+    is_about_host = path[:1] == ("hosts",) and len(path) == 2
+    lacks_id = is_about_host and "zookeeper_id, " in problem.message
+    if lacks_id:
+        path = (*path, "zookeeper_id")
+
     lines = [f"{_variable(path)}: {printable_line(problem.message)}"]
     if problem.expected:
         lines.append(f"  expected: {printable_line(problem.expected)}")
-    if problem.suggestion:
+    if lacks_id:
+        free_id = re.search(r"\d+", problem.suggestion)
+        lines.append(f"  set it in the host's variables: {HOST}: {{zookeeper_id: {free_id[0] if free_id else 1}}}")
+    elif problem.suggestion:
         lines.append(f"  did you mean {printable_line(problem.suggestion)}?")
-    if path[:1] == ("hosts",) and len(path) == 2:
+    if is_about_host and not lacks_id:
         lines.append(f"  set it to the host's name in the cluster: {HOST}: {{name: …}}")
     return "\n".join(lines)
 

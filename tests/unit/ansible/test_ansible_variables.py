@@ -88,3 +88,17 @@ def test_the_edition_of_the_defaults_applies_and_is_exported(tmp_path: Path) -> 
     for cluster in (read({"defaults": 1}).cluster, load_inventory(tmp_path / "mesosctl.yaml")):
         assert cluster.vault
         assert cluster.volume_retention
+
+
+def test_the_advice_for_hosts_without_ids_sets_an_id() -> None:
+    [warning] = read({}, {"alpha": {"ansible_host": "192.0.2.1"}}).warnings
+    assert warning.startswith("mesosctl_host.zookeeper_id of alpha: no host has a zookeeper_id")
+    assert warning.endswith("mesosctl_host: {zookeeper_id: 1}")
+
+
+def test_the_advice_for_one_host_without_an_id_sets_a_free_one() -> None:
+    hosts = HOSTS | {"alpha": {"mesosctl_host": {"zookeeper_id": 1}}}
+    with pytest.raises(InventoryError) as caught:
+        declared({}, GROUPS | {"zookeeper": ["alpha", "node_2"]}, hosts, "alpha", Path("/repository"))
+    assert "mesosctl_host: {zookeeper_id: 2}" in str(caught.value)
+    assert "{name: …}" not in str(caught.value)
