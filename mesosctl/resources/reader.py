@@ -168,6 +168,10 @@ def _unified(path: str, before: str, after: str) -> str:
     shown = hide_keys(before), hide_keys(after)
     if shown[0] == shown[1] and before != after:
         return SECRET
+    if before != after and before.splitlines() == after.splitlines():
+        has_crlf = "\r\n" in before and "\r\n" not in after
+        return "only the line ends differ" + (": the host's file has CRLF" if has_crlf else "")
+
     lines = difflib.unified_diff(shown[0].splitlines(), shown[1].splitlines(), path, path, lineterm="")
     return "\n".join(lines)
 

@@ -72,6 +72,17 @@ def test_a_new_mode_is_no_new_content(tmp_path: Path) -> None:
     assert reader.results[0].diff == ""
 
 
+@pytest.mark.parametrize(
+    ("old", "reason"),
+    [(b"a\r\nb\r\n", "only the line ends differ: the host's file has CRLF"), (b"a\nb", "only the line ends differ")],
+)
+def test_other_line_ends_are_given_as_the_reason(tmp_path: Path, old: bytes, reason: str) -> None:
+    path = tmp_path / "file"
+    path.write_bytes(old)
+    _, reader = plan([File(path=str(path), content="a\nb\n")])
+    assert reader.results[0].diff == reason
+
+
 def test_nothing_is_sent_of_a_file_that_goes(tmp_path: Path) -> None:
     """Only what was put there by mesosctl goes; its notes are in the program's S."""
     path = tmp_path / "key"
