@@ -146,7 +146,8 @@ def _secured(cluster: Cluster, reader: SettingsReader) -> Cluster:
             ("mesos", "tls"),
             "`secure: true` creates its own certificates",
             involved=(("secure",),),
-            expected="no mesos.tls, or `secure: false`",
+            expected="no mesos.tls; or `secure: false`, which also turns off the generated passwords, and your own "
+            "credentials (docs/access.md#move-a-secured-cluster-to-your-own-certificates)",
         )
         return cluster
     if not reader.given(_OPERATORS):

@@ -66,6 +66,17 @@ def out_of_date(cluster: Cluster, trusted: Trusted) -> Problem | None:
         return _outdated_vault(cluster, cluster.vault, own, secured)
     if all(own.issuperset(of_host) for of_host in secured.values()):
         return None
+    if cluster.mesos.tls:
+        return Problem(
+            CLUSTER_SECURED,
+            (),
+            "the cluster is secured with a different certificate authority from mesos.tls.ca",
+            "to move it to your own certificates, first declare its passwords in the inventory, and then accept this "
+            "(docs/access.md#move-a-secured-cluster-to-your-own-certificates). If you did not mean to change them, "
+            "get the current inventory",
+            may_be_accepted=True,
+        )
+
     what = "this machine is out of date: the cluster is secured, but the inventory is not"
     return Problem(CLUSTER_SECURED, (), what, _newer_inventory(cluster), may_be_accepted=True)
 

@@ -12,7 +12,7 @@ from mesosctl.model import Cluster, Role
 from mesosctl.model.vault import OBTAIN
 from mesosctl.problems import Problem
 from mesosctl.support.text import bracketed, some
-from mesosctl.tasks.common import has_made_login, zookeeper_logins
+from mesosctl.tasks.common import configuration_directory, has_made_login, zookeeper_logins
 from mesosctl.tasks.safety_checks import authority
 from mesosctl.tasks.status import majority
 
@@ -102,7 +102,9 @@ def _way(cluster: Cluster) -> str:
     if has_made_login(cluster):
         return f"this control machine lacks the cluster's passwords: {OBTAIN}"
     return (
-        f"keep zookeeper.credentials; or first give the new login all rights to {cluster.mesos.zk_path} and "
+        "set zookeeper.credentials to the username and password that the cluster uses now: they are in "
+        f"{configuration_directory(cluster)}/zk on a master, as zk://USERNAME:PASSWORD@SERVERS. "
+        f"To change the login instead, first give the new one all rights to {cluster.mesos.zk_path} and "
         f"{cluster.marathon.zk_path} (`setAcl -R` of ZooKeeper's zkCli.sh, logged in with the old one), "
         "then accept this"
     )

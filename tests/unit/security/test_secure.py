@@ -22,8 +22,9 @@ from mesosctl.inspection.doctor import diagnose
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import load_inventory, read
-from mesosctl.model import Cluster, Role
+from mesosctl.model import Cluster, Role, Tls
 from mesosctl.model.state import ClusterState
+from mesosctl.model.vault import authorities
 from mesosctl.operations.backup import control_machine
 from mesosctl.resources.types import Command, File
 from mesosctl.runtime.marathon import tls as marathon_tls
@@ -38,6 +39,7 @@ from mesosctl.tasks.marathon.flags import marathon_flags
 from mesosctl.tasks.mesos import configuration as mesos
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from mesosctl.tasks.safety_checks import refusals
+from mesosctl.tasks.safety_checks.authority import out_of_date
 
 INVENTORY = """\
 name: demo
@@ -180,6 +182,26 @@ def test_further_credentials_and_an_own_login_of_zookeeper_stay(
 def test_certificates_of_the_user_exclude_it(inventory: Path) -> None:
     inventory.write_text(INVENTORY + 'mesos: {tls: {certificate: "{host}.pem", key: "{host}.key"}}\n')
     assert "`secure: true` creates its own certificates" in [error.message for error in read(inventory).errors]
+
+
+def test_the_messages_lead_a_secured_cluster_to_certificates_of_the_user(inventory: Path, cluster: Cluster) -> None:
+    assert cluster.vault
+    section = "docs/access.md#move-a-secured-cluster-to-your-own-certificates"
+    inventory.write_text(INVENTORY + 'mesos: {tls: {certificate: "{host}.pem", key: "{host}.key"}}\n')
+    assert any(section in error.expected for error in read(inventory).errors)
+
+    own_tls = replace(cluster.mesos, tls=Tls(certificate="m1.pem", key="m1.key"))
+    changed = replace(cluster, vault=None, mesos=own_tls, zookeeper=replace(cluster.zookeeper, credentials=None))
+    refusal = out_of_date(changed, {"m1": authorities(cluster.vault.trusted)})
+    assert refusal
+    assert (refusal.id, "out of date" in refusal.message, section in refusal.fix) == ("cluster-secured", False, True)
+
+    login = hashlib.sha256(f"mesos:{cluster.vault.zookeeper}".encode()).hexdigest()
+    before = Configured(started=True, zookeeper=("127.0.0.1:2181",), zk_path="/mesos", login=login)
+    facts = {"m1": replace(assumed("debian"), mesos=MesosFacts(master=before))}
+    [refusal] = [problem for problem in refusals(changed, facts) if problem.id == "zookeeper-login"]
+    assert refusal.fix.startswith("set zookeeper.credentials")
+    assert "/usr/local/etc/mesos/zk on a master" in refusal.fix
 
 
 def test_damaged_secrets_are_an_error_of_the_inventory(inventory: Path, cluster: Cluster) -> None:
