@@ -194,7 +194,7 @@ def test_the_messages_lead_a_secured_cluster_to_certificates_of_the_user(invento
     changed = replace(cluster, vault=None, mesos=own_tls, zookeeper=replace(cluster.zookeeper, credentials=None))
     refusal = out_of_date(changed, {"m1": authorities(cluster.vault.trusted)})
     assert refusal
-    assert (refusal.id, "out of date" in refusal.message, section in refusal.fix) == ("cluster-secured", False, True)
+    assert (refusal.id, "out of date" in refusal.text, section in refusal.fix) == ("cluster-secured", False, True)
 
     login = hashlib.sha256(f"mesos:{cluster.vault.zookeeper}".encode()).hexdigest()
     before = Configured(started=True, zookeeper=("127.0.0.1:2181",), zk_path="/mesos", login=login)
