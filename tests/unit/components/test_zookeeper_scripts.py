@@ -61,7 +61,7 @@ FAKE_SERVER = """#!/bin/sh
 
 
 @pytest.fixture
-def type_command(tmp_path):
+def type_command(tmp_path, request):
     """A function that runs a line on a fake host whose server is stopped, and returns all output."""
 
     def write(path, text):
@@ -72,7 +72,7 @@ def type_command(tmp_path):
         file.write_text(text)
         file.chmod(0o755)
 
-    for path, file in find_files(replace(member(1, [1]), init="systemd")).items():
+    for path, file in find_files(replace(member(1, [1]), init=getattr(request, "param", "systemd"))).items():
         write(path, file.content)
     write(configuration.ZOO_CFG, "")
     write("fakes/systemctl", FAKE_SYSTEMCTL)
@@ -150,3 +150,12 @@ def test_a_server_that_does_not_answer_is_reported_with_its_log(type_command, st
     assert "/zookeeper.log" in output
     assert "The service zookeeper has" not in output
     assert "To start it" not in output
+
+
+@pytest.mark.parametrize("type_command", ["script"], indirect=True)
+def test_without_systemd_status_looks_for_the_process(type_command, tmp_path):
+    assert type_command("zkServer.sh status").startswith("ZooKeeper is stopped")
+
+    silent_server = ["sh", "-c", "read line", "QuorumPeerMain", f"{tmp_path}{configuration.ZOO_CFG}"]
+    with subprocess.Popen(silent_server, stdin=subprocess.PIPE):
+        assert type_command("zkServer.sh status").startswith("ZooKeeper does not answer yet")
