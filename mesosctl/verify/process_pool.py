@@ -7,18 +7,44 @@ from __future__ import annotations
 
 import gc
 import multiprocessing
+import os
 import signal
+import threading
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from multiprocessing.connection import Connection, wait
 from multiprocessing.context import ForkProcess
 from typing import Generic, TypeVar
 
 from mesosctl.errors import MesosctlError
+from mesosctl.support.polling import wait_until
 
 Item = TypeVar("Item")
 Found = TypeVar("Found")
 
 FORK = multiprocessing.get_context("fork")
+THREAD_EXIT_SECONDS = 10.0
+"""How long `wait_for_new_threads` waits. A thread that is still alive by then is blocked, and not about to exit."""
+
+
+@contextmanager
+def wait_for_new_threads() -> Iterator[None]:
+    """At the end of the block, wait until the threads that it has started are gone, so that forking is safe.
+
+    Joining them is not enough. An exiting thread still cleans up in OpenSSL after Python has forgotten it. A process
+    that is forked in that moment inherits a lock that nobody will release, and hangs at its first SSH connection.
+    """
+    threads_before = _list_threads()
+    yield
+    wait_until(lambda: _list_threads() <= threads_before, timeout=THREAD_EXIT_SECONDS, interval=0.005)
+
+
+def _list_threads() -> set[int]:
+    """Return the ids of this process's threads. Only Linux also lists those that Python has forgotten."""
+    try:
+        return {int(name) for name in os.listdir("/proc/self/task")}
+    except OSError:
+        return {thread.native_id or 0 for thread in threading.enumerate()}
 
 
 def map_forked(items: Sequence[Item], work: Callable[[Item], Found], at_most: int) -> Iterator[Found]:

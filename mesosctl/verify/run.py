@@ -29,7 +29,7 @@ from mesosctl.verify.fixtures import Fixtures, place_of
 from mesosctl.verify.managed_files import compare_managed_files
 from mesosctl.verify.masking import ReportMask
 from mesosctl.verify.outcomes import chapter_of, read_outcome, read_skip_reason
-from mesosctl.verify.process_pool import map_forked
+from mesosctl.verify.process_pool import map_forked, wait_for_new_threads
 from mesosctl.verify.results import WHOLE, CheckOutcome, Omission, VerifyResult
 from mesosctl.verify.unmatched import explain_unmatched
 
@@ -250,7 +250,8 @@ class Plugin(Fixtures):
         checks = [item for item in items if isinstance(item, pytest.Function) and self._is_shipped(item)]
         self._selected_checks = {item.originalname for item in checks}
         if compared := [self._cluster.host(place_of(it)) for it in checks if it.originalname == MANAGED_FILES_TEST]:
-            self._file_comparisons = compare_managed_files(self._cluster, compared, parallel=self._parallel)
+            with wait_for_new_threads():
+                self._file_comparisons = compare_managed_files(self._cluster, compared, parallel=self._parallel)
 
         def check_places(places: Sequence[str]) -> list[VerifyResult]:
             at_most = max(1, min(self._parallel, PER_CPU * (os.cpu_count() or 1)))
