@@ -11,6 +11,7 @@ LAYERS = (
     {
         "addresses",
         "atomic_files",
+        "background",
         "certificates",
         "clock",
         "pages",

@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from mesosctl.runtime import agent_protocol, needed_images
 from mesosctl.runtime.agent import stranded_data
@@ -45,6 +45,7 @@ from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.agent.volume_owner import give_volumes
 from mesosctl.runtime.agent.volumes import close_volume, is_volume, link_volumes, volume_paths
 from mesosctl.runtime.agent.withholding import Withholding
+from mesosctl.runtime.background import skip_on_failure, start_one_off
 from mesosctl.runtime.clock import LoopClock
 from mesosctl.runtime.container_info import in_docker
 from mesosctl.runtime.flags.agent import AgentFlags
@@ -108,7 +109,6 @@ class Containers:
         if not names:
             raise ValueError("No containerizers specified")
         self._launching: dict[str, asyncio.Task[None]] = {}
-        self._working: set[asyncio.Task[None]] = set()
         self.agent = make_agent(self)
         self.master = connect(self.agent)
         self.withholding = Withholding(self.agent, self.master, volumes, address.ip)
@@ -150,7 +150,7 @@ class Containers:
             if executor.state is not ExecutorState.TERMINATED
         ]
         self._secrets.remove_others({executor.container_id for executor in adopted})
-        self._spawn(self._recover(adopted))
+        start_one_off(self._recover(adopted))
         if self._docker:
             self.master.recipients[needed_images.EXECUTOR_ID.value] = self._docker.images.answered
             self._docker.images.send = self.master.send
@@ -171,7 +171,9 @@ class Containers:
 
     async def _recover(self, adopted: list[ExecutorRecord]) -> None:
         for containerizer in self._containerizers.values():
-            await containerizer.recover([executor for executor in adopted if self._of(executor) is containerizer])
+            own = [executor for executor in adopted if self._of(executor) is containerizer]
+            with skip_on_failure(log, "take over all containers of the previous agent"):
+                await containerizer.recover(own)
 
     # AgentEffects
 
@@ -185,7 +187,7 @@ class Containers:
         return sandbox_path(self._flags.work_dir, agent_id.value, framework_id, executor_id, container_id)
 
     def launch(self, framework: FrameworkInfo, executor: ExecutorRecord) -> None:
-        self._launching[executor.container_id] = self._spawn(self._launch(framework, executor))
+        self._launching[executor.container_id] = start_one_off(self._launch(framework, executor))
 
     def hold(self, executor: ExecutorRecord) -> None:
         if containerizer := self._of(executor):
@@ -277,7 +279,7 @@ class Containers:
             await self._clean_up(executor)
             self.agent.container_failed(container_id, f"Failed to launch container: {error}")
         except asyncio.CancelledError:
-            self._spawn(self._end(container_id, _KILLED))
+            start_one_off(self._end(container_id, _KILLED))
         finally:
             self._launching.pop(container_id, None)
 
@@ -358,7 +360,7 @@ class Containers:
             self.destroy(executor)
 
     def _exited(self, container_id: str, status: int) -> None:
-        self._spawn(self._end(container_id, status))
+        start_one_off(self._end(container_id, status))
 
     async def _end(self, container_id: str, status: int) -> None:
         self.nested.forget_within(container_id)
@@ -366,22 +368,20 @@ class Containers:
             _, executor = owners
             executor.ending = executor.ending or self.limitation(executor)
             await self._clean_up(executor)
-            mark_ended(executor.directory)
+            with skip_on_failure(log, f"note the end of container {container_id} in its sandbox"):
+                mark_ended(executor.directory)
         self._streams.close(container_id)
         self.agent.container_exited(container_id, status)
 
     async def _clean_up(self, executor: ExecutorRecord) -> None:
+        """Remove what is left of a container. A failure is only logged, because its end must still be reported."""
         if self.docker_sessions:
             self.docker_sessions.forget_within(executor.container_id)
         if containerizer := self._of(executor):
-            await containerizer.clean_up(executor.container_id)
-        self._secrets.remove(executor.container_id)
-
-    def _spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        task = asyncio.get_running_loop().create_task(work)
-        self._working.add(task)
-        task.add_done_callback(self._working.discard)
-        return task
+            with skip_on_failure(log, f"clean up container {executor.container_id}"):
+                await containerizer.clean_up(executor.container_id)
+        with skip_on_failure(log, f"remove the secrets of container {executor.container_id}"):
+            self._secrets.remove(executor.container_id)
 
 
 def _create_sandbox(executor: ExecutorRecord) -> None:

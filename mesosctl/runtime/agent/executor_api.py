@@ -14,6 +14,7 @@ from aiohttp import web
 from mesosctl.runtime.agent import events
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.records import ExecutorRecord, ExecutorState, FrameworkRecord
+from mesosctl.runtime.background import keep_running
 from mesosctl.runtime.http.answers import empty_response
 from mesosctl.runtime.http.authentication import principal_of
 from mesosctl.runtime.http.request_bodies import read_message
@@ -116,7 +117,7 @@ class ExecutorApi:
         stream = EventStream(media_type)
         self._streams.open(executor.container_id, stream)
         self._agent.subscribed(framework, executor, subscribe)
-        heartbeat = asyncio.create_task(self._beat(stream))
+        heartbeat = keep_running(lambda: self._beat(stream))
         try:
             return await stream.records.run(request, {"Content-Type": media_type.value})
         finally:

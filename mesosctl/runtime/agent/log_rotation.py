@@ -19,6 +19,7 @@ from pathlib import Path
 
 import msgspec
 
+from mesosctl.runtime.background import skip_on_failure
 from mesosctl.runtime.flags.kinds import parse_size
 from mesosctl.runtime.sandbox_files import directory_in_sandbox, open_in_sandbox
 
@@ -97,13 +98,9 @@ async def keep_bounded(limits: dict[str, Limit], directories: Callable[[], Itera
 def _rotate_all(limits: dict[str, Limit], directories: list[str]) -> None:
     for directory in directories:
         for name, limit in limits.items():
-            try:
+            with skip_on_failure(log, f"rotate {name} in {directory}"), suppress(FileNotFoundError):
                 if os.lstat(f"{directory}/{name}").st_size >= limit.size:
                     rotate(Path(directory, name), limit)
-            except FileNotFoundError:
-                continue
-            except OSError as error:
-                log.warning("Cannot rotate %s in %s: %s", name, directory, error)
 
 
 def rotate(path: Path, limit: Limit) -> None:

@@ -7,11 +7,10 @@ import logging
 import os
 import secrets
 import signal
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent import host, host_shutdown, stranded_data
@@ -44,6 +43,7 @@ from mesosctl.runtime.agent.reserve import Reserve, is_full
 from mesosctl.runtime.agent.sandbox_gc import SandboxGc
 from mesosctl.runtime.agent.security import authentication, executor_tokens, headers_to_master
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
+from mesosctl.runtime.background import keep_running, start_essential
 from mesosctl.runtime.clock import LoopClock
 from mesosctl.runtime.daemon import Daemon, Failure
 from mesosctl.runtime.flags.agent import AgentFlags
@@ -179,13 +179,14 @@ async def run(flags: AgentFlags) -> None:
             drivers.start()
             recovered["slave/recovery_time_secs"] = clock.monotonic() - began
             chores = (
-                collector.run(flags.disk_watch_interval, reserve),
-                sandboxes.run(flags.disk_watch_interval),
-                volumes.run(),
-                containers.prune_images(),
-                keep_bounded(outputs, containers.sandboxes),
+                partial(collector.run, flags.disk_watch_interval, reserve),
+                partial(sandboxes.run, flags.disk_watch_interval),
+                volumes.run,
+                containers.prune_images,
+                partial(keep_bounded, outputs, containers.sandboxes),
+                containers.withholding.run,
             )
-            await _serve(flags, agent, containers, *chores, containers.withholding.run())
+            await _serve(flags, agent, containers, *chores)
         else:
             await _clean_up(flags, agent, containers)
     finally:
@@ -221,18 +222,18 @@ async def _serve(
     flags: AgentFlags,
     agent: Agent,
     containers: Containers,
-    *work: Coroutine[Any, Any, None],
+    *loops: Callable[[], Awaitable[None]],
 ) -> None:
     """Work for the master until a signal ends this, and run the other services of the agent. Raises RefusedError."""
     connection = asyncio.create_task(connect(agent, containers.master))
-    chores = [asyncio.create_task(coroutine) for coroutine in work]
+    chores = [keep_running(chore) for chore in loops]
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, connection.cancel)
     loop.add_signal_handler(signal.SIGUSR1, _leave, flags, containers, connection)
 
     def stop_tasks() -> None:
-        chores.append(asyncio.create_task(_stop_tasks(agent, containers, connection)))
+        chores.append(start_essential(_stop_tasks(agent, containers, connection)))
 
     loop.add_signal_handler(signal.SIGUSR2, stop_tasks)
     if flags.recover == SHUTDOWN:

@@ -19,6 +19,7 @@ from urllib.parse import quote, unquote
 
 from kazoo.exceptions import BadVersionError, KazooException, NoNodeError, UnimplementedError
 
+from mesosctl.runtime.background import keep_running
 from mesosctl.runtime.coordination.protection import Protection, protect_root
 from mesosctl.runtime.coordination.registry import Changes, DeposedError, TooLargeError
 from mesosctl.runtime.coordination.session import ConnectionLoss, ZooKeeperSession
@@ -58,7 +59,7 @@ class ZooKeeperStorage:
     async def take_over(self) -> dict[str, bytes]:
         is_missing = await self._protection.is_missing()
         if is_missing or self._protects_root:
-            self._protecting = asyncio.create_task(self._protect(is_missing))
+            self._protecting = keep_running(lambda: self._protect(is_missing))
         await self._session.ensure(self._root, self._protection.acl)
         content, state = await self._session.get(self._root)
         number = read_counter(content, f"The ZooKeeper node {self._root}") + 1

@@ -160,6 +160,10 @@ class Connections:
         return len(self._anonymous) < self.limits.total
 
     def _sweep(self) -> None:
+        # The next sweep is scheduled first, so that a failure does not end the series.
+        loop = asyncio.get_running_loop()
+        self._sweeping = loop.call_later(SWEEP_SECONDS, self._sweep) if self._anonymous else None
+
         now = time.monotonic()
         for connections in self._by_address().values():
             if not connections[0].is_local:  # all executors of an agent have its address
@@ -167,8 +171,6 @@ class Connections:
         for connection in [*self._anonymous.values()]:
             if now >= connection.deadline and not connection.awaits_answer:
                 self._close(connection)
-        loop = asyncio.get_running_loop()
-        self._sweeping = loop.call_later(SWEEP_SECONDS, self._sweep) if self._anonymous else None
 
     def _by_address(self) -> dict[str, list[_Anonymous]]:
         """Forget the connections that no longer count, and return the others, the oldest first."""

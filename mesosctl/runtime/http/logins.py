@@ -135,6 +135,10 @@ class Logins:
         return current is not None and same_rights and proof in (_CLEAR_TEXT, *current.hashes)
 
     def _watch(self) -> None:
+        # The next check is scheduled first, so that a failure does not end the series.
+        loop = asyncio.get_running_loop()
+        self._watching = loop.call_later(WATCH_SECONDS, self._watch) if self._connections else None
+
         self.get("")
         for connection, (login, proof) in [*self._connections.items()]:
             if not connection.is_closing() and not self._is_current(login, proof):
@@ -144,8 +148,6 @@ class Logins:
                 del self._connections[connection]
             elif connection.is_closing():
                 del self._connections[connection]
-        loop = asyncio.get_running_loop()
-        self._watching = loop.call_later(WATCH_SECONDS, self._watch) if self._connections else None
 
     def _read(self) -> str | None:
         """Read the file if it has changed. Returns what is wrong with it, once for each change."""

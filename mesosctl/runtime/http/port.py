@@ -10,13 +10,14 @@ import asyncio
 import errno
 import logging
 import socket
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from ssl import SSLContext
 
 from aiohttp import web
 
+from mesosctl.runtime.background import keep_running, start_one_off
 from mesosctl.runtime.http.connections import Connections
 from mesosctl.runtime.http.https_hint import send_https_hint
 
@@ -72,7 +73,8 @@ class ListeningPort(web.BaseSite):
         for bound in self._server.sockets:
             listener = bound.dup()
             listener.listen(self._backlog)
-            self._spawn(self._accept(listener)).add_done_callback(partial(_close, listener))
+            accepting = self._cancel_at_stop(keep_running(partial(self._accept, listener)))
+            accepting.add_done_callback(partial(_close, listener))
 
     async def stop(self) -> None:
         """Accept no more connections. Present ones are still served."""
@@ -81,8 +83,7 @@ class ListeningPort(web.BaseSite):
         await asyncio.gather(*self._tasks, return_exceptions=True)
         await super().stop()
 
-    def _spawn(self, work: Coroutine[None, None, None]) -> asyncio.Task[None]:
-        task = self._loop.create_task(work)
+    def _cancel_at_stop(self, task: asyncio.Task[None]) -> asyncio.Task[None]:
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task
@@ -103,7 +104,7 @@ class ListeningPort(web.BaseSite):
                     break
                 connection.setblocking(False)
                 self._connections.add(connection, peer[:2])
-                self._spawn(self._begin(connection))
+                self._cancel_at_stop(start_one_off(self._begin(connection)))
 
     async def _begin(self, connection: socket.socket) -> None:
         """Pass a connection to the server, with or without TLS."""

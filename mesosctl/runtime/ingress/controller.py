@@ -21,6 +21,7 @@ from pathlib import Path
 
 import msgspec
 
+from mesosctl.runtime.background import keep_running
 from mesosctl.runtime.balancing.backends import ProxyBackend, backend_name
 from mesosctl.runtime.balancing.haproxy import Haproxy, HaproxyError
 from mesosctl.runtime.balancing.slots import assign_slots, failed_slots, slot_commands
@@ -90,14 +91,11 @@ class IngressController:
             await self._serve()
 
     async def _serve(self) -> None:
-        helpers = [asyncio.create_task(self._feed.follow()), asyncio.create_task(self._reporter.run())]
+        helpers = [keep_running(self._feed.follow), keep_running(self._reporter.run)]
         try:
             while not self._is_stopping:
                 if self._haproxy.has_exited:
                     raise HaproxyError("HAProxy has exited")
-                for helper in helpers:
-                    if helper.done():
-                        helper.result()
                 self._changed.clear()
                 await self._update()
                 with contextlib.suppress(TimeoutError):  # files and busy ports have no events

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Hashable
+from functools import partial
 from typing import Generic, TypeVar
+
+from mesosctl.runtime.background import keep_running
 
 Subject = TypeVar("Subject", bound=Hashable)
 Failure = TypeVar("Failure")
@@ -39,7 +42,7 @@ class Trials(Generic[Subject, Failure]):
         self.untried |= new
         self._watched = subjects
         for subject in (new | subjects.intersection(doubted)) - self._running.keys():
-            self._running[subject] = asyncio.create_task(self._try_until_success(subject))
+            self._running[subject] = keep_running(partial(self._try_until_success, subject))
 
     async def _try_until_success(self, subject: Subject) -> None:
         retries = 0

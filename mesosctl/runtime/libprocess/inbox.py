@@ -17,6 +17,7 @@ from urllib.parse import unquote
 
 import msgspec
 
+from mesosctl.runtime.background import keep_running
 from mesosctl.runtime.libprocess.address import Pid, parse_pid
 
 log = logging.getLogger(__name__)
@@ -130,7 +131,7 @@ class Inbox(asyncio.Protocol):
             self._transport.write(_REFUSED)
             self._transport.close()
         if self._waiting and self._handling is None:
-            self._handling = asyncio.create_task(self._handle())
+            self._handling = keep_running(self._handle)
         is_full = len(self._waiting) > _MAX_WAITING or self._waiting_bytes > MAX_BODY_BYTES
         if is_full and not self._transport.is_closing():
             self._transport.pause_reading()

@@ -11,6 +11,7 @@ import logging
 
 import aiohttp
 
+from mesosctl.runtime.background import keep_running
 from mesosctl.runtime.marathon.event_bus import Bus
 
 log = logging.getLogger(__name__)
@@ -44,7 +45,7 @@ class Callbacks:
 
     def add(self, url: str) -> None:
         if url not in self._posting:
-            self._posting[url] = asyncio.create_task(self._post(url))
+            self._posting[url] = keep_running(lambda: self._post(url))
 
     def remove(self, url: str) -> None:
         if posting := self._posting.pop(url, None):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import errno
+import logging
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -13,9 +14,12 @@ import aiohttp
 from aiohttp import hdrs
 from yarl import URL
 
+from mesosctl.runtime.background import start_one_off
 from mesosctl.runtime.coordination.address import HostPort
 from mesosctl.runtime.marathon.core.effects import Probe, ProbeResult, Purpose
 from mesosctl.runtime.marathon.fair_share import FairShare
+
+log = logging.getLogger(__name__)
 
 MAX_BODY_BYTES = 10_000
 """Bytes that are read of a readiness check's answer."""
@@ -49,7 +53,7 @@ class Prober:
     def _begin_next(self) -> None:
         # The core's timers keep running until the program ends.
         while not self._session.closed and (turn := self._slots.take()):
-            task = asyncio.create_task(self._run(*turn))
+            task = start_one_off(self._run(*turn))
             self._running.add(task)
             task.add_done_callback(partial(self._ended, turn[0]))
 
@@ -68,6 +72,9 @@ class Prober:
         except (OSError, aiohttp.ClientError, ValueError) as error:
             refused = isinstance(error, ConnectionRefusedError)
             result = ProbeResult(connected=False, cause=_cause(probe, error), refused=refused)
+        except Exception as error:  # the next probe of this check is sent only after a result
+            log.exception("A probe of %s has ended unexpectedly", probe.app_id)
+            result = ProbeResult(connected=False, cause=f"Unexpected error: {error!r}")
         found(probe, result)
 
     async def _request(self, probe: Probe) -> ProbeResult:

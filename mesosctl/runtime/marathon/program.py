@@ -7,7 +7,7 @@ import logging
 import os
 import signal
 import socket
-from collections.abc import Coroutine, Sequence
+from collections.abc import Coroutine
 from contextlib import AsyncExitStack
 from functools import partial
 from pathlib import Path
@@ -17,6 +17,7 @@ import msgspec
 from aiohttp import web
 from kazoo.exceptions import KazooException
 
+from mesosctl.runtime.background import run_until_one_ends
 from mesosctl.runtime.clock import LoopClock
 from mesosctl.runtime.coordination.address import FILE_SCHEME, HostPort, ZooKeeperUrl, parse_zookeeper, with_logins
 from mesosctl.runtime.coordination.registry import DeposedError, FileStorage, MemoryStorage, Storage, TooLargeError
@@ -78,7 +79,7 @@ async def run(flags: MarathonFlags) -> None:
         parts: list[Coroutine[Any, Any, object]] = [stop.wait(), _lead(context)]
         if leadership.election:
             parts.append(leadership.election.run())
-        await _first(parts)
+        await run_until_one_ends(parts)
 
 
 async def _lead(context: Context) -> None:
@@ -114,7 +115,7 @@ async def _lead(context: Context) -> None:
             if flags.event_subscriber == HTTP_CALLBACK:
                 urls = [url.strip() for url in (flags.http_endpoints or "").split(",") if url.strip()]
                 parts.append(context.callbacks.run([*dict.fromkeys([*urls, *writer.archive.subscribers])]))
-            await _first(parts)
+            await run_until_one_ends(parts)
         except AbortedError as error:
             if _REMOVED in str(error):
                 await _forget_framework(writer)
@@ -126,20 +127,7 @@ async def _lead(context: Context) -> None:
 async def _forget_framework(writer: Writer) -> None:
     """Delete the framework's id: its tasks have ended with it, and the next Marathon registers as a new framework."""
     writer.write(writer.archive.subscribed(None), lambda: None)
-    await _first([writer.run(), writer.flush()])
-
-
-async def _first(parts: Sequence[Coroutine[Any, Any, object]]) -> None:
-    """Run until one of them ends, and raise its exception. The others are cancelled."""
-    tasks = [asyncio.create_task(part) for part in parts]
-    try:
-        ended, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-        for task in ended:
-            task.result()
-    finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+    await run_until_one_ends([writer.run(), writer.flush()])
 
 
 def _zookeeper(flags: MarathonFlags) -> ZooKeeperUrl | None:

@@ -23,12 +23,13 @@ class RegistryGc:
         self._state.clock.after(self._state.options.registry_gc_interval, self._collect)
 
     def _collect(self) -> None:
+        self.start()  # first, so that a failure does not end the series
+
         unreachable = {name: agent.since.nanoseconds / 1e9 for name, agent in self._state.unreachable.items()}
         for agent_id in self._too_old(unreachable):
             self._agents.forget(agent_id)
         for agent_id in self._too_old(self._state.gone):
             self._draining.forget(agent_id)
-        self.start()
 
     def _too_old(self, since: Mapping[str, float]) -> list[str]:
         """Return the agents that are beyond the limits. `since`: when they went away, in seconds since the epoch."""

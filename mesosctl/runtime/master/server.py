@@ -17,6 +17,7 @@ from kazoo.exceptions import KazooException
 
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.authorization import Permit
+from mesosctl.runtime.background import start_essential, start_one_off
 from mesosctl.runtime.clock import LoopClock
 from mesosctl.runtime.coordination.registry import Changes, DeposedError, MemoryStorage, Storage
 from mesosctl.runtime.http.answers import empty_response
@@ -73,8 +74,6 @@ class Server:
         """`storage`: that of the registry. None: it is only kept in memory."""
         self.master = Master(options, LoopClock(), self._carry_out)
         self.storage = storage or MemoryStorage()
-        self._persisting: asyncio.Task[None] | None = None
-        self._probes: set[asyncio.Task[None]] = set()
         self.guard: Callable[[], None] = lambda: None
         """Called before any message is sent."""
         self.schedulers: dict[str, SchedulerStream] = {}
@@ -152,7 +151,7 @@ class Server:
         self.delegation_keys[stream_id] = register.delegation_key
         self.master.register_agent(stream_id, request.remote or "", register)
         log_now(request, "failed" if stream.closed else "done")
-        listening = asyncio.create_task(self._listen(stream_id, stream, messages))
+        listening = start_one_off(self._listen(stream_id, stream, messages))
         try:
             return await stream.run(request, {hdrs.CONTENT_TYPE: MediaType.JSON})
         finally:
@@ -226,13 +225,11 @@ class Server:
                 if agent := self._agents.get(stream_id):
                     agent.close()
             case ProbeHost():
-                task = asyncio.create_task(self._probe(action))
-                self._probes.add(task)
-                task.add_done_callback(self._probes.discard)
+                start_one_off(self._probe(action))
             case Abort(reason):
                 abort(reason)
             case Persist(changes):
-                self._persisting = asyncio.create_task(self._persist(changes))
+                start_essential(self._persist(changes))  # all later writes wait for this one
 
     async def _probe(self, host: ProbeHost) -> None:
         stream = self._agents.get(host.stream or "")

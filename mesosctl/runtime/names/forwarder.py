@@ -23,6 +23,7 @@ from typing import cast
 
 import msgspec
 
+from mesosctl.runtime.background import start_one_off
 from mesosctl.runtime.names import messages
 from mesosctl.runtime.names.messages import DnsQuery, ResponseCode
 from mesosctl.runtime.names.name_servers import DnsTransport, NameServer, read_message, resolve, write_message
@@ -153,7 +154,7 @@ class DnsForwarder(asyncio.DatagramProtocol):
             send(await resolve(query, transport, destination.servers))
 
         if len(destination.lookups) < MOST_QUERIES:
-            lookup = asyncio.create_task(answer())
+            lookup = start_one_off(answer())
             destination.lookups.add(lookup)
             lookup.add_done_callback(destination.lookups.discard)
 

@@ -16,6 +16,7 @@ import time
 from collections.abc import Sequence
 from enum import Enum, auto
 
+from mesosctl.runtime.background import keep_running
 from mesosctl.runtime.names import messages
 from mesosctl.runtime.names.messages import DnsQuery, ResponseCode
 
@@ -61,7 +62,7 @@ class NameServer:
     def suspect(self) -> None:
         """Find out whether it is silent, and if so, when it returns."""
         if self._probing is None or self._probing.done():
-            self._probing = asyncio.create_task(self._probe())
+            self._probing = keep_running(self._probe)
 
     def forget(self) -> None:
         if self._probing:

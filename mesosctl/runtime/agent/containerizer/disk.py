@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 from contextlib import suppress
 from dataclasses import dataclass
 
 from mesosctl.runtime.agent.containerizer.base import MB, Holding, Isolator, Json, used_of
 from mesosctl.runtime.agent.disk_usage import used_bytes
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord
+from mesosctl.runtime.background import keep_running, skip_on_failure
 from mesosctl.runtime.protocol.tasks import TaskStatus
+
+log = logging.getLogger(__name__)
 
 
 @dataclass
@@ -34,7 +38,7 @@ class DiskIsolator(Isolator):
     def adopt(self, executor: ExecutorRecord, held: Holding) -> None:
         self._sandboxes[executor.container_id] = _Sandbox(executor.directory, held.disk)
         if self._look is None:
-            self._look = asyncio.get_running_loop().create_task(self._measure())
+            self._look = keep_running(self._measure)
 
     def update(self, container_id: str, held: Holding) -> None:
         if sandbox := self._sandboxes.get(container_id):
@@ -60,6 +64,6 @@ class DiskIsolator(Isolator):
         while self._sandboxes:
             await asyncio.sleep(self._interval)
             for sandbox in list(self._sandboxes.values()):
-                with suppress(OSError):
+                with skip_on_failure(log, f"measure {sandbox.directory}"), suppress(FileNotFoundError):
                     sandbox.used = await asyncio.to_thread(used_bytes, sandbox.directory)
         self._look = None

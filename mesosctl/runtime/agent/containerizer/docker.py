@@ -35,6 +35,7 @@ from mesosctl.runtime.agent.secret_files import SecretFiles
 from mesosctl.runtime.agent.shares import PULLS, Shares, owner_of
 from mesosctl.runtime.agent.volume_owner import give_volumes
 from mesosctl.runtime.agent.volumes import bind_volumes, volume_paths
+from mesosctl.runtime.background import keep_running, start_one_off
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.container_info import docker_image, in_docker
 from mesosctl.runtime.container_rights import wanted_user
@@ -344,7 +345,7 @@ class DockerContainerizer:
                 with suppress(EngineAway):
                     return await work()
 
-        task = asyncio.get_running_loop().create_task(_logged(retry()))
+        task = keep_running(lambda: _log_engine_error(retry()))
         self._retries.add(task)
         task.add_done_callback(self._retries.discard)
 
@@ -425,9 +426,8 @@ class DockerContainerizer:
             await asyncio.wait(self._pending, timeout=_CLOSE_SECONDS)
         await self.engine.close()
 
-    def _spawn(self, work: object) -> None:
-        assert asyncio.iscoroutine(work)
-        task = asyncio.get_running_loop().create_task(_logged(work))
+    def _spawn(self, work: Awaitable[None]) -> None:
+        task = start_one_off(_log_engine_error(work))
         self._pending.add(task)
         task.add_done_callback(self._pending.discard)
 
@@ -464,8 +464,8 @@ def _admit_image_accounts(image: ImageAccounts, volumes: Sequence[Path]) -> None
                 log.warning("Only root can open the volume %s: %s", volume, error)
 
 
-async def _logged(work: object) -> None:
+async def _log_engine_error(work: Awaitable[None]) -> None:
     try:
-        await work  # type: ignore[misc]
+        await work
     except EngineError as error:
         log.error("%s", error)

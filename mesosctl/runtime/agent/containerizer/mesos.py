@@ -14,6 +14,7 @@ from mesosctl.runtime.agent.containerizer.base import Isolator, Limited, holding
 from mesosctl.runtime.agent.fork_server_client import ForkServer
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord, LaunchError
 from mesosctl.runtime.agent.statistics import usages_of_processes
+from mesosctl.runtime.background import skip_on_failure
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.container_info import in_docker
 from mesosctl.runtime.process.spawn import KIND, TASK_USER, Preparation, SpawnRequest
@@ -134,7 +135,8 @@ class MesosContainerizer:
         for executor in executors:
             self._enter(executor.container_id)
             for isolator in self._isolators:
-                isolator.adopt(executor, holding(executor))
+                with skip_on_failure(log, f"take over the limits of container {executor.container_id}"):
+                    isolator.adopt(executor, holding(executor))
         if executors:
             self._clock.after(_RECONNECT_SECONDS, lambda: self._update_running(executors))
 
@@ -165,9 +167,10 @@ class MesosContainerizer:
     def _watch(self) -> None:
         """Report containers that exceeded a limit, as long as there are containers."""
         for container_id in list(self._containers):
-            if ending := self.limitation(container_id):
-                self._containers.discard(container_id)
-                self._limited(container_id, ending)
+            with skip_on_failure(log, f"check the limits of container {container_id}"):
+                if ending := self.limitation(container_id):
+                    self._containers.discard(container_id)
+                    self._limited(container_id, ending)
         self._watching = bool(self._containers)
         if self._watching:
             self._clock.after(_LIMITS_SECONDS, self._watch)

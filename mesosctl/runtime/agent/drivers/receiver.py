@@ -18,6 +18,7 @@ from mesosctl.runtime.agent.drivers.stream import ExecutorLink
 from mesosctl.runtime.agent.executor_api import ExecutorApi, ExecutorStreams, invalid
 from mesosctl.runtime.agent.records import ExecutorAddress, ExecutorRecord, ExecutorState
 from mesosctl.runtime.agent.tokens import Tokens, agent_process
+from mesosctl.runtime.background import start_one_off
 from mesosctl.runtime.http.audit import AuditLog
 from mesosctl.runtime.http.driver_messages import read_as
 from mesosctl.runtime.http.long_messages import prepare
@@ -77,16 +78,13 @@ class ExecutorDrivers:
         self._requires_tokens = requires_tokens
         self._audit = audit or AuditLog("agent")
         self._recovered = asyncio.Event()
-        self._reconnecting: set[asyncio.Task[None]] = set()
 
     def start(self) -> None:
         """Find the executors of the previous agent, and handle messages."""
         self._recovered.set()
         for _, executor in self._agent.registry.executors():
             if executor.address and executor.state is not ExecutorState.TERMINATED:
-                task = asyncio.create_task(self._reconnect(executor, executor.address))
-                self._reconnecting.add(task)
-                task.add_done_callback(self._reconnecting.discard)
+                start_one_off(self._reconnect(executor, executor.address))
 
     async def receive(self, message: Incoming) -> bool:
         await self._recovered.wait()

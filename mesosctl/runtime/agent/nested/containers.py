@@ -36,6 +36,7 @@ from mesosctl.runtime.agent.records import ExecutorState, LaunchError
 from mesosctl.runtime.agent.sandbox import directory_within, open_output
 from mesosctl.runtime.agent.secret_files import SecretFiles
 from mesosctl.runtime.agent.statistics import usages_of_processes
+from mesosctl.runtime.background import start_one_off
 from mesosctl.runtime.process.exits import exit_of
 from mesosctl.runtime.process.processes import (
     adopt_orphans,
@@ -161,7 +162,6 @@ class NestedContainers:
         self._containers: dict[str, NestedContainer] = {}
         self._launching: set[str] = set()
         self._checkpoint = NestedCheckpoint(work_dir)
-        self._finishing: set[asyncio.Task[None]] = set()
         self._over: list[NestedContainer] = []
         """Those whose first processes have just ended."""
 
@@ -404,7 +404,7 @@ class NestedContainers:
             pid = spawn(ends.stdin, ends.stdout, ends.stderr)
         except BaseException:
             ends.close()
-            self._finish(switchboard)
+            start_one_off(switchboard.finish())
             raise
         ends.close()
         return pid
@@ -468,12 +468,7 @@ class NestedContainers:
             else:
                 container.ended.set_result(self._checkpoint.status(name_of(container.id)))
             if container.switchboard:
-                self._finish(container.switchboard)
-
-    def _finish(self, switchboard: Switchboard) -> None:
-        task = asyncio.get_running_loop().create_task(switchboard.finish())
-        self._finishing.add(task)
-        task.add_done_callback(self._finishing.discard)
+                start_one_off(container.switchboard.finish())
 
 
 def _open_output(outermost: str, surroundings: Surroundings, name: str) -> BinaryIO:

@@ -14,6 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from mesosctl.runtime.agent.nested.switchboard import END_OF_INPUT, Audience
+from mesosctl.runtime.background import start_one_off
 from mesosctl.runtime.docker.engine import STDERR, Engine, EngineError, frames
 from mesosctl.runtime.process.processes import members
 from mesosctl.runtime.process.task_process import SHELL, command_line, with_environment
@@ -141,7 +142,7 @@ class DockerSession(Audience):
             except EngineError as error:
                 log.warning("Session in %s: %s", self._container, error)
 
-        task = asyncio.get_running_loop().create_task(logged())
+        task = start_one_off(logged())
         self._working.add(task)
         task.add_done_callback(self._working.discard)
 

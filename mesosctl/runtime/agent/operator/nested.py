@@ -21,6 +21,7 @@ from mesosctl.runtime.agent.nested.containers import name_of, root_of
 from mesosctl.runtime.agent.nested.switchboard import Audience
 from mesosctl.runtime.agent.operator.context import AgentContext, Answer, Exchange, Function, Streaming
 from mesosctl.runtime.agent.records import LaunchError, app_of
+from mesosctl.runtime.background import keep_running
 from mesosctl.runtime.container_info import in_docker
 from mesosctl.runtime.flags.kinds import parse_duration
 from mesosctl.runtime.http.answers import empty_response
@@ -223,9 +224,8 @@ async def _send_output(context: AgentContext, container_id: ContainerID, exchang
     response.enable_chunked_encoding()
     with contextlib.suppress(ConnectionError):
         await response.prepare(exchange.request)
-        beating = asyncio.create_task(
-            _beat(response, message_media, parse_duration(context.flags["http_heartbeat_interval"]))
-        )
+        interval = parse_duration(context.flags["http_heartbeat_interval"])
+        beating = keep_running(lambda: _beat(response, message_media, interval))
         try:
             async with contextlib.aclosing(switchboard.output()) as records:
                 async for record in records:

@@ -14,6 +14,7 @@ from pathlib import Path
 import msgspec
 
 from mesosctl.runtime.atomic_files import write_atomically
+from mesosctl.runtime.background import start_one_off
 from mesosctl.runtime.ingress import pem
 from mesosctl.runtime.ingress.acme.dehydrated import OrderError
 from mesosctl.runtime.ingress.settings import AcmeSettings, IngressSettings
@@ -98,7 +99,7 @@ class CertificateRenewal:
         due = [name for name in self._names if name not in self._orders and self._is_due(name, acme, digest, now)]
         due.sort(key=lambda name: (self._record(name).attempts, not self._record(name).chain))
         for name in due[: _PARALLEL_ORDERS - len(self._orders)]:
-            self._orders[name] = asyncio.create_task(self._obtain(name, settings, acme))
+            self._orders[name] = start_one_off(self._obtain(name, settings, acme))
         for name in self._records.keys() - self._names - self._orders.keys():
             # An app that returns gets its certificate back, or continues its wait.
             if max(self._records[name].until, self._records[name].retry_at) + _LONGEST_WAIT < now:

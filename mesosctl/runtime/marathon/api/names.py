@@ -15,6 +15,7 @@ from collections.abc import Iterator
 import msgspec
 from aiohttp import web
 
+from mesosctl.runtime.background import keep_running
 from mesosctl.runtime.marathon.api.context import Context, answer
 from mesosctl.runtime.marathon.api.rights import limited_login
 from mesosctl.runtime.marathon.core.marathon import Marathon
@@ -113,7 +114,7 @@ class NameRoutes:
         marathon.note_names()
         if self._watching is None or self._watching.done():
             self._refresh()
-            self._watching = asyncio.create_task(self._watch())
+            self._watching = keep_running(self._watch)
         if after == self._table.digest:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(WAIT_SECONDS):

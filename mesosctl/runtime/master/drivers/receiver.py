@@ -11,6 +11,7 @@ import logging
 import uuid
 from collections.abc import Callable
 
+from mesosctl.runtime.background import start_one_off
 from mesosctl.runtime.http.audit import AuditLog
 from mesosctl.runtime.http.logins import WATCH_SECONDS, Logins
 from mesosctl.runtime.http.long_messages import prepare
@@ -257,7 +258,7 @@ class Drivers:
             except OSError as unreachable:
                 log.warning("Refusing framework '%s': %s. Moreover, this master %s", info.name, error, unreachable)
 
-        task = asyncio.create_task(tell())
+        task = start_one_off(tell())
         self._telling.add(task)
         task.add_done_callback(self._telling.discard)
 
