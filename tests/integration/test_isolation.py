@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.agent.disk_usage import used_bytes
+from mesosctl.runtime.agent.trees import measure_tree
 from mesosctl.runtime.protocol.basics import ExecutorID, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo, RLimitInfo
 from mesosctl.runtime.protocol.resources import Value, Volume
@@ -164,4 +164,4 @@ def test_disk_counts_a_linked_file_once(tmp_path: Path) -> None:
     tmp_path.joinpath("a").write_bytes(b"x" * 100_000)
     os.link(tmp_path / "a", tmp_path / "b")
     os.symlink("/usr", tmp_path / "c")
-    assert 100_000 <= used_bytes(str(tmp_path)) < 200_000
+    assert 100_000 <= measure_tree(tmp_path).bytes < 200_000

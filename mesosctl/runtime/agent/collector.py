@@ -24,6 +24,7 @@ from pathlib import Path
 
 from mesosctl.runtime.agent.garbage import Garbage, Kind, Owner
 from mesosctl.runtime.agent.reserve import Reserve
+from mesosctl.runtime.background import skip_on_failure
 from mesosctl.shared.disk_space import Amount, DiskSpace, Pressure
 
 log = logging.getLogger(__name__)
@@ -89,10 +90,8 @@ class Collector:
             waited = self._monotonic() - last_round
             disks = await self._disks()
             if any(self._is_due(space, left.get(device), waited, interval) for device, space in disks.items()):
-                try:
+                with skip_on_failure(log, "collect garbage"):
                     await self.collect()
-                except Exception:  # whatever it is, the disks must still be looked after
-                    log.exception("Cannot collect garbage")
                 last_round, left = self._monotonic(), await self._disks()
             elif all(space.pressure(self._headroom) < Pressure.SHORT for space in disks.values()):
                 self._undecided_since.clear()
@@ -126,7 +125,11 @@ class Collector:
     # When to collect
 
     async def _disks(self) -> dict[int, DiskSpace]:
-        return _file_systems([place for owner in self._owners for place in await owner.places()])
+        places: list[Path] = []
+        for owner in self._owners:
+            with skip_on_failure(log, "find the disks to watch"):
+                places += await owner.places()
+        return _file_systems(places)
 
     def _is_due(self, space: DiskSpace, left: DiskSpace | None, waited: float, interval: float) -> bool:
         """A round lists all sandboxes and asks the frameworks, so it is not repeated every second without a reason."""
@@ -203,11 +206,9 @@ class Collector:
         listed: list[Garbage] = []
         for kind in kinds:
             for owner in self._owners:
-                try:
+                with skip_on_failure(log, "look for garbage"):
                     if round.pressed(await owner.places(), least):
                         listed += await owner.garbage(kind)
-                except OSError as error:
-                    log.warning("Cannot look for garbage: %s", error)
 
         disks = {places: round.pressed(places, least) for places in {garbage.places for garbage in listed}}
         round.undecided.update(*(disks[garbage.places] for garbage in listed if garbage.remove is None))
@@ -219,17 +220,15 @@ class Collector:
         level = logging.WARNING if garbage.kind in _VALUABLE else logging.INFO
         spaces = "; ".join(map(str, _file_systems(garbage.places).values()))
         log.log(level, "Freeing space (%s): %s", spaces, what)
-        try:
+        with skip_on_failure(log, f"remove {what}"):
             await garbage.remove()
             round.removed += 1
-        except OSError as error:
-            log.warning("Cannot remove %s: %s", what, error)
 
     def _measure(self, candidates: Iterable[Garbage]) -> dict[tuple[Kind, str], Amount]:
         sizes = {}
         for garbage in candidates:
             key = garbage.kind, garbage.name
-            with suppress(OSError):
+            with skip_on_failure(log, f"measure {garbage.name}"), suppress(OSError):
                 sizes[key] = self._sizes[key] if key in self._sizes else garbage.measure()
         return sizes
 

@@ -13,11 +13,12 @@ from contextlib import asynccontextmanager, suppress
 from functools import partial
 from pathlib import Path
 
-from mesosctl.runtime.agent.disk_usage import used
 from mesosctl.runtime.agent.garbage import Garbage, Kind
 from mesosctl.runtime.agent.image_pruning import ImagePruner
+from mesosctl.runtime.agent.trees import measure_tree
+from mesosctl.runtime.docker.answers import ContainerSummary, EngineInfo
 from mesosctl.runtime.docker.create import LABEL_AGENT, NAME_PREFIX
-from mesosctl.runtime.docker.engine import Engine, EngineError, Json
+from mesosctl.runtime.docker.engine import Engine, EngineError
 from mesosctl.shared.disk_space import Amount
 
 log = logging.getLogger(__name__)
@@ -88,20 +89,20 @@ class DockerGarbage:
         live = self._live()
 
         found = []
-        for container in sorted(containers, key=lambda container: container["Created"]):
-            name = container["Names"][0].lstrip("/")
-            if container["State"] not in ("exited", "dead") or name.removeprefix(NAME_PREFIX) in live:
+        for container in sorted(containers, key=lambda container: container.created):
+            name = container.name
+            if container.state not in ("exited", "dead") or name.removeprefix(NAME_PREFIX) in live:
                 continue
             volumes = self._anonymous_volumes(container)
             if kind is (Kind.CONTAINER_WITH_DATA if any(map(_holds_data, volumes)) else Kind.CONTAINER):
-                image_bytes = await self._images.bytes_of(container["ImageID"]) if volumes else 0
+                image_bytes = await self._images.bytes_of(container.image_id) if volumes else 0
                 remove, measure = partial(self._remove_container, name), partial(_size, volumes, image_bytes)
                 found.append(Garbage(kind, name, (self._root, self.image_store), remove, measure))
         return found
 
-    def _anonymous_volumes(self, container: Json) -> list[Path]:
+    def _anonymous_volumes(self, container: ContainerSummary) -> list[Path]:
         """The engine's list of containers leaves out where their volumes are."""
-        names = (mount.get("Name", "") for mount in container.get("Mounts") or () if mount.get("Type") == "volume")
+        names = (mount.name for mount in container.mounts if mount.type == "volume")
         return [self._root / "volumes" / name / "_data" for name in names if _ANONYMOUS.fullmatch(name)]
 
     async def _remove_container(self, name: str) -> None:
@@ -121,10 +122,10 @@ async def _answering(seconds: float) -> AsyncIterator[None]:
         raise OSError(f"the Docker engine has not answered for {seconds:.0f} s") from None
 
 
-def _directories(info: Json) -> tuple[Path, Path]:
+def _directories(info: EngineInfo) -> tuple[Path, Path]:
     """Return the engine's root, and where it keeps images. New installations of Docker 29 leave those to containerd."""
-    root = Path(info.get("DockerRootDir") or _DEFAULT_ROOT)
-    uses_containerd = any("io.containerd.snapshotter" in value for _, value in info.get("DriverStatus") or ())
+    root = Path(info.docker_root_dir or _DEFAULT_ROOT)
+    uses_containerd = any("io.containerd.snapshotter" in value for row in info.driver_status for value in row)
     runs_own_containerd = os.path.isdir(root / "containerd" / "daemon")
     if not uses_containerd or runs_own_containerd:
         return root, root
@@ -147,5 +148,5 @@ def _size(volumes: list[Path], image_bytes: int) -> Amount:
     sizes = [Amount(image_bytes, image_bytes // _SMALLEST_FILE)]
     for volume in volumes:
         with suppress(OSError):
-            sizes.append(used(str(volume)))
+            sizes.append(measure_tree(volume))
     return Amount(sum(size.bytes for size in sizes), sum(size.inodes for size in sizes))

@@ -26,6 +26,7 @@ from mesosctl.runtime.agent.fork_server_client import ForkServer
 from mesosctl.runtime.agent.garbage import Garbage, Kind
 from mesosctl.runtime.agent.host import agent_key
 from mesosctl.runtime.agent.records import LaunchError
+from mesosctl.runtime.agent.trees import delete_tree
 from mesosctl.runtime.fetcher.plan import HERE, PLAN, FetchError, Item, Plan, basename
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.process.spawn import SpawnRequest
@@ -83,8 +84,9 @@ class Fetcher:
 
     def start(self) -> None:
         """Delete the cache of the previous agent."""
-        shutil.rmtree(self._directory, ignore_errors=True)
-        shutil.rmtree(Path(_EARLIER_CACHE, agent_key(self._flags.work_dir)), ignore_errors=True)
+        for cache in (self._directory, Path(_EARLIER_CACHE, agent_key(self._flags.work_dir))):
+            with suppress(OSError):
+                delete_tree(cache)
 
     def metrics(self) -> dict[str, float]:
         """Return the metrics, by the names that Mesos uses."""

@@ -25,7 +25,7 @@ from msgspec import field
 from mesosctl.runtime import agent_protocol, needed_images
 from mesosctl.runtime.agent.checkpoint import META
 from mesosctl.runtime.atomic_files import write_durably
-from mesosctl.runtime.docker.engine import Engine, EngineError, Json
+from mesosctl.runtime.docker.engine import Engine, EngineError
 from mesosctl.runtime.protocol.basics import FrameworkID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 
@@ -92,7 +92,7 @@ class ImagePruner:
         try:
             yield
             image = await self._engine.image(name) if self._retention else None
-            if image and (pulled := self._record.images.get(image["Id"])):
+            if image and (pulled := self._record.images.get(image.id)):
                 asked = {
                     framework for framework, id in self._record.frameworks.items() if FrameworkID(id) == framework_id
                 }
@@ -110,18 +110,18 @@ class ImagePruner:
         if not self._retention:
             yield
             return
-        before = {image["Id"]: _tags(image) for image in await self._engine.images()}
+        before = {image.id: image.tags for image in await self._engine.images()}
         replaced = await self._engine.image(name)
         yield
         image, records = await self._engine.image(name), self._record.images
-        if image is None or (replaced and replaced["Id"] not in records):
+        if image is None or (replaced and replaced.id not in records):
             return
-        id = image["Id"]
+        id = image.id
         if id not in before:
             records[id] = records.get(id) or PulledImage(self._now(), self._now())
         if id in records:
             others = {tag for image_id, tags in before.items() for tag in tags - _pulled_tags(records.get(image_id))}
-            records[id].tags |= _tags(image) - others
+            records[id].tags |= image.tags - others
             records[id].pulled_at = self._now()
 
     # Pruning
@@ -170,20 +170,20 @@ class ImagePruner:
         """
         async with self._removing:
             images = [await self._engine.image(name) for name in wanted()]
-            if id in self._record.images and id not in {image["Id"] for image in images if image}:
+            if id in self._record.images and id not in {image.id for image in images if image}:
                 await self._remove(id)
         self._save()
 
     async def bytes_of(self, id: str) -> int:
         """Return the size of an image that may be removed one day, or 0. Raises EngineError."""
         image = await self._engine.image(id) if self._retention and id in self._record.images else None
-        return int(image.get("Size", 0)) if image else 0
+        return image.size if image else 0
 
     async def _refresh(self) -> set[str]:
         """Forget the images that are gone, and note which are in use. Returns the others that have only our tags."""
         records = self._record.images
         recorded = set(records)  # before the engine is asked: its answer lacks an image that is pulled meanwhile
-        tags = {image["Id"]: _tags(image) for image in await self._engine.images()}
+        tags = {image.id: image.tags for image in await self._engine.images()}
         for id in recorded - tags.keys():
             records.pop(id, None)
 
@@ -229,12 +229,14 @@ class ImagePruner:
             self._questions.pop((framework_id, question), None)
 
     async def _remove(self, id: str) -> None:
-        pulled, image = self._record.images[id], await self._engine.image(id)
-        if image is None or not _tags(image) <= pulled.tags or id in await self._engine.images_in_use():
-            return
+        """Remove an image unless it is needed after all. A failure is only logged, so that the next image can go."""
+        pulled = self._record.images[id]
         try:
+            image = await self._engine.image(id)
+            if image is None or not image.tags <= pulled.tags or id in await self._engine.images_in_use():
+                return
             # Without force the engine refuses an id that has several references, so these go first.
-            for reference in (*sorted(_tags(image)), *(image.get("RepoDigests") or ()), id):
+            for reference in (*sorted(image.tags), *image.repo_digests, id):
                 await self._engine.remove_image(reference)
         except EngineError as error:
             log.warning("Cannot remove the image %s: %s", ", ".join(sorted(pulled.names)), error)
@@ -250,10 +252,6 @@ class ImagePruner:
                 self._saved = content
             except OSError as error:
                 log.warning("Cannot write %s: %s", self._path, error)
-
-
-def _tags(image: Json) -> set[str]:
-    return set(image.get("RepoTags") or ()) - {"<none>:<none>"}
 
 
 def _pulled_tags(image: PulledImage | None) -> set[str]:

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import shutil
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -24,6 +23,7 @@ from mesosctl.runtime.agent.checkpoint import AGENT_INFO, JOURNAL, LATEST, META,
 from mesosctl.runtime.agent.effects import AgentEffects
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord, UnusableVolume
 from mesosctl.runtime.agent.reserve import Reserve
+from mesosctl.runtime.agent.trees import delete_tree
 from mesosctl.runtime.atomic_files import write_atomically, write_durably, write_fully
 from mesosctl.runtime.protocol.basics import AgentID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
@@ -305,7 +305,8 @@ def apply(folder: Path, changes: list[FileChange]) -> None:
     for change in changes:
         path = folder.joinpath(*map(storable, change.path.split("/")))  # earlier releases journaled any name
         if change.offset == _REMOVE:
-            shutil.rmtree(path, ignore_errors=True)
+            with suppress(OSError):
+                delete_tree(path)
             continue
         content = change.content.encode()
         try:

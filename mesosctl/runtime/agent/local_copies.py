@@ -9,13 +9,13 @@ from __future__ import annotations
 import asyncio
 import fcntl
 import os
-import shutil
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
 from mesosctl.runtime.agent.garbage import Garbage, Kind
+from mesosctl.runtime.agent.trees import delete_tree
 from mesosctl.runtime.agent.volumes import disk_root, is_volume, is_whole_disk
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.shared.disk_space import COPY_PREFIX
@@ -54,4 +54,4 @@ def _removal(folder: Path) -> Callable[[], Awaitable[None]] | None:
             os.close(descriptor)
     except OSError:
         return None
-    return partial(asyncio.to_thread, shutil.rmtree, folder)
+    return partial(asyncio.to_thread, delete_tree, folder)

@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
-import shutil
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
@@ -18,11 +17,12 @@ from pathlib import Path
 
 from mesosctl.runtime import probe_names
 from mesosctl.runtime.agent.checkpoint import LATEST, META, Store, executor_folder, framework_folder, run_folder
-from mesosctl.runtime.agent.disk_usage import used
 from mesosctl.runtime.agent.garbage import Garbage, Kind
 from mesosctl.runtime.agent.recovery import sandboxed
 from mesosctl.runtime.agent.sandbox import LATEST as LATEST_RUN
 from mesosctl.runtime.agent.task_registry import TaskRegistry
+from mesosctl.runtime.agent.trees import delete_tree, empty_tree, measure_tree
+from mesosctl.runtime.background import skip_on_failure
 from mesosctl.runtime.clock import Clock
 
 log = logging.getLogger(__name__)
@@ -92,20 +92,16 @@ class SandboxGc:
         """Delete the expired sandboxes every `interval` seconds. Never returns."""
         while True:
             await asyncio.sleep(interval)
-            try:
+            with skip_on_failure(log, "delete old sandboxes"):
                 await self.expire()
-            except OSError as error:
-                log.warning("Cannot delete old sandboxes: %s", error)
 
     async def expire(self) -> None:
         """Raises OSError."""
         ended = await self._ended()
         oldest_kept = self._clock.now() - self._delay
         for sandbox in (candidate for candidate, at in ended.items() if at <= oldest_kept or candidate.is_of_probe):
-            try:
+            with skip_on_failure(log, f"delete {sandbox.path}"):
                 await self._remove(sandbox)
-            except OSError as error:
-                log.warning("Keeping %s: %s", sandbox.path, error)
 
     # For the collector
 
@@ -122,7 +118,7 @@ class SandboxGc:
 
         recent, places = self._clock.now() - _RECENT_SECONDS, await self.places()
         return [
-            Garbage(kind, str(sandbox.path), places, partial(remove, sandbox), partial(used, str(sandbox.path)))
+            Garbage(kind, str(sandbox.path), places, partial(remove, sandbox), partial(measure_tree, sandbox.path))
             for sandbox in sorted(ended, key=ended.__getitem__)
             if kind is (Kind.RECENT_SANDBOX if ended[sandbox] > recent else Kind.OLD_SANDBOX)
         ]
@@ -164,12 +160,12 @@ class SandboxGc:
                 return
             try:
                 _refuse_mounts(sandbox.path)
+                log.info("Removing the sandbox %s", sandbox.path)
+                await asyncio.to_thread(delete_tree, sandbox.path)
             except OSError:
                 self._failed += 1
                 raise
 
-            log.info("Removing the sandbox %s", sandbox.path)
-            await asyncio.to_thread(shutil.rmtree, sandbox.path, ignore_errors=True)
             self._removed += 1
             self._pending = max(self._pending - 1, 0)
             self._clear(sandbox)
@@ -189,7 +185,7 @@ class SandboxGc:
         meta = self._work_dir / META
         if sandbox.agent_id != os.path.basename(os.path.realpath(meta / LATEST)):
             if sandbox.path.parents[5] in gone:
-                shutil.rmtree(meta / "slaves" / sandbox.agent_id, ignore_errors=True)
+                delete_tree(meta / "slaves" / sandbox.agent_id)
             return
         framework = self._registry.frameworks.get(sandbox.framework_id)
         checkpoints = run_folder(sandbox.framework_id, sandbox.executor_id, sandbox.container_id)
@@ -209,11 +205,7 @@ def _sandboxes(work_dir: Path) -> Iterator[Path]:
 async def _empty(sandbox: Sandbox) -> None:
     """For an agent that has not read its checkpoints yet. The empty folder expires with them. Raises OSError."""
     _refuse_mounts(sandbox.path)
-    for entry in sandbox.path.iterdir():
-        if entry.is_dir() and not entry.is_symlink():
-            await asyncio.to_thread(shutil.rmtree, entry, ignore_errors=True)
-        else:
-            entry.unlink()
+    await asyncio.to_thread(empty_tree, sandbox.path)
 
 
 def _refuse_mounts(path: Path) -> None:

@@ -7,12 +7,12 @@ agent is not root. The folder of a nested container is within its parent's.
 from __future__ import annotations
 
 import os
-import shutil
 from collections.abc import Collection
 from contextlib import suppress
 from pathlib import Path
 
 from mesosctl.runtime.agent.host import agent_key
+from mesosctl.runtime.agent.trees import delete_tree
 from mesosctl.runtime.process.user import identity
 from mesosctl.runtime.protocol.containers import ContainerInfo
 from mesosctl.runtime.protocol.resources import Volume
@@ -61,8 +61,8 @@ class SecretFiles:
     def remove(self, name: str) -> None:
         """Remove the files of a container and of those within it."""
         if os.path.isdir(folder := self._folder(name)):
-            shutil.rmtree(folder, ignore_errors=True)
             with suppress(OSError):
+                delete_tree(folder)
                 os.rmdir(self._root)
 
     def remove_others(self, container_ids: Collection[str]) -> None:

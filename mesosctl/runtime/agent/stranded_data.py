@@ -12,16 +12,17 @@ from __future__ import annotations
 import errno
 import logging
 import os
-import shutil
 import stat
 import subprocess
 import threading
 from collections.abc import Iterable, Iterator
+from itertools import chain
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
 from mesosctl.runtime.agent.recovery import RecoveredState
 from mesosctl.runtime.agent.recovery.checkpoint_reader import RecoveredTask
+from mesosctl.runtime.agent.trees import delete_tree, walk_tree
 from mesosctl.runtime.agent.volumes import is_volume, persistence_id, volume_key, volume_path
 from mesosctl.runtime.container_info import in_docker
 from mesosctl.runtime.protocol.resources import Resource
@@ -95,13 +96,9 @@ def _stranded(use: _LastUse) -> Path | None:
 
 def _times_of_change(directory: Path) -> Iterator[float]:
     """An archive can set any mtime, and a change of the owner sets the ctime. Only writing sets both."""
-    for folder, _, files in os.walk(directory):
-        for path in (folder, *(os.path.join(folder, file) for file in files)):
-            try:
-                status = os.lstat(path)
-            except FileNotFoundError:
-                continue  # the task is running
-            yield min(status.st_mtime, status.st_ctime)
+    below = (entry.status for entry in walk_tree(directory, on_error=lambda error: None))
+    for status in chain([directory.lstat()], below):
+        yield min(status.st_mtime, status.st_ctime)
 
 
 def _take_out(work_dir: str, volume: Resource, directory: Path) -> None:
@@ -148,7 +145,7 @@ def _copy(work_dir: str, volume: Resource) -> None:
         if done.returncode:
             raise OSError(f"cannot copy the rescued data in {data} to their volume: {done.stderr.strip()}")
     data.rename(data.with_name("copied"))  # a half-deleted directory must never be copied again
-    shutil.rmtree(data.parent)
+    delete_tree(data.parent)
 
 
 def _waiting_data(work_dir: str, volume: Resource) -> Path:

@@ -30,8 +30,8 @@ from pathlib import Path
 import msgspec
 from msgspec import field
 
-from mesosctl.runtime.agent.disk_usage import used
 from mesosctl.runtime.agent.reserve import Reserve
+from mesosctl.runtime.agent.trees import delete_tree, measure_tree
 from mesosctl.runtime.agent.volumes import disk_root, is_whole_disk, persistence_id, volume_path
 from mesosctl.runtime.atomic_files import write_durably
 from mesosctl.runtime.protocol.resources import Resource
@@ -94,7 +94,7 @@ class Entry:
             return self._used
         is_kept = self.state is EntryState.KEPT
         try:
-            amount = used(str(self.path if is_kept else self.origin))
+            amount = measure_tree(self.path if is_kept else self.origin.resolve())
         except OSError:
             return Amount()
         self._used = amount if is_kept else None
@@ -145,7 +145,7 @@ class Trash:
         if entry.record.inside:
             _move_content(entry.inbox, _own(entry.path))
             _copy_rights(entry.inbox, entry.origin)
-            shutil.rmtree(entry.inbox)
+            delete_tree(entry.inbox)
         self._enter(entry, EntryState.KEPT)
 
     def abandon_receiving(self, live: Iterable[Resource]) -> None:
@@ -248,7 +248,7 @@ class Trash:
         if entry.state is EntryState.MOVING and os.path.isdir(entry.origin):
             log.info("Removing the persistent volume %s", entry.origin)
             for path in _content(entry.origin) if entry.record.inside else [entry.origin]:
-                shutil.rmtree(path) if path.is_dir() and not path.is_symlink() else path.unlink()
+                delete_tree(path)
         elif entry.state is EntryState.KEPT:
             log.info("Removing %s from the trash: it was the persistent volume %s", entry.path, entry.origin)
         self._enter(entry, EntryState.PURGING)
@@ -256,8 +256,7 @@ class Trash:
     def erase(self, entry: Entry) -> None:
         """Delete the data and the record of a condemned entry."""
         with self._erasing:
-            with suppress(FileNotFoundError):
-                shutil.rmtree(entry.path)
+            delete_tree(entry.path)
             self._file(entry).unlink(missing_ok=True)
             self._entries.pop(entry.id, None)
 
@@ -265,10 +264,10 @@ class Trash:
         self.condemn(entry)
         self.erase(entry)
 
-    def overdue(self) -> Entry | None:
-        """Return the next entry that has expired."""
+    def overdue(self) -> list[Entry]:
+        """Return the entries that have expired."""
         entries = self.disposable() + self.entries(EntryState.RECEIVING)
-        return next((entry for entry in entries if entry.record.expires <= self._now()), None)
+        return [entry for entry in entries if entry.record.expires <= self._now()]
 
     def _move_out(self, entry: Entry, volume: Path) -> None:
         log.info("Restoring the persistent volume %s from %s", volume, entry.path)

@@ -25,10 +25,10 @@ from aiohttp import web
 
 from mesosctl.runtime.agent.capacity import shortfalls
 from mesosctl.runtime.agent.core import Agent
-from mesosctl.runtime.agent.disk_usage import used_bytes
 from mesosctl.runtime.agent.evictions import Eviction
 from mesosctl.runtime.agent.records import ExecutorState
 from mesosctl.runtime.agent.trash import Entry, EntryState, has_data
+from mesosctl.runtime.agent.trees import measure_tree
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.agent.volumes import disk_root, is_volume, is_whole_disk, persistence_id, role_of, volume_path
 from mesosctl.runtime.authorization import Permit
@@ -90,7 +90,7 @@ class VolumeApi:
                 sizes[str(entry.path)] = entry.used().bytes
             for view in live:
                 with suppress(OSError):
-                    sizes[view["path"]] = used_bytes(view["path"])
+                    sizes[view["path"]] = measure_tree(Path(view["path"]).resolve()).bytes
 
         if request.query.get("measure") == "true":
             with suppress(TimeoutError):

@@ -19,6 +19,7 @@ from mesosctl.runtime.agent.records import UnusableVolume
 from mesosctl.runtime.agent.trash import Entry, EntryState, Trash
 from mesosctl.runtime.agent.volumes import is_volume, is_whole_disk, persistence_id, volume_path
 from mesosctl.runtime.atomic_files import write_durably
+from mesosctl.runtime.background import skip_on_failure
 from mesosctl.runtime.protocol.resources import Resource
 
 log = logging.getLogger(__name__)
@@ -112,22 +113,17 @@ class VolumeKeeper:
     async def run(self) -> None:
         """Sweep the trash regularly. Never returns."""
         while True:
-            try:
-                await self.sweep()
-            except OSError as error:
-                log.warning("Cannot empty the trash of volumes: %s", error)
+            await self.sweep()
             await asyncio.sleep(_SWEEP_SECONDS)
 
     async def sweep(self) -> None:
-        """Delete the entries that have expired."""
-        for condemned in self.trash.entries(EntryState.PURGING):
-            try:
-                await asyncio.to_thread(self.trash.erase, condemned)
-            except OSError as error:
-                log.warning("Cannot delete %s: %s", condemned.path, error)
-        while entry := self.trash.overdue():
-            self.trash.condemn(entry)
-            await asyncio.to_thread(self.trash.erase, entry)
+        """Delete the entries that have expired. One that cannot be deleted is logged, and tried again next time."""
+        for entry in self.trash.entries(EntryState.PURGING) + self.trash.overdue():
+            # It may have been restored while an earlier one was being deleted.
+            if entry in self.trash.entries(EntryState.PURGING) + self.trash.overdue():
+                with skip_on_failure(log, f"delete {entry.path}"):
+                    self.trash.condemn(entry)
+                    await asyncio.to_thread(self.trash.erase, entry)
 
     async def places(self) -> set[Path]:
         return {_place(entry) for entry in self._on_shared_disks()}

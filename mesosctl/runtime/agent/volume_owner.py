@@ -9,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from mesosctl.runtime.agent.trash import is_trash
+from mesosctl.runtime.agent.trees import walk_tree
 from mesosctl.runtime.agent.volumes import existing_path, is_volume, share_volume
 from mesosctl.runtime.process.user import ROOT, Ids
 from mesosctl.runtime.protocol.resources import Resource, Volume
@@ -57,16 +58,9 @@ def _ran_as_root(volume: Path) -> bool:
 def _transfer(volume: Path, previous: int, user: Ids) -> None:
     """The directory itself comes last, so that the next launch completes a transfer that was interrupted."""
     log.info("Giving the volume %s of uid %d to uid %d", volume, previous, user.uid)
-    device = volume.stat().st_dev
-    try:
-        for path, folders, files, descriptor in os.fwalk(volume, onerror=_raise):
-            if path == str(volume):  # a MOUNT disk holds its own trash
-                folders[:] = [name for name in folders if not is_trash(volume / name)]
-            folders[:] = [name for name in folders if os.lstat(name, dir_fd=descriptor).st_dev == device]
-            for name in (*folders, *files):
-                _transfer_entry(descriptor, name, previous, user)
-    except RecursionError:
-        raise OSError(f"Cannot give the volume {volume} to uid {user.uid}: its folders are nested too deeply") from None
+    trash = [child.name for child in volume.iterdir() if is_trash(child)]  # a MOUNT disk holds its own
+    for entry in walk_tree(volume.resolve(), _raise, skip=trash):
+        _transfer_entry(entry.parent, entry.name, previous, user)
     os.chown(volume, *user)
     with suppress(OSError):
         os.removexattr(volume, _RAN_AS_ROOT)

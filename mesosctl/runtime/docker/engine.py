@@ -1,6 +1,7 @@
 """The calls of the Docker Engine API that this runtime needs, over the engine's Unix socket.
 
-Engine and client use the newest version that both support. Objects of the API stay plain JSON values.
+Engine and client use the newest version that both support. Lists, images and the engine's description of itself are
+decoded (see `answers.py`); the other objects of the API stay plain JSON values.
 """
 
 from __future__ import annotations
@@ -10,13 +11,15 @@ import base64
 import contextlib
 import json
 import re
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from typing import Any
 from urllib.parse import quote
 
 import aiohttp
+import msgspec
 
 from mesosctl.runtime.docker import open_files
+from mesosctl.runtime.docker.answers import ContainerSummary, EngineInfo, ImageSummary, decode, decode_each
 
 Json = dict[str, Any]
 
@@ -70,29 +73,30 @@ class Engine:
             api_version is not None and (int(api_version[1]), int(api_version[2])) >= open_files.LOWERED_SINCE
         )
 
-    async def info(self) -> Json:
+    async def info(self) -> EngineInfo:
         """Return what `docker info` shows, such as the drivers for logs and for control groups."""
-        info: Json = await self._call("GET", "/info")
-        return info
+        with self._decoding():
+            return decode(await self._call("GET", "/info"), EngineInfo)
 
     # Images
 
     async def has_image(self, image: str) -> bool:
         return await self.image(image) is not None
 
-    async def image(self, image: str) -> Json | None:
-        """Return everything about an image, by name or id, or None if it does not exist."""
-        details: Json | None = await self._maybe("GET", f"/images/{quote(image)}/json")
-        return details
+    async def image(self, image: str) -> ImageSummary | None:
+        """Return an image, by name or id, or None if it does not exist."""
+        details = await self._maybe("GET", f"/images/{quote(image)}/json")
+        with self._decoding():
+            return None if details is None else decode(details, ImageSummary)
 
-    async def images(self) -> list[Json]:
-        """Return the summaries of all images, including those without a name."""
-        summaries: list[Json] = await self._call("GET", "/images/json", {"all": "1"})
-        return summaries
+    async def images(self) -> list[ImageSummary]:
+        """Return all images, including those without a name."""
+        with self._decoding():
+            return decode_each(await self._call("GET", "/images/json", {"all": "1"}), ImageSummary)
 
     async def images_in_use(self) -> set[str]:
         """Return the ids of the images of all containers, running or not."""
-        return {container["ImageID"] for container in await self._call("GET", "/containers/json", {"all": "1"})}
+        return {container.image_id for container in await self._containers()}
 
     async def remove_image(self, reference: str) -> None:
         """Remove a name, and with the last one its image. Never forces. Does nothing if it does not exist."""
@@ -175,11 +179,13 @@ class Engine:
         with _allowing(_NOT_FOUND):
             await self._call("POST", f"/containers/{name}/update", body=resources)
 
-    async def labelled(self, label: str) -> list[Json]:
-        """Return the summaries of all containers with a label `name=value`, running or not."""
-        filters = json.dumps({"label": [label]})
-        containers: list[Json] = await self._call("GET", "/containers/json", {"all": "1", "filters": filters})
-        return containers
+    async def labelled(self, label: str) -> list[ContainerSummary]:
+        """Return all containers with a label `name=value`, running or not."""
+        return await self._containers(filters=json.dumps({"label": [label]}))
+
+    async def _containers(self, **query: str) -> list[ContainerSummary]:
+        with self._decoding():
+            return decode_each(await self._call("GET", "/containers/json", {"all": "1", **query}), ContainerSummary)
 
     async def stats(self, name: str) -> Json | None:
         """Return one sample of a container's usage, or None if it does not exist."""
@@ -268,6 +274,14 @@ class Engine:
         return state
 
     # Requests
+
+    @contextlib.contextmanager
+    def _decoding(self) -> Iterator[None]:
+        """Raise EngineError for an answer of the wrong shape, so that callers treat it like any other failed call."""
+        try:
+            yield
+        except msgspec.ValidationError as error:
+            raise EngineError(f"Docker engine at {self._socket}: unexpected answer: {error}") from None
 
     async def _maybe(self, method: str, path: str, query: Mapping[str, str] | None = None) -> Any:
         """Return the answer, or None if the object does not exist."""

@@ -13,6 +13,7 @@ from mesosctl.runtime.agent import collector
 from mesosctl.runtime.agent.collector import Collector
 from mesosctl.runtime.agent.docker_garbage import _directories
 from mesosctl.runtime.agent.garbage import Garbage, Kind
+from mesosctl.runtime.docker.answers import EngineInfo
 from mesosctl.shared.disk_space import Amount, DiskSpace, Pressure
 
 WORK, DOCKER = Path("/work"), Path("/docker")
@@ -27,7 +28,7 @@ class Thing:
     place: Path = WORK
     held_by: Thing | None = None
     is_undecided: bool = False
-    is_stuck: bool = False
+    error: Exception | None = None
 
 
 class Host:
@@ -81,8 +82,8 @@ class Host:
         ]
 
     async def _remove(self, thing: Thing) -> None:
-        if thing.is_stuck:
-            raise OSError("busy")
+        if thing.error:
+            raise thing.error
         self.things.remove(thing)
         self.removed.append(thing.kind)
 
@@ -154,9 +155,23 @@ def test_the_trash_does_not_wait_for_images_on_another_disk(host: Host) -> None:
     assert host.collect() == [Kind.TRASH]
 
 
-def test_what_cannot_be_removed_is_skipped(host: Host) -> None:
-    host.fill(95, Thing(Kind.OLD_SANDBOX, 10, is_stuck=True), Thing(Kind.OLD_SANDBOX, 10))
+@pytest.mark.parametrize("error", [OSError("busy"), RecursionError()])
+def test_what_cannot_be_removed_is_skipped(host: Host, error: Exception) -> None:
+    host.fill(95, Thing(Kind.OLD_SANDBOX, 10, error=error), Thing(Kind.OLD_SANDBOX, 10))
     assert host.collect() == [Kind.OLD_SANDBOX]
+
+
+def test_an_owner_that_cannot_list_one_kind_keeps_no_other(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+    listing = host.garbage
+
+    async def fail_for_containers(kind: Kind) -> list[Garbage]:
+        if kind is Kind.CONTAINER:
+            raise IndexError
+        return await listing(kind)
+
+    monkeypatch.setattr(host, "garbage", fail_for_containers)
+    host.fill(95, Thing(Kind.IMAGE, 10))
+    assert host.collect() == [Kind.IMAGE]
 
 
 def test_without_a_headroom_only_a_full_disk_is_freed_and_never_of_data(host: Host) -> None:
@@ -203,9 +218,9 @@ def test_the_pressure_of_small_and_large_disks(space: DiskSpace, pressure: Press
 def test_images_that_containerd_keeps_are_on_its_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     configuration, root = tmp_path / "config.toml", tmp_path / "docker"
     monkeypatch.setattr("mesosctl.runtime.agent.docker_garbage._CONTAINERD_CONFIGURATION", configuration)
-    info = {"DockerRootDir": str(root), "DriverStatus": [["driver-type", "io.containerd.snapshotter.v1"]]}
+    info = EngineInfo(str(root), (("driver-type", "io.containerd.snapshotter.v1"),))
 
-    assert _directories({**info, "DriverStatus": [["Backing Filesystem", "extfs"]]}) == (root, root)
+    assert _directories(EngineInfo(str(root), (("Backing Filesystem", "extfs"),))) == (root, root)
     assert _directories(info) == (root, Path("/var/lib/containerd"))
     configuration.write_text('root = "/srv/containerd"\n')
     assert _directories(info) == (root, Path("/srv/containerd"))

@@ -22,6 +22,8 @@ class FakeEngine:
         self.asked: list[tuple[str, Any]] = []
         self.limits: Json = {"Memory": 64, "MemorySwap": 128}
         self.pulled = b""
+        self.answers: Json = {}
+        """What to answer instead of the container, by path."""
 
     async def answer(self, request: web.Request) -> web.Response:
         if request.path == "/_ping":
@@ -32,6 +34,8 @@ class FakeEngine:
             return web.json_response({"message": problem}, status=400)
         body = await request.json() if request.body_exists else None
         self.asked.append((f"{version} {path}", body))
+        if path in self.answers:
+            return web.json_response(self.answers[path])
         if path == "images/create":
             return web.Response(body=self.pulled)
         if path.endswith("/update") and body["Memory"] > body.get("MemorySwap", self.limits["MemorySwap"]) >= 0:

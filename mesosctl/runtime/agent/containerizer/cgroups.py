@@ -20,6 +20,7 @@ from pathlib import Path
 
 from mesosctl.runtime.agent.containerizer.task_slice import slice_name
 from mesosctl.runtime.agent.host import agent_key
+from mesosctl.runtime.agent.trees import TreeEntry, walk_tree
 from mesosctl.runtime.process.control_groups import numbers
 
 _MOUNTS = Path("/proc/self/mountinfo")
@@ -70,6 +71,15 @@ def tracking_hierarchy(below: str) -> Hierarchy | None:
 def group_name(ids: Sequence[str]) -> str:
     """Return the name of a container's group. `ids`: from the outermost container on."""
     return f"/{NESTED}".join(ids)
+
+
+def _read_pids(procs: TreeEntry) -> list[int]:
+    """Read a file `cgroup.procs`. It lists the processes of other pid namespaces as 0, and these are left out."""
+    try:
+        with open(os.open(procs.name, os.O_RDONLY, dir_fd=procs.parent), "rb") as file:
+            return [pid for pid in map(int, file.read().split()) if pid]
+    except FileNotFoundError:
+        return []
 
 
 class ContainerGroups:
@@ -156,10 +166,11 @@ class ContainerGroups:
         return numbers(self.path(container_id) / name)
 
     def processes(self, container_id: str) -> Iterator[int]:
-        for folder, _, _ in os.walk(self.path(container_id)):
-            with suppress(FileNotFoundError):
-                # A process of another pid namespace is listed as 0.
-                yield from filter(None, map(int, Path(folder, "cgroup.procs").read_text().split()))
+        """Yield the processes of a container's group and of those within it."""
+        with suppress(FileNotFoundError):
+            for entry in walk_tree(self.path(container_id), on_error=lambda error: None):
+                if entry.name == "cgroup.procs":
+                    yield from _read_pids(entry)
 
     def kill(self, container_id: str) -> None:
         for pid in self.processes(container_id):
@@ -168,13 +179,15 @@ class ContainerGroups:
 
     def remove(self, container_id: str) -> bool:
         """Remove a container's group and those within it. Returns False if there are still processes in them."""
-        for folder, _, _ in os.walk(self.path(container_id), topdown=False):
-            try:
-                os.rmdir(folder)
-            except FileNotFoundError:
-                continue
-            except OSError as error:
-                if error.errno != errno.EBUSY:
-                    raise
-                return False
+        try:
+            with suppress(FileNotFoundError):
+                for entry in walk_tree(self.path(container_id), on_error=lambda error: None):
+                    if entry.is_directory:
+                        with suppress(FileNotFoundError):
+                            os.rmdir(entry.name, dir_fd=entry.parent)
+                self.path(container_id).rmdir()
+        except OSError as error:
+            if error.errno != errno.EBUSY:
+                raise
+            return False
         return True

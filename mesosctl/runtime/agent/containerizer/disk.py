@@ -8,8 +8,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from mesosctl.runtime.agent.containerizer.base import MB, Holding, Isolator, Json, used_of
-from mesosctl.runtime.agent.disk_usage import used_bytes
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord
+from mesosctl.runtime.agent.trees import measure_tree
 from mesosctl.runtime.background import keep_running, skip_on_failure
 from mesosctl.runtime.protocol.tasks import TaskStatus
 
@@ -65,5 +65,5 @@ class DiskIsolator(Isolator):
             await asyncio.sleep(self._interval)
             for sandbox in list(self._sandboxes.values()):
                 with skip_on_failure(log, f"measure {sandbox.directory}"), suppress(FileNotFoundError):
-                    sandbox.used = await asyncio.to_thread(used_bytes, sandbox.directory)
+                    sandbox.used = (await asyncio.to_thread(measure_tree, sandbox.directory)).bytes
         self._look = None

@@ -35,10 +35,11 @@ from mesosctl.runtime.agent.secret_files import SecretFiles
 from mesosctl.runtime.agent.shares import PULLS, Shares, owner_of
 from mesosctl.runtime.agent.volume_owner import give_volumes
 from mesosctl.runtime.agent.volumes import bind_volumes, volume_paths
-from mesosctl.runtime.background import keep_running, start_one_off
+from mesosctl.runtime.background import keep_running, skip_on_failure, start_one_off
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.container_info import docker_image, in_docker
 from mesosctl.runtime.container_rights import wanted_user
+from mesosctl.runtime.docker.answers import ContainerSummary, EngineInfo
 from mesosctl.runtime.docker.cpu_weight import correct_weight
 from mesosctl.runtime.docker.create import (
     LABEL_AGENT,
@@ -97,7 +98,7 @@ class DockerContainerizer:
         self._clock = clock
         self.engine = Engine(flags.docker_socket)
         self.images = ImagePruner(self.engine, flags.work_dir, flags.image_retention, clock.now)
-        self._info: Json = {}
+        self._info = EngineInfo()
         self._info_until = -math.inf
         self._slice = slice_name(flags.cgroups_root)
         if flags.enforce_container_cpus:
@@ -219,17 +220,17 @@ class DockerContainerizer:
         """The engine keeps its own copy of a container's output, for `docker logs`."""
         if not self._flags.task_log_size:
             return place
-        driver = (await self._engine_info()).get("LoggingDriver", "")
+        driver = (await self._engine_info()).logging_driver
         options = {"max-size": str(self._flags.task_log_size), "max-file": str(self._flags.log_files)}
         return msgspec.structs.replace(place, log_driver=driver, log_options=options)
 
     async def _shared_group(self) -> SharedGroup | None:
         """Return the slice, in the words of the engine's driver. None: the engine has no control groups."""
         info = await self._engine_info()
-        parent = {"systemd": self._slice, "cgroupfs": f"/{self._slice}"}.get(info.get("CgroupDriver", ""))
-        return SharedGroup(parent, version=int(info.get("CgroupVersion") or 1)) if parent else None
+        parent = {"systemd": self._slice, "cgroupfs": f"/{self._slice}"}.get(info.cgroup_driver)
+        return SharedGroup(parent, version=2 if info.has_cgroup_v2 else 1) if parent else None
 
-    async def _engine_info(self) -> Json:
+    async def _engine_info(self) -> EngineInfo:
         if self._clock.monotonic() > self._info_until:
             self._info = await self.engine.info()
             self._info_until = self._clock.monotonic() + _INFO_SECONDS
@@ -249,7 +250,7 @@ class DockerContainerizer:
         if self._private is None:
             return await self.engine.has_image(name)
         image = await self.engine.image(name)
-        return image is not None and self._private.may_use(image["Id"], owner)
+        return image is not None and self._private.may_use(image.id, owner)
 
     async def _pull(self, docker: ContainerInfo.DockerInfo, executor: ExecutorRecord) -> None:
         own = docker_image(executor.info.container)
@@ -257,7 +258,7 @@ class DockerContainerizer:
         login = await asyncio.to_thread(find_login, docker.image, executor.directory, self._flags.docker_config, own)
         with open_output(executor.directory, "stderr", executor.user) as stderr:
             stderr.write(f"Pulling image '{docker.image}'\n".encode())
-        cached = {image["Id"] for image in await self.engine.images()} if self._private and has_own_login else set()
+        cached = {image.id for image in await self.engine.images()} if self._private and has_own_login else set()
         began = self._clock.monotonic()
         try:
             async with self.images.pulling(docker.image):
@@ -267,9 +268,9 @@ class DockerContainerizer:
         self._pulls.add(self._clock.monotonic() - began)
         if self._private and (image := await self.engine.image(docker.image)):
             if has_own_login:
-                self._private.admit(image["Id"], owner_of(executor), was_cached=image["Id"] in cached)
+                self._private.admit(image.id, owner_of(executor), was_cached=image.id in cached)
             else:
-                self._private.publish(image["Id"])
+                self._private.publish(image.id)
 
     async def _download(self, image: str, login: Mapping[str, str] | None) -> None:
         """An image can be larger than the space that the collector keeps free. Raises EngineError."""
@@ -314,7 +315,9 @@ class DockerContainerizer:
         self._spawn(self.engine.kill(f"{NAME_PREFIX}{executor.container_id}", "SIGKILL"))
 
     async def clean_up(self, container_id: str) -> None:
-        name = f"{NAME_PREFIX}{container_id}"
+        await self._clean_up(f"{NAME_PREFIX}{container_id}")
+
+    async def _clean_up(self, name: str) -> None:
         try:
             await self._end(name)
         except EngineAway as error:
@@ -353,9 +356,10 @@ class DockerContainerizer:
         """Kill a container, even if its executor was killed just before it started the container."""
         for _ in range(_CLEAN_UP_TRIES):
             inspection = await self.engine.inspect(name)
-            if inspection is None or inspection["State"]["Status"] in ("exited", "dead"):
+            status = (inspection.get("State") or {}).get("Status") if inspection else "dead"
+            if status in ("exited", "dead"):
                 return
-            if inspection["State"]["Status"] == "created":
+            if status == "created":
                 await self.engine.remove(name)
             else:
                 await self.engine.kill(name, "SIGKILL")
@@ -369,14 +373,19 @@ class DockerContainerizer:
         return {executor.container_id: used for executor, used in zip(executors, usages, strict=True)}
 
     async def _usage(self, executor: ExecutorRecord) -> ResourceStatistics:
-        name = f"{NAME_PREFIX}{executor.container_id}"
+        """Return what a container uses, or no figures if the engine gives none that make sense."""
+        with skip_on_failure(log, f"read the usage of container {executor.container_id}"):
+            return await self._read_usage(f"{NAME_PREFIX}{executor.container_id}")
+        return ResourceStatistics(timestamp=0.0)
+
+    async def _read_usage(self, name: str) -> ResourceStatistics:
         stats = inspection = None
         with suppress(EngineError, TimeoutError):
             async with asyncio.timeout(_USAGE_SECONDS):
                 stats = await self.engine.stats(name)
                 inspection = await self.engine.inspect(name)
         statistics = ResourceStatistics(timestamp=0.0)
-        if not stats or "usage" not in stats.get("memory_stats", {}):
+        if not stats or "usage" not in (stats.get("memory_stats") or {}):
             return statistics
         memory, cpu = stats["memory_stats"], stats["cpu_stats"]["cpu_usage"]
         throttling = stats["cpu_stats"].get("throttling_data", {})
@@ -408,16 +417,17 @@ class DockerContainerizer:
         living = (executor for executor in self._executors() if executor.state is not ExecutorState.TERMINATED)
         container_ids = {executor.container_id for executor in living}
         for container in containers:
-            name = container["Names"][0].lstrip("/")
-            if name.removeprefix(NAME_PREFIX) not in container_ids:
-                await self._recover_orphan(name, running=container["State"] == "running")
+            if container.name.removeprefix(NAME_PREFIX) not in container_ids:
+                await self._recover_orphan(container)
 
-    async def _recover_orphan(self, name: str, *, running: bool) -> None:
-        if running and not self._flags.docker_kill_orphans:
-            return
-        if running:
-            log.warning("Killing the container %s, which has no executor", name)
-        await self.clean_up(name.removeprefix(NAME_PREFIX))
+    async def _recover_orphan(self, container: ContainerSummary) -> None:
+        if container.state == "running":
+            # Without our name, nothing says that it is not the container of a running task.
+            if not self._flags.docker_kill_orphans or not container.name.startswith(NAME_PREFIX):
+                return
+            log.warning("Killing the container %s, which has no executor", container.name)
+        with skip_on_failure(log, f"clean up the container {container.name}"):
+            await self._clean_up(container.name)
 
     async def close(self) -> None:
         for retry in self._retries:  # the next agent finds those containers as orphans

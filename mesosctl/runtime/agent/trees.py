@@ -1,0 +1,181 @@
+"""Walks, measures and deletes the directory trees that tasks have written, such as sandboxes and volumes.
+
+`os.walk` and `shutil.rmtree` are not safe there: they recurse, so a task can stop them with 1,000 nested directories.
+`walk_tree` has no limit on the depth or on the length of a path, follows no link, and enters no other mount.
+"""
+
+from __future__ import annotations
+
+import os
+import stat
+from collections.abc import Callable, Collection, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import NamedTuple
+
+from mesosctl.shared.disk_space import Amount
+
+_BLOCK = 512
+_OPEN_LEVELS = 32
+"""Only so many directories above the current one stay open, so that a deep tree cannot use up the file descriptors."""
+_AS_DIRECTORY = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW
+
+
+class TreeEntry(NamedTuple):
+    parent: int
+    """A descriptor of its directory, for `dir_fd`. It is valid until the walk continues."""
+    name: str
+    status: os.stat_result
+
+    @property
+    def is_directory(self) -> bool:
+        return stat.S_ISDIR(self.status.st_mode)
+
+
+@dataclass
+class _Level:
+    """A directory on the way from the root to the current entry."""
+
+    name: str
+    status: os.stat_result
+    descriptor: int | None
+    """None while it is closed to save descriptors."""
+    unvisited: list[str]
+
+
+def walk_tree(root: Path | str, on_error: Callable[[OSError], None], skip: Collection[str] = ()) -> Iterator[TreeEntry]:
+    """Yield everything below `root`, each directory after its contents. `skip` names children of `root` to leave out.
+
+    Mount points and entries that vanish are left out. `on_error` gets the error of any other entry that cannot be read.
+    Raises OSError if `root` cannot be read, or if the walk loses its way because a directory was moved meanwhile.
+    """
+    levels = [_open_level(os.fspath(root), parent=None)]
+    try:
+        mount = _mount_of(levels[0])
+        levels[0].unvisited = [name for name in levels[0].unvisited if name not in skip]
+
+        while len(levels) > 1 or levels[0].unvisited:
+            level = levels[-1]
+            if not level.unvisited:
+                yield TreeEntry(_ascend(levels), level.name, level.status)
+                continue
+
+            assert level.descriptor is not None
+            name = level.unvisited.pop()
+            try:
+                entry = TreeEntry(level.descriptor, name, os.lstat(name, dir_fd=level.descriptor))
+                if entry.is_directory:
+                    _descend(levels, name, mount)
+                    continue
+            except FileNotFoundError:
+                continue
+            except OSError as error:
+                on_error(error)
+                continue
+            yield entry
+    finally:
+        for level in levels:
+            _close(level)
+
+
+def measure_tree(root: Path | str) -> Amount:
+    """Return what the contents of a directory take up. Files with several names count once. Raises OSError."""
+    size = inodes = 0
+    linked: set[tuple[int, int]] = set()
+    for entry in walk_tree(root, on_error=lambda error: None):
+        if not entry.is_directory:
+            identity = entry.status.st_dev, entry.status.st_ino
+            if identity in linked:
+                continue
+            if entry.status.st_nlink > 1:
+                linked.add(identity)
+            size += entry.status.st_blocks * _BLOCK
+        inodes += 1
+    return Amount(size, inodes)
+
+
+def delete_tree(path: Path | str) -> None:
+    """Delete a directory with its contents, or a file or a link. Does nothing if it does not exist.
+
+    Raises OSError if something cannot be deleted, but only after deleting everything else.
+    """
+    with suppress(FileNotFoundError):
+        if stat.S_ISDIR(os.lstat(path).st_mode):
+            empty_tree(path)
+            os.rmdir(path)
+        else:
+            os.unlink(path)
+
+
+def empty_tree(root: Path | str) -> None:
+    """Delete the contents of a directory. Raises OSError like `delete_tree`."""
+    first_error: OSError | None = None
+
+    def note(error: OSError) -> None:
+        nonlocal first_error
+        if first_error is None and not isinstance(error, FileNotFoundError):
+            first_error = error
+
+    for entry in walk_tree(root, note):
+        try:
+            (os.rmdir if entry.is_directory else os.unlink)(entry.name, dir_fd=entry.parent)
+        except OSError as error:
+            note(error)
+    if first_error:
+        raise first_error
+
+
+def _open_level(name: str, parent: int | None) -> _Level:
+    descriptor = os.open(name, _AS_DIRECTORY, dir_fd=parent)
+    with _closing_on_failure(descriptor):
+        return _Level(name, os.fstat(descriptor), descriptor, os.listdir(descriptor))
+
+
+def _descend(levels: list[_Level], name: str, mount: str) -> None:
+    """Enter a subdirectory of the last level, unless it is a mount point."""
+    child = _open_level(name, levels[-1].descriptor)
+    if _mount_of(child) != mount:
+        _close(child)
+        return
+
+    levels.append(child)
+    if len(levels) > _OPEN_LEVELS:
+        _close(levels[-_OPEN_LEVELS - 1])
+
+
+def _ascend(levels: list[_Level]) -> int:
+    """Leave the last level, and return a descriptor of its parent."""
+    parent, child = levels[-2:]
+    if parent.descriptor is None:
+        parent.descriptor = os.open("..", _AS_DIRECTORY, dir_fd=child.descriptor)
+        # Otherwise a task could move the directory, and so lead the walk out of its tree.
+        if not os.path.samestat(os.fstat(parent.descriptor), parent.status):
+            raise OSError(f"the directory {child.name} was moved while it was being read")
+
+    _close(levels.pop())
+    return parent.descriptor
+
+
+def _mount_of(level: _Level) -> str:
+    """Identify a directory's mount. Its device is only a fallback, because a bind mount may have the same one."""
+    with suppress(OSError), open(f"/proc/self/fdinfo/{level.descriptor}", encoding="ascii") as details:
+        for line in details:
+            if line.startswith("mnt_id:"):
+                return line
+    return str(level.status.st_dev)
+
+
+def _close(level: _Level) -> None:
+    if level.descriptor is not None:
+        os.close(level.descriptor)
+        level.descriptor = None
+
+
+@contextmanager
+def _closing_on_failure(descriptor: int) -> Iterator[None]:
+    try:
+        yield
+    except BaseException:
+        os.close(descriptor)
+        raise
