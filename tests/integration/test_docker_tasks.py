@@ -417,7 +417,8 @@ def test_an_image_of_type_mesos_runs_in_the_engine_with_its_secrets(master: Fake
     assert_hides_secrets(running.data.decode() + shown_by(agent))
     host = json.loads(running.data)[0]["HostConfig"]
     assert (host["NetworkMode"], host["PortBindings"]["80/tcp"][0]["HostPort"]) == ("bridge", str(port))
-    assert (host["Memory"] >> 20, host["MemoryReservation"] >> 20, host["CpuQuota"]) == (256, 64, 150_000)
+    soft_limit = 0 if Path("/sys/fs/cgroup/cgroup.controllers").exists() else 64  # only cgroup v1 has one
+    assert (host["Memory"] >> 20, host["MemoryReservation"] >> 20, host["CpuQuota"]) == (256, soft_limit, 150_000)
     secrets = Path("/var/run/mesos/secrets", agent_key(str(agent.work_dir)))
     assert [folder.stat().st_mode & 0o777 for folder in secrets.iterdir()] == [0o700]
     assert agent.sandbox("a").joinpath("etc/key").read_text() == ""

@@ -26,7 +26,7 @@ EXAMPLE = Path(__file__).parents[2] / "examples" / "nginx.json"
 PATIENCE = 300.0
 """Seconds: a machine of this kind needs one to do what others do in a tenth."""
 GROUPS = "/sys/fs/cgroup/mesos/*"
-LIMITS = {"cpu.max": "60000 100000", "cpu.weight": "60", "memory.max": str(96 << 20), "memory.low": str(96 << 20)}
+LIMITS = {"cpu.max": "60000 100000", "cpu.weight": "60", "memory.max": str(96 << 20), "memory.low": "0"}
 """Of a task with half a processor and 64 MB: an executor has a tenth and 32 MB more."""
 GREEDY = "python3 -c 'x = bytearray(300 << 20); print(\"survived\")'; sleep 1000"
 

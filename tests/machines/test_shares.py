@@ -119,7 +119,7 @@ def test_cpu_limits_hold_for_commands_and_containers(host: SharedHost) -> None:
 
 def test_systemd_leaves_the_weights_and_limits_alone(host: SharedHost) -> None:
     before = settings(host, SLICE, COMMANDS, CONTAINERS)
-    assert f"{SLICE}/memory.low:{768 << 20}" in before
+    assert {line.partition("memory.low:")[2] for line in before if "memory.low:" in line} == {"0"}
 
     shown = host.sh("systemctl daemon-reload && systemctl show -p DefaultDependencies mesos.slice")
     assert shown.strip() == "DefaultDependencies=no"

@@ -16,6 +16,7 @@ from mesosctl.runtime.agent.adopted import AdoptedProcesses
 from mesosctl.runtime.agent.collector import Collector
 from mesosctl.runtime.agent.containerizer.base import Containerizer
 from mesosctl.runtime.agent.containerizer.isolation import isolators
+from mesosctl.runtime.agent.containerizer.memory_protection import unprotect_own_groups
 from mesosctl.runtime.agent.containerizer.mesos import MesosContainerizer
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.effects import AgentEffects
@@ -151,6 +152,10 @@ class Containers:
         ]
         self._secrets.remove_others({executor.container_id for executor in adopted})
         start_one_off(self._recover(adopted))
+        flags = self._flags
+        start_one_off(
+            asyncio.to_thread(unprotect_own_groups, flags.cgroups_hierarchy, flags.cgroups_root, flags.work_dir)
+        )
         if self._docker:
             self.master.recipients[needed_images.EXECUTOR_ID.value] = self._docker.images.answered
             self._docker.images.send = self.master.send

@@ -32,12 +32,6 @@ def resources(given: str | None, work_dir: str) -> Resources:
     return named + Resources.parse(";".join(missing))
 
 
-def offered_memory(given: str | None) -> int:
-    """Return the `mem` of `resources`, in bytes."""
-    named = Resources.parse(given or "")
-    return int((named.scalar("mem") if "mem" in named.names() else _detected_memory()) * _MB)
-
-
 def _detected_memory() -> int:
     return _left(os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") // _MB, _KEPT_MEMORY_MB)
 

@@ -84,6 +84,7 @@ class ContainerPlace(msgspec.Struct, frozen=True):
     """The task's parameter `pids-limit` takes precedence."""
     shared_group: SharedGroup | None = None
     """None: the engine chooses the control group. The task's parameter `cgroup-parent` takes precedence."""
+    has_cgroup_v2: bool = False
 
     @property
     def weighed_cpus(self) -> float:
@@ -256,7 +257,8 @@ def limits_of(place: ContainerPlace, cpus_limit: float | None = None, mem_limit:
     memory = mem_limit if mem_limit is not None else place.mem
     if 0 < memory < math.inf:
         limits["Memory"] = max(int(memory * _MB), MIN_MEMORY_BYTES)
-    if mem_limit is not None:
+    # On cgroup v2 this would be `memory.low`, which protects the container's file cache against the host's services.
+    if mem_limit is not None and not place.has_cgroup_v2:
         limits["MemoryReservation"] = max(int(place.mem * _MB), MIN_MEMORY_BYTES)
     return limits
 

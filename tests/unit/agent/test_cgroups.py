@@ -7,9 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from mesosctl.runtime.agent.containerizer import memory_protection
 from mesosctl.runtime.agent.containerizer.base import MB, Holding
 from mesosctl.runtime.agent.containerizer.cgroup_isolators import CpuIsolator, MemoryIsolator
 from mesosctl.runtime.agent.containerizer.cgroups import ContainerGroups, Hierarchy, hierarchies
+from mesosctl.runtime.agent.host import agent_key
 from mesosctl.runtime.process.control_groups import memory_statistics
 from mesosctl.runtime.protocol.tasks import TaskStatus
 
@@ -74,10 +76,10 @@ def test_cpus_are_written_to_the_files_of_the_cgroup(
     ("held", "version", "expected"),
     [
         (HELD, 1, {"memory.limit_in_bytes": 64 * MB, "memory.soft_limit_in_bytes": 64 * MB}),
-        (HELD, 2, {"memory.max": 64 * MB, "memory.low": 64 * MB}),
-        (Holding(1, 1, 0), 2, {"memory.max": 32 * MB, "memory.low": 32 * MB}),
-        (Holding(1, 64 * MB, 0, memory_limit=128 * MB), 2, {"memory.max": 128 * MB, "memory.low": 64 * MB}),
-        (Holding(1, 64 * MB, 0, memory_limit=math.inf), 2, {"memory.max": "max", "memory.low": 64 * MB}),
+        (HELD, 2, {"memory.max": 64 * MB}),
+        (Holding(1, 1, 0), 2, {"memory.max": 32 * MB}),
+        (Holding(1, 64 * MB, 0, memory_limit=128 * MB), 2, {"memory.max": 128 * MB}),
+        (Holding(1, 64 * MB, 0, memory_limit=math.inf), 2, {"memory.max": "max"}),
     ],
 )
 def test_memory_is_written_to_the_files_of_the_cgroup(
@@ -95,7 +97,6 @@ def test_a_memory_limit_grows_but_never_shrinks(tmp_path: Path) -> None:
     for megabytes, expected in ((64, 64), (128, 128), (64, 128)):
         isolator.update("c", Holding(1, megabytes * MB, 0))
         assert int(made.read("c", "memory.max")) == expected * MB
-    assert int(made.read("c", "memory.low")) == 64 * MB
 
 
 def test_out_of_memory_kills_are_reported(tmp_path: Path) -> None:
@@ -191,14 +192,26 @@ def test_a_container_keeps_the_rule_for_swap_that_it_started_with(
 def test_a_kernel_that_does_not_account_for_swap_still_limits_memory(tmp_path: Path) -> None:
     made = groups(tmp_path, 2)
     MemoryIsolator(made, limit_swap=True).update("c", HELD)
-    assert {path.name for path in made.path("c").iterdir()} == {"memory.low", "memory.max"}
+    assert {path.name for path in made.path("c").iterdir()} == {"memory.max"}
 
 
-def test_all_parents_protect_the_memory_that_the_agent_offers(tmp_path: Path) -> None:
-    made = groups(tmp_path, 2)
-    MemoryIsolator(made).protect(512 * MB)
-    for parent in made.path("c").parents[:2]:
-        assert parent.joinpath("memory.low").read_text() == str(512 * MB)
+def test_the_memory_protection_of_an_earlier_release_is_removed_from_our_groups_only(tmp_path, monkeypatch):
+    agent, told = agent_key("/work"), []
+    ours = ["mesos", f"mesos/{agent}", f"mesos/{agent}/c", f"mesos/{agent}/c/nested-n", "mesos.slice"]
+    ours += [f"mesos.slice/{agent}-d", f"mesos.slice/{agent}-d/nested-n"]
+    foreign = ["system.slice", "mesos/other", "mesos.slice/other-c"]
+    for group in (*ours, *foreign):
+        tmp_path.joinpath(group).mkdir()
+        tmp_path.joinpath(group, "memory.low").write_text("4096\n")
+    monkeypatch.setattr(memory_protection, "host_hierarchies", lambda below: {"memory": Hierarchy(tmp_path, 2)})
+    monkeypatch.setattr(memory_protection, "UNITS", tmp_path)
+    monkeypatch.setattr(memory_protection, "_tell_systemd", told.append)
+
+    for _ in range(2):
+        memory_protection.unprotect_own_groups(str(tmp_path), "mesos", "/work")
+
+    assert [group for group in (*ours, *foreign) if int(tmp_path.joinpath(group, "memory.low").read_text())] == foreign
+    assert told == ["mesos.slice"]
 
 
 @pytest.mark.parametrize(

@@ -97,6 +97,7 @@ def test_resources_and_limits_become_shares_and_quotas() -> None:
         "MemoryReservation": 64 << 20,
     }
     assert limits(PLACE, math.inf, math.inf) == {"CpuShares": 512, "MemoryReservation": 64 << 20}
+    assert limits(replace(PLACE, has_cgroup_v2=True), math.inf, math.inf) == {"CpuShares": 512}
 
 
 def test_the_network_mode_and_port_mappings_reach_docker() -> None:

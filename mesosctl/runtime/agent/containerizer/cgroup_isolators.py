@@ -165,26 +165,17 @@ class MemoryIsolator(CgroupIsolator):
         self._nested: dict[str, list[str]] = {}
         """The groups of nested containers that may have limits of their own, by outermost container."""
 
-    def protect(self, memory: int) -> None:
-        """Let the `memory.low` of containers count, up to these bytes: no group is protected more than its parents."""
-        if self._main.version == 2:
-            for parent in self._main.parents():
-                with suppress(OSError):  # the place that is not in use may lack the controller
-                    parent.joinpath("memory.low").write_text(str(memory))
-
     def limit(self, container_id: str, held: Holding, *, first: bool) -> None:
         hard = held.memory_limit if held.memory_limit is not None else held.memory
         amount = None if hard == math.inf else max(int(hard), MIN_MEMORY)
-        soft = max(held.memory, MIN_MEMORY)
         if self._main.version == 2:
-            self._main.write(container_id, "memory.low", soft)
             if first or self._grows(container_id, amount, "memory.max"):
                 self._main.write(container_id, "memory.max", "max" if amount is None else amount)
                 if self._has_swap_limit(container_id, "memory.swap.max", first=first):
                     self._main.write(container_id, "memory.swap.max", "max" if amount is None else amount)
             return
 
-        self._main.write(container_id, "memory.soft_limit_in_bytes", soft)
+        self._main.write(container_id, "memory.soft_limit_in_bytes", max(held.memory, MIN_MEMORY))
         if first or self._grows(container_id, amount, "memory.limit_in_bytes"):
             limits = [("memory.limit_in_bytes", -1 if amount is None else amount)]
             if self._has_swap_limit(container_id, "memory.memsw.limit_in_bytes", first=first):

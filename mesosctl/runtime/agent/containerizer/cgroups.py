@@ -124,10 +124,6 @@ class ContainerGroups:
         enabled = group.parent.joinpath("cgroup.subtree_control").read_text().split()
         return any(controller.lstrip("+") == self._controller for controller in enabled)
 
-    def parents(self) -> list[Path]:
-        """Return the groups above those of containers, in both places, as far as they exist."""
-        return [group for group in (self._own_parent.parent, self._own_parent, self._slice) if group.is_dir()]
-
     def create(self, container_id: str) -> None:
         self.path(container_id).mkdir(parents=True, exist_ok=True)
 

@@ -22,11 +22,11 @@ from mesosctl.runtime.agent.container_proxy import container_proxy
 from mesosctl.runtime.agent.containerizer.base import MB, Holding, Json, holding
 from mesosctl.runtime.agent.containerizer.docker_user import unprivileged_user
 from mesosctl.runtime.agent.containerizer.login import find_login, login_of_task
+from mesosctl.runtime.agent.containerizer.memory_protection import unprotect_group
 from mesosctl.runtime.agent.containerizer.task_slice import declare_slice, slice_name
 from mesosctl.runtime.agent.docker_garbage import DockerGarbage
 from mesosctl.runtime.agent.environment import configured_variables
 from mesosctl.runtime.agent.fork_server_client import ForkServer
-from mesosctl.runtime.agent.host import offered_memory
 from mesosctl.runtime.agent.image_pruning import ImagePruner
 from mesosctl.runtime.agent.private_images import PrivateImages
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState, LaunchError
@@ -102,7 +102,7 @@ class DockerContainerizer:
         self._info_until = -math.inf
         self._slice = slice_name(flags.cgroups_root)
         if flags.enforce_container_cpus:
-            declare_slice(self._slice, offered_memory(flags.resources))
+            declare_slice(self._slice)
         self.garbage = DockerGarbage(
             self.engine, self.images, flags.work_dir, partial(_images_of, executors), clock.monotonic
         )
@@ -127,6 +127,7 @@ class DockerContainerizer:
         try:
             await self._end_leftovers()  # one of them may use the volume of this task
             place = await self._with_log_limits(self._place(executor))
+            place = msgspec.structs.replace(place, has_cgroup_v2=(await self._engine_info()).has_cgroup_v2)
             if self._flags.enforce_container_cpus:
                 place = msgspec.structs.replace(place, shared_group=await self._shared_group())
             if executor.is_command:
@@ -303,6 +304,7 @@ class DockerContainerizer:
                 mem=held.memory / MB,
                 enable_cfs=self._flags.cgroups_enable_cfs,
                 shared_group=await self._shared_group() if is_in_slice else None,
+                has_cgroup_v2=(await self._engine_info()).has_cgroup_v2,
             )
             limits = limits_of(place, held.cpus_limit, None if held.memory_limit is None else held.memory_limit / MB)
             await self.engine.update(name, limits)
@@ -406,10 +408,30 @@ class DockerContainerizer:
 
     async def recover(self, executors: Sequence[ExecutorRecord]) -> None:
         try:
-            await self._recover_orphans()
+            await self._take_over()
         except EngineError as error:
             log.warning("Docker tasks will fail until the engine responds: %s", error)
-            self._when_engine_is_back(self._recover_orphans)
+            self._when_engine_is_back(self._take_over)
+
+    async def _take_over(self) -> None:
+        """Raises EngineError."""
+        await self._recover_orphans()
+        if (await self._engine_info()).has_cgroup_v2:
+            for executor in self._executors():
+                if self.supports(executor.info.container):
+                    with skip_on_failure(log, f"remove the memory protection of container {executor.container_id}"):
+                        await self._unprotect(executor)
+
+    async def _unprotect(self, executor: ExecutorRecord) -> None:
+        """Clear the `memory.low` that an earlier release has set, unless the task itself asks for it."""
+        docker = executor.info.container.docker if executor.info.container else None
+        if docker and any(parameter.key == "memory-reservation" for parameter in docker.parameters):
+            return
+
+        # The engine cannot do this: in an update, a reservation of 0 means that it stays as it is.
+        details = await self.engine.inspect(f"{NAME_PREFIX}{executor.container_id}")
+        if details and details["State"]["Pid"] and details["HostConfig"].get("MemoryReservation"):
+            await asyncio.to_thread(unprotect_group, container_group(details["State"]["Pid"], details["Id"], "memory"))
 
     async def _recover_orphans(self) -> None:
         containers = await self.engine.labelled(f"{LABEL_AGENT}={self._flags.work_dir}")

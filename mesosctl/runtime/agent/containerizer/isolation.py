@@ -28,7 +28,6 @@ from mesosctl.runtime.agent.containerizer.posix import (
     RlimitsIsolator,
     VolumesIsolator,
 )
-from mesosctl.runtime.agent.host import offered_memory
 from mesosctl.runtime.agent.secret_files import SecretFiles
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.flags.agent_ignored import IGNORED_ISOLATORS
@@ -137,9 +136,7 @@ def _cgroup_isolator(name: str, flags: AgentFlags) -> Isolator:
                 return CpuIsolator(*groups, enable_cfs=flags.cgroups_enable_cfs)
             case "cgroups/mem":
                 limit_swap = bool(flags.limit_container_swap)
-                memory = MemoryIsolator(_groups("memory", hierarchies, flags), limit_swap=limit_swap)
-                memory.protect(offered_memory(flags.resources))
-                return memory
+                return MemoryIsolator(_groups("memory", hierarchies, flags), limit_swap=limit_swap)
             case "cgroups/pids":
                 return PidsIsolator(_groups("pids", hierarchies, flags), flags.task_process_limit)
     except OSError as error:

@@ -28,7 +28,6 @@ CPUWeight=100
 CPUAccounting=yes
 MemoryAccounting=yes
 TasksAccounting=yes
-MemoryLow={memory}
 """
 
 
@@ -37,14 +36,11 @@ def slice_name(cgroups_root: str) -> str:
     return re.sub(r"[^A-Za-z0-9]", "_", cgroups_root.strip("/")) + ".slice"
 
 
-def declare_slice(name: str, memory: int) -> None:
-    """Describe the slice to systemd, which reads this when Docker first asks for the slice.
-
-    `memory`: the bytes that the agent offers, which are protected from the rest of the host.
-    """
+def declare_slice(name: str) -> None:
+    """Describe the slice to systemd, which reads this when Docker first asks for the slice."""
     if not UNITS.is_dir():
         return
     try:
-        write_atomically(UNITS / name, _UNIT.format(memory=memory).encode(), mode=0o644, sync=False)
+        write_atomically(UNITS / name, _UNIT.encode(), mode=0o644, sync=False)
     except OSError as error:
         log.warning("At shutdown, systemd may stop Docker tasks before their grace period is over: %s", error)
