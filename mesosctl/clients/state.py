@@ -44,6 +44,7 @@ WORDS = {
     "InsufficientPorts": "the ports are not free",
     "AgentMaintenance": "the agents are under maintenance",
     "DeclinedScarceResources": "only agents with GPUs are left",
+    "DockerDown": "Docker is down on the agents",
 }
 """Marathon's reasons for declining an offer (NoOfferMatchReason), as in the queue's summaries."""
 

@@ -71,6 +71,8 @@ class Withheld(msgspec.Struct, frozen=True, omit_defaults=True):
     """Ports on which a program listens that was not given them."""
     everything: bool = field(name="everything", default=False)
     """The host is shutting down."""
+    containers: bool = field(name="containers", default=False)
+    """The Docker engine is down. No resource is withheld for that, but the offers say so (see `docker_down.py`)."""
 
 
 class Register(Message, frozen=True, tag="Register"):

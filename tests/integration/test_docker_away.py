@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from mesosctl.runtime import agent_protocol
+from mesosctl.runtime import agent_protocol, docker_down
 from mesosctl.runtime.protocol.basics import DurationInfo, Parameter, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo, KillPolicy
 from mesosctl.runtime.protocol.tasks import HealthCheck, TaskStatus
@@ -178,3 +178,17 @@ def test_a_container_whose_executor_is_gone_ends_when_the_engine_is_back(site: S
 
     site.engine.start()
     eventually(lambda: not containers_of(site.agent))
+
+
+def test_without_the_engine_a_container_is_turned_away_and_a_command_runs(site: Site) -> None:
+    site.engine.stop()
+    eventually(lambda: "Docker is down" in site.agent.log.read_text())
+
+    site.master.run("a", "true", container=container(Docker(IMAGE)))
+    assert docker_down.marks_status(ended(site.master))
+    site.master.run("b", "true")
+    assert ended(site.master).state == "TASK_FINISHED"
+
+    site.engine.start()
+    eventually(lambda: "Docker is back" in site.agent.log.read_text())
+    site.run("c")

@@ -34,6 +34,7 @@ LAYERS = (
         "agent_protocol",
         "authorization",
         "container_info",
+        "docker_down",
         "hidden_values",
         "imports",
         "needed_images",

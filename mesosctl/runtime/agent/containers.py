@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from mesosctl.runtime import agent_protocol, needed_images
+from mesosctl.runtime import agent_protocol, docker_down, needed_images
 from mesosctl.runtime.agent import stranded_data
 from mesosctl.runtime.agent.adopted import AdoptedProcesses
 from mesosctl.runtime.agent.collector import Collector
@@ -35,7 +35,14 @@ from mesosctl.runtime.agent.group_accounts import prepare_accounts
 from mesosctl.runtime.agent.master_link import MasterLink
 from mesosctl.runtime.agent.nested import NestedContainers, surroundings_of
 from mesosctl.runtime.agent.nested.groups import NestedGroups
-from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState, LaunchError, UnusableVolume
+from mesosctl.runtime.agent.records import (
+    Ending,
+    EngineDown,
+    ExecutorRecord,
+    ExecutorState,
+    LaunchError,
+    UnusableVolume,
+)
 from mesosctl.runtime.agent.sandbox import create_sandbox, let_in, open_output, sandbox_path
 from mesosctl.runtime.agent.sandbox_gc import mark_ended
 from mesosctl.runtime.agent.secret_files import SecretFiles
@@ -52,7 +59,7 @@ from mesosctl.runtime.container_info import in_docker
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.process.processes import kill_all
 from mesosctl.runtime.process.user import ids_of
-from mesosctl.runtime.protocol.basics import AgentID
+from mesosctl.runtime.protocol.basics import AgentID, Labels
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.executor import Event
@@ -112,7 +119,8 @@ class Containers:
         self._launching: dict[str, asyncio.Task[None]] = {}
         self.agent = make_agent(self)
         self.master = connect(self.agent)
-        self.withholding = Withholding(self.agent, self.master, volumes, address.ip)
+        engine_watch = self._docker.watch if self._docker else None
+        self.withholding = Withholding(self.agent, self.master, volumes, address.ip, engine_watch)
         self._fetch_shares = Shares(FETCHES)
         surroundings = partial(surroundings_of, self.agent, address.ip)
         self.nested = NestedContainers(
@@ -165,6 +173,11 @@ class Containers:
         """Never returns, unless there is nothing to prune."""
         if self._docker:
             await self._docker.images.run()
+
+    async def watch_engine(self) -> None:
+        """Never returns, unless this agent does not use Docker."""
+        if self._docker:
+            await self._docker.watch.run()
 
     def _executors(self) -> list[ExecutorRecord]:
         return [executor for _, executor in self.agent.registry.executors()]
@@ -282,7 +295,8 @@ class Containers:
             if not isinstance(error, LaunchError | OSError | LookupError | ValueError):
                 log.exception("Cannot launch container %s", container_id)
             await self._clean_up(executor)
-            self.agent.container_failed(container_id, f"Failed to launch container: {error}")
+            labels = Labels((docker_down.LABEL,)) if isinstance(error, EngineDown) else None
+            self.agent.container_failed(container_id, f"Failed to launch container: {error}", labels)
         except asyncio.CancelledError:
             start_one_off(self._end(container_id, _KILLED))
         finally:

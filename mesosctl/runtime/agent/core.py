@@ -39,7 +39,7 @@ from mesosctl.runtime.authorization import Acls
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.flags.kinds import format_duration
 from mesosctl.runtime.protocol import executor as api
-from mesosctl.runtime.protocol.basics import AgentID, ContainerID, FrameworkID, TaskID
+from mesosctl.runtime.protocol.basics import AgentID, ContainerID, FrameworkID, Labels, TaskID
 from mesosctl.runtime.protocol.cluster import AgentInfo, MasterInfo
 from mesosctl.runtime.protocol.containers import ContainerInfo, KillPolicy
 from mesosctl.runtime.protocol.resources import Resource
@@ -455,11 +455,11 @@ class Agent:
             owners[1].pid = pid
             self._checkpoint.forked(*owners, pid)
 
-    def container_failed(self, container_id: str, message: str) -> None:
-        """The container could not be launched."""
+    def container_failed(self, container_id: str, message: str, labels: Labels | None = None) -> None:
+        """The container could not be launched. `labels` are for the statuses of its tasks."""
         if owners := self.registry.find_container(container_id):
             self.registry.counters["container_launch_errors"] += 1
-            owners[1].ending = Ending(Reason.REASON_CONTAINER_LAUNCH_FAILED, message)
+            owners[1].ending = Ending(Reason.REASON_CONTAINER_LAUNCH_FAILED, message, labels=labels)
             self._ended(*owners, status=1 << 8)
 
     def container_exited(self, container_id: str, status: int) -> None:

@@ -183,6 +183,7 @@ async def run(flags: AgentFlags) -> None:
                 partial(sandboxes.run, flags.disk_watch_interval),
                 volumes.run,
                 containers.prune_images,
+                containers.watch_engine,
                 partial(keep_bounded, outputs, containers.sandboxes),
                 containers.withholding.run,
             )

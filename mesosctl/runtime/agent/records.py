@@ -12,7 +12,7 @@ from itertools import chain
 import msgspec
 
 from mesosctl.runtime.clock import Timer
-from mesosctl.runtime.protocol.basics import FrameworkID
+from mesosctl.runtime.protocol.basics import FrameworkID, Labels
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskResourceLimitation, TaskState, TaskStatus
@@ -74,6 +74,10 @@ class LaunchError(Exception):
     """A container could not be started."""
 
 
+class EngineDown(LaunchError):
+    """A container could not be started because the Docker engine does not answer."""
+
+
 @dataclass(frozen=True)
 class Ending:
     """Why the agent ends a task or an executor, for the statuses."""
@@ -82,6 +86,7 @@ class Ending:
     message: str
     resources: tuple[Resource, ...] = ()
     """How much of a resource was in use when its limit was exceeded."""
+    labels: Labels | None = None
 
     @property
     def limitation(self) -> TaskResourceLimitation | None:

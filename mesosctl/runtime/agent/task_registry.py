@@ -241,6 +241,7 @@ class TaskRegistry:
             source=TaskStatus.Source.SOURCE_AGENT,
             reason=ending.reason,
             limitation=ending.limitation,
+            labels=ending.labels,
             uuid=uuid.uuid4().bytes,
         )
 

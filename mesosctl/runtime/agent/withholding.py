@@ -1,7 +1,8 @@
 """Keeps from tasks what the agent owns but cannot give them: occupied ports, MOUNT disks that hold trash, and all
 of a host that shuts down.
 
-The master stops offering them, so a framework places its next task elsewhere.
+The master stops offering them, so a framework places its next task elsewhere. The same report tells the master
+whether Docker is down.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Iterable
+from typing import TYPE_CHECKING
 
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.listeners import Listener, any_is_bound, describe, listeners
@@ -19,6 +21,9 @@ from mesosctl.runtime.agent.volumes import disk_root, is_whole_disk
 from mesosctl.runtime.agent_protocol import Withheld
 from mesosctl.runtime.protocol.resources import Resource
 
+if TYPE_CHECKING:
+    from mesosctl.runtime.agent.engine_watch import EngineWatch
+
 log = logging.getLogger(__name__)
 
 _WATCH_SECONDS = 2.0
@@ -28,12 +33,18 @@ _LAST_PORT = 65535
 
 
 class Withholding:
-    def __init__(self, agent: Agent, master: MasterLink, volumes: VolumeKeeper, ip: str) -> None:
+    def __init__(
+        self, agent: Agent, master: MasterLink, volumes: VolumeKeeper, ip: str, engine: EngineWatch | None
+    ) -> None:
+        """`engine` is None if the agent does not use Docker."""
         self._agent = agent
         self._master = master
         self._volumes = volumes
         self._ip = ip
         self._ports: set[int] = set()
+        self._engine = engine
+        if engine:
+            engine.on_change = self._report
 
     async def require_free_ports(self, executor: ExecutorRecord) -> None:
         """Raise LaunchError if something listens on a port of a new container: it would pass the task's checks."""
@@ -87,7 +98,12 @@ class Withholding:
         disks = (disk for disk in self._agent.info.resources if is_whole_disk(disk))
         roots = (_root(disk) for disk in disks if disk_root(self._volumes.work_dir, disk) in occupied)
         is_stopping = self._agent.host_shutdown.has_begun
-        return Withheld(disks=frozenset(roots), ports=frozenset(self._ports), everything=is_stopping)
+        return Withheld(
+            disks=frozenset(roots),
+            ports=frozenset(self._ports),
+            everything=is_stopping,
+            containers=self._engine is not None and self._engine.is_down,
+        )
 
 
 def _root(disk: Resource) -> str:

@@ -9,6 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from msgspec.structs import replace
+
+from mesosctl.runtime import docker_down
 from mesosctl.runtime.master.records import Capability, Framework, MasterOffer, RegisteredAgent
 from mesosctl.runtime.master.state import State
 from mesosctl.runtime.protocol import offers as wire
@@ -123,7 +126,10 @@ class Offers:
                 self._state.new_offer_id(), framework.id, agent.id, allocation.role, allocation.resources
             )
             self._keep(offer, framework, agent)
-            made.setdefault(framework.id, []).append(offer_message(offer, framework, agent))
+            message = offer_message(offer, framework, agent)
+            if self._state.allocator.withheld(agent.id).containers:
+                message = replace(message, attributes=(*message.attributes, docker_down.ATTRIBUTE))
+            made.setdefault(framework.id, []).append(message)
         for framework_id, offers in made.items():
             event = Event(type=Event.Type.OFFERS, offers=Event.Offers(offers=tuple(offers)))
             self._state.frameworks[framework_id].counters["offers", "sent"] += len(offers)

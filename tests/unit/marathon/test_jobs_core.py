@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from mesosctl.runtime import docker_down
 from mesosctl.runtime.marathon.core import timetable
 from mesosctl.runtime.marathon.core.effects import StateChange
 from mesosctl.runtime.marathon.core.job_runner import ONE_OFF_SECONDS
@@ -175,6 +176,15 @@ def test_run_that_a_host_refuses_during_its_shutdown_starts_elsewhere_even_witho
     leader.jobs.run(ID)
     labels = Labels((Label(HOST_SHUTDOWN, "true"),))
     leader.status(*leader.launch(), TaskState.TASK_DROPPED, source=_Source.SOURCE_AGENT, labels=labels)
+    leader.clock.advance(10)
+    assert (len(leader.launch()), leader.state.failure_count) == (1, 0)
+
+
+def test_run_that_finds_docker_down_starts_elsewhere_even_without_restarts() -> None:
+    leader = Leader().define()
+    leader.jobs.run(ID)
+    labels = Labels((docker_down.LABEL,))
+    leader.status(*leader.launch(), TaskState.TASK_FAILED, source=_Source.SOURCE_AGENT, labels=labels)
     leader.clock.advance(10)
     assert (len(leader.launch()), leader.state.failure_count) == (1, 0)
 

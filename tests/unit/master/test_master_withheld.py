@@ -7,9 +7,10 @@ from typing import Any
 import msgspec
 import pytest
 
-from mesosctl.runtime import agent_protocol
+from mesosctl.runtime import agent_protocol, docker_down
 from mesosctl.runtime.agent_protocol import Pong, Withheld
 from mesosctl.runtime.protocol.cluster import AgentInfo
+from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources import Resources
 from tests.unit.master.operations import DYNAMIC, perform, resource
@@ -55,3 +56,18 @@ def test_a_mount_disk_is_not_offered_until_the_agent_finds_no_trash_on_it(cluste
     assert offered(cluster).scalar("disk") == 0
     cluster.send("a1", Pong())
     assert offered(cluster).scalar("disk") == 100
+
+
+def test_offers_say_that_docker_is_down_and_return_at_once_when_it_is_back(cluster: Cluster) -> None:
+    def latest_offer() -> Offer:
+        cluster.clock.advance(1)
+        return [offer for event in cluster.take("s1", "OFFERS") if event.offers for offer in event.offers.offers][-1]
+
+    cluster.send("a1", Pong(Withheld(containers=True)))
+    marked = latest_offer()
+    assert docker_down.marks_offer(marked)
+    assert Resources.of(marked.resources).scalar("cpus") == 2
+
+    cluster.call("s1", "DECLINE", offer_ids=[{"value": marked.id.value}], filters={"refuse_seconds": 3600})
+    cluster.send("a1", Pong())
+    assert not docker_down.marks_offer(latest_offer())

@@ -25,6 +25,7 @@ from mesosctl.runtime.agent.containerizer.login import find_login, login_of_task
 from mesosctl.runtime.agent.containerizer.memory_protection import unprotect_group
 from mesosctl.runtime.agent.containerizer.task_slice import declare_slice, slice_name
 from mesosctl.runtime.agent.docker_garbage import DockerGarbage
+from mesosctl.runtime.agent.engine_watch import EngineWatch
 from mesosctl.runtime.agent.environment import configured_variables
 from mesosctl.runtime.agent.fork_server_client import ForkServer
 from mesosctl.runtime.agent.image_pruning import ImagePruner
@@ -97,6 +98,7 @@ class DockerContainerizer:
         self._fork_server = fork_server
         self._clock = clock
         self.engine = Engine(flags.docker_socket)
+        self.watch = EngineWatch(self.engine, flags.docker_socket)
         self.images = ImagePruner(self.engine, flags.work_dir, flags.image_retention, clock.now)
         self._info = EngineInfo()
         self._info_until = -math.inf
@@ -121,6 +123,14 @@ class DockerContainerizer:
         return in_docker(container)
 
     async def launch(self, executor: ExecutorRecord, environment: Mapping[str, str]) -> None:
+        await self.watch.require_engine()
+        try:
+            await self._launch(executor, environment)
+        except LaunchError:
+            await self.watch.require_engine()  # if it has stopped meanwhile, as during a pull, the task is not to blame
+            raise
+
+    async def _launch(self, executor: ExecutorRecord, environment: Mapping[str, str]) -> None:
         variables = dict(environment)
         container = executor.info.container
         assert container is not None
@@ -321,6 +331,8 @@ class DockerContainerizer:
 
     async def _clean_up(self, name: str) -> None:
         try:
+            if self.watch.is_down:  # an engine that hangs would hold back the task's last status
+                raise EngineAway("Docker is down")
             await self._end(name)
         except EngineAway as error:
             log.warning("The container %s will be stopped when the engine responds: %s", name, error)
@@ -410,7 +422,7 @@ class DockerContainerizer:
         try:
             await self._take_over()
         except EngineError as error:
-            log.warning("Docker tasks will fail until the engine responds: %s", error)
+            log.warning("The containers of the previous agent will be looked for when the engine responds: %s", error)
             self._when_engine_is_back(self._take_over)
 
     async def _take_over(self) -> None:

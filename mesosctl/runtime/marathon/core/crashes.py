@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 
+from mesosctl.runtime import docker_down
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.conditions import is_host_stopping
 from mesosctl.runtime.marathon.core.history import EventKind, Histories, task_places
@@ -157,7 +158,7 @@ def _exceeded_mem(app: RunSpec, task: InstanceTask) -> float | None:
 
 
 def _kind(task: InstanceTask, status: TaskStatus) -> CrashKind | None:
-    if is_host_stopping(status):
+    if is_host_stopping(status) or docker_down.marks_status(status):
         return None
     if task.condition is Condition.KILLED:
         return CrashKind.UNHEALTHY if status.healthy is False else None

@@ -11,6 +11,7 @@ import signal
 
 from msgspec.structs import replace
 
+from mesosctl.runtime import docker_down
 from mesosctl.runtime.marathon.core.conditions import condition_of, is_host_stopping
 from mesosctl.runtime.marathon.core.job_structs import JobState, Run, RunTask
 from mesosctl.runtime.marathon.core.structs import Condition
@@ -54,7 +55,7 @@ def after_status(run: Run, task: RunTask, status: TaskStatus, restart: Restart, 
         return replace(run, message=run.stopping, exit_code=None, finished_at=now)
     if condition is Condition.DROPPED and status.reason is _Reason.REASON_INVALID_OFFERS:
         return replace(run, tasks=run.tasks[:-1])  # the master has refused the launch
-    if is_host_stopping(status) and status.state is TaskState.TASK_DROPPED:
+    if (is_host_stopping(status) and status.state is TaskState.TASK_DROPPED) or docker_down.marks_status(status):
         return replace(run, tasks=run.tasks[:-1], launch_after=age + _FIRST_BACKOFF)  # its agent has not started it
     if _is_guess(status, condition):
         unknown = f"its task on {task.host} is gone, and Mesos does not know whether it ran to its end"

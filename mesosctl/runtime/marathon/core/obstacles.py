@@ -21,6 +21,7 @@ from mesosctl.shared.marathon_model.constraints import is_undecided
 from mesosctl.shared.marathon_model.volume_changes import persistent_volumes
 
 STOP_OLD_FIRST = "add an agent, or let old instances stop first: lower minimumHealthCapacity in upgradeStrategy"
+_SHOWN_HOSTS = 3
 _SCALARS = {Reason.CPUS: "cpus", Reason.MEMORY: "mem", Reason.DISK: "disk", Reason.GPUS: "gpus"}
 _UNITS = {"cpus": "CPUs", "mem": "MB of memory", "disk": "MB of disk", "gpus": "GPUs"}
 _EXCLUDED = (
@@ -47,6 +48,8 @@ class Obstacle(NamedTuple):
     constraints: tuple[ConstraintMatch, ...] = ()
     shortages: tuple[Shortage, ...] = ()
     fix: str = ""
+    hosts: tuple[str, ...] = ()
+    """The agents that are at fault, if any."""
 
 
 def obstacle(app: RunSpec, declined: Sequence[DeclinedOffer], placed: PlacedAgents, roles: Collection[str]) -> Obstacle:
@@ -57,6 +60,10 @@ def obstacle(app: RunSpec, declined: Sequence[DeclinedOffer], placed: PlacedAgen
         return Obstacle("constraint", _too_slow(app, declined) or _unmet(matches, len(declined)), matches)
     is_constrained = len(candidates) < len(declined)
 
+    # Repairing Docker is the shortest way out, whatever the other agents lack.
+    if docker := stopped_docker(candidates):
+        return docker._replace(constraints=matches)
+
     for reason, cause, message in _EXCLUDED:
         candidates = [candidate for candidate in candidates if reason not in candidate.reasons]
         if not candidates:
@@ -65,6 +72,16 @@ def obstacle(app: RunSpec, declined: Sequence[DeclinedOffer], placed: PlacedAgen
     if shortages := tuple(_shortages(app, candidates, roles)):
         return Obstacle("resources", _describe_shortages(shortages, is_constrained=is_constrained), matches, shortages)
     return Obstacle("ports", _describe_missing_ports(app), matches)
+
+
+def stopped_docker(declined: Sequence[DeclinedOffer]) -> Obstacle | None:
+    """Return the obstacle for the agents on which the instance would fit if their Docker were running, if any."""
+    hosts = tuple(sorted({refusal.offer.agent.host for refusal in declined if refusal.reasons == (Reason.DOCKER,)}))
+    if not hosts:
+        return None
+    others = f" and {len(hosts) - _SHOWN_HOSTS} more" if len(hosts) > _SHOWN_HOSTS else ""
+    message = f"Docker is down on {', '.join(hosts[:_SHOWN_HOSTS])}{others}, and it fits on no other agent"
+    return Obstacle("docker", message, fix="start Docker there; see: mesosctl doctor", hosts=hosts)
 
 
 def _describe_shortages(shortages: Sequence[Shortage], *, is_constrained: bool) -> str:

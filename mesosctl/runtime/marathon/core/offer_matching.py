@@ -12,6 +12,7 @@ from math import inf
 from random import Random
 from typing import NamedTuple
 
+from mesosctl.runtime import docker_down
 from mesosctl.runtime.marathon.core.offer_resources import (
     ReservedResources,
     ResourcePool,
@@ -47,6 +48,7 @@ class Reason(StrEnum):
     GPUS = "InsufficientGpus"
     PORTS = "InsufficientPorts"
     SCARCE = "DeclinedScarceResources"
+    DOCKER = "DockerDown"
 
 
 class Demand(NamedTuple):
@@ -134,6 +136,8 @@ class Matcher:
             reasons.add(Reason.CONSTRAINT)
         if self.maintenance_left(remaining.offer, now):
             reasons.add(Reason.MAINTENANCE)
+        if _lacks_docker(app, remaining.offer):
+            reasons.add(Reason.DOCKER)
         if self._wastes_gpus(app, pool):
             reasons.add(Reason.SCARCE)
         volumes = [pool.disk(volume, roles) for _, volume in persistent_volumes(app)]
@@ -158,6 +162,8 @@ class Matcher:
             reasons.add(Reason.RESERVATION)
         if self.maintenance_left(remaining.offer, now):
             reasons.add(Reason.MAINTENANCE)
+        if _lacks_docker(app, remaining.offer):
+            reasons.add(Reason.DOCKER)
         allocations = self._allocate(app, ResourcePool(resources, reserved=True), (self._options.role,), reasons)
         if reasons or volumes is None:
             return _ordered(reasons)
@@ -210,6 +216,15 @@ class Matcher:
         return behaviour == "restricted" and not app.gpus and pool.has("gpus")
 
 
+def _lacks_docker(spec: RunSpec, offer: Offer) -> bool:
+    """Whether the definition has an image, and the agent's Docker engine is down."""
+    if not docker_down.marks_offer(offer):
+        return False
+    if isinstance(spec, Pod):
+        return any(container.image for container in spec.containers)
+    return bool(spec.container and spec.container.docker)
+
+
 def _are_as_defined(spec: RunSpec, reservation: Reservation, volumes: Sequence[Resource]) -> bool:
     """Whether none of the definition's volumes has yet to be created or enlarged."""
     sizes = {record.path: size_of(volume) for record, volume in zip(reservation.volumes, volumes, strict=True)}
@@ -253,7 +268,7 @@ def agent_of(offer: Offer) -> TaskAgent:
         host=offer.hostname,
         region=domain.region.name if domain else None,
         zone=domain.zone.name if domain else None,
-        attributes=offer.attributes,
+        attributes=tuple(attribute for attribute in offer.attributes if attribute != docker_down.ATTRIBUTE),
         address=_address(offer),
     )
 

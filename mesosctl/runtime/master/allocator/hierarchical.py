@@ -168,6 +168,8 @@ class Allocator:
 
     def withhold(self, agent_id: str, withheld: Withheld) -> None:
         """Stop offering these resources of an agent, and offer those again that were withheld before."""
+        if withheld.containers != self._agents[agent_id].withheld.containers:
+            self.drop_filters(agent_id)  # the offers change, although their resources do not
         self._agents[agent_id].withheld = withheld
         self._agents[agent_id].recount()
 

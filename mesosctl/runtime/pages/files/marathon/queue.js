@@ -16,6 +16,7 @@ const REASONS = {
   InsufficientDisk: "Disk",
   InsufficientGpus: "GPUs",
   InsufficientPorts: "Ports",
+  DockerDown: "Docker",
 };
 const RESOURCES = { cpus: "CPUs", mem: "Memory", disk: "Disk", gpus: "GPUs" };
 const reason = (name) => REASONS[name] ?? name.replace(/([a-z])([A-Z])/g, "$1 $2").toLowerCase();
