@@ -14,8 +14,8 @@ from mesosctl.runtime.master.host_watch import ROUND_SECONDS
 PROBE_SECONDS = 0.9 * ROUND_SECONDS
 """Long enough for the kernel to repeat its SYN, which it does after a second."""
 _NO_HOST = frozenset({errno.EHOSTUNREACH, errno.EHOSTDOWN, errno.ENETUNREACH, errno.ETIMEDOUT})
-_UNACKNOWLEDGED = struct.Struct("=24xI")
-"""The field `tcpi_unacked` of Linux's `struct tcp_info`."""
+_TCP_INFO = struct.Struct("=3xB20xI")
+"""The fields `tcpi_probes` and `tcpi_unacked` of Linux's `struct tcp_info`."""
 
 
 async def probe(ip: str, port: int, stream: asyncio.BaseTransport | None) -> HostAnswer:
@@ -30,16 +30,21 @@ async def probe(ip: str, port: int, stream: asyncio.BaseTransport | None) -> Hos
 
 
 def _is_acknowledged(stream: asyncio.BaseTransport | None) -> bool:
-    """Whether the other end has acknowledged everything that was sent, which includes a recent ping."""
+    """Whether the other end's kernel has answered everything that was written, which includes a recent ping.
+
+    Bytes that have not left this host are not counted as unacknowledged. They wait either because this host's firewall
+    drops them, or because a busy agent's buffer is full. In both cases the kernel sends probes, and only in the second
+    are these answered. The length of the queue (SIOCOUTQ) cannot tell the two apart.
+    """
     connection = stream.get_extra_info("socket") if stream and not stream.is_closing() else None
     if connection is None or not hasattr(socket, "TCP_INFO"):
         return False
     try:
-        info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _UNACKNOWLEDGED.size)
+        info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _TCP_INFO.size)
     except OSError:
         return False
-    (segments,) = _UNACKNOWLEDGED.unpack(info)
-    return bool(segments == 0)
+    unanswered_probes, unacknowledged_segments = _TCP_INFO.unpack(info)
+    return not (unanswered_probes or unacknowledged_segments)
 
 
 async def _connect(ip: str, port: int) -> HostAnswer:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import errno
 import socket
+import struct
 from unittest import mock
 
 import pytest
@@ -127,6 +128,20 @@ def test_an_acknowledged_stream_shows_a_host_whose_port_is_silent(monkeypatch: p
 
     with socket.create_server(("127.0.0.1", 0), backlog=0) as server:
         assert asyncio.run(answers(server.getsockname()[1])) == [HostAnswer.SILENT, HostAnswer.ALIVE]
+
+
+@pytest.mark.parametrize(
+    ("unanswered_probes", "unacknowledged", "expected"),
+    [(0, 0, HostAnswer.ALIVE), (0, 1, HostAnswer.SILENT), (3, 0, HostAnswer.SILENT)],
+    ids=["answered", "dropped on the way", "dropped by the master's firewall"],
+)
+def test_a_ping_that_has_not_left_the_master_is_not_acknowledged(unanswered_probes, unacknowledged, expected):
+    stream = mock.Mock(is_closing=lambda: False)
+    tcp_info = struct.pack("=8B5I", 1, 0, 0, unanswered_probes, 0, 0, 0, 0, 0, 0, 0, 0, unacknowledged)
+    stream.get_extra_info("socket").getsockopt.return_value = tcp_info
+
+    with mock.patch.object(host_probe, "_connect", return_value=HostAnswer.SILENT):
+        assert asyncio.run(host_probe.probe("127.0.0.1", 1, stream)) is expected
 
 
 def test_a_master_without_file_descriptors_blames_no_host() -> None:
