@@ -107,9 +107,13 @@ def test_nothing_is_said_of_an_agent_that_is_about_to_be_admitted() -> None:
     cluster.subscribe()
     cluster.holds_writes = True
     info = msgspec.convert({**INFO, "id": {"value": FRAMEWORK}}, FrameworkInfo)
-    cluster.register("a1", AGENT, (running("t"),), (info,))
-    admitted = AGENT in cluster.master.state.agents
-    assert ask(cluster, ("t", AGENT)) == ([("t", "TASK_RUNNING")] if admitted else [])
+    # An agent that returns unchanged needs no write, and would be admitted at once.
+    cluster.register("a1", AGENT, (running("t"),), (info,), port=5052)
+    assert AGENT not in cluster.master.state.agents
+    assert ask(cluster, ("t", AGENT)) == []
+
+    cluster.write()
+    assert ask(cluster, ("t", AGENT)) == [("t", "TASK_RUNNING")]
 
 
 def test_a_recovered_agent_that_does_not_come_back_is_unreachable() -> None:
