@@ -54,16 +54,26 @@ class StoredVolume(Volume):
     """How many more bytes its disk takes before it comes near that point."""
     trash_limit: float | None = None
     """That point, as the part of the disk that is in use."""
+    young_trash_room: int | None = None
+    """Like `trash_room`, but during its first day in the trash. None after that day, and for agents up to 0.6.0."""
+
+    @property
+    def room_until_deletion(self) -> int | None:
+        """How many more bytes its disk takes before the agent may delete these data from the trash today."""
+        return self.trash_room if self.young_trash_room is None else self.young_trash_room
 
     def trash_caveat(self, incoming_bytes: int = 0) -> str:
         """What a plan adds to a promise of the trash, if the disk is filling once so many bytes are added to it."""
         if self.room_until_filling is None or incoming_bytes < self.room_until_filling:
             return ""
-        return f", unless its disk gets {self.trash_limit:.0%} full"
+        if self.young_trash_room is None:
+            return f", unless its disk gets {self.trash_limit:.0%} full"
+        return f", but only for a day if its disk is {self.trash_limit:.0%} full, and not at all if it fills up"
 
     def trash_keeps(self, incoming_bytes: int | None = 0) -> bool:
         """Whether its disk has room for a trash, once so many bytes are added to it. None: an unknown number."""
-        return self.trash_room is None or (incoming_bytes is not None and incoming_bytes < self.trash_room)
+        room = self.room_until_deletion
+        return room is None or (incoming_bytes is not None and incoming_bytes < room)
 
     @property
     def is_over_size(self) -> bool:
@@ -247,6 +257,7 @@ def _stored(host: str, view: Json) -> StoredVolume:
         trash_room=view.get("trash_room"),
         room_until_filling=view.get("room_until_filling"),
         trash_limit=view.get("trash_limit"),
+        young_trash_room=view.get("young_trash_room"),
     )
 
 

@@ -10,6 +10,8 @@ DEFAULT_HEADROOM = 0.1
 """The agent's `gc_disk_headroom`: the part of each disk that it tries to keep free."""
 MARGIN = 0.1
 """A disk is filling if no more than this part is left above its headroom."""
+YOUNG_TRASH_SECONDS = 86400.0
+"""For so long an entry of the trash is deleted early only from a full disk, not from one that is merely short."""
 COPY_PREFIX = "mesosctl-copy-"
 """How the folder in DISK/volumes is named that holds the copy of a volume during a backup or an export."""
 
@@ -22,7 +24,7 @@ class Pressure(IntEnum):
     FILLING = 1
     """The headroom is near. The agent removes what is cheap to lose, and `doctor` warns."""
     SHORT = 2
-    """Less than the headroom is free. The agent also removes sandboxes and data."""
+    """Less than the headroom is free. The agent also removes sandboxes and data, except young trash."""
     FULL = 3
     """Writes fail, or are about to."""
 
@@ -61,9 +63,13 @@ class DiskSpace(NamedTuple):
 
     @property
     def is_full(self) -> bool:
-        lacks_bytes = self.free_bytes < _last_percent(self.total_bytes, least=16 * 2**20, most=2**30)
+        lacks_bytes = self.free_bytes < self._last_bytes
         lacks_inodes = self.free_inodes < _last_percent(self.total_inodes, least=256, most=5000)
         return lacks_bytes or lacks_inodes
+
+    @property
+    def _last_bytes(self) -> int:
+        return _last_percent(self.total_bytes, least=16 * 2**20, most=2**30)
 
     def pressure(self, headroom: float) -> Pressure:
         """Without a headroom, a disk is under no pressure until it is full."""
@@ -84,6 +90,10 @@ class DiskSpace(NamedTuple):
     def room_until_filling(self, headroom: float) -> int:
         """Return how many bytes can be written before the disk is filling."""
         return self.room(headroom + MARGIN)
+
+    def room_until_full(self) -> int:
+        """Return how many bytes can be written before the disk is full."""
+        return 0 if self.is_full else self.free_bytes - self._last_bytes
 
     def after_freeing(self, amount: Amount) -> DiskSpace:
         return self._replace(free_bytes=self.free_bytes + amount.bytes, free_inodes=self.free_inodes + amount.inodes)

@@ -187,7 +187,7 @@ def test_a_small_disk_loses_no_write_no_task_and_not_its_trash(cluster: Cluster)
     doctor = cluster.report("doctor", "--no-probe")
     assert [warning["id"] for warning in doctor["warnings"] if DISK in warning["evidence"]] == ["disk-filling"]
     plan = cluster.mesosctl("app", "destroy", "/idle", "--dry-run", expect=2).stdout
-    assert "may be deleted at once" in plan
+    assert "only for a day if its disk is 90% full" in plan
     print(doctor["warnings"], plan)
 
     fill(cluster, 98)

@@ -119,7 +119,7 @@ def test_each_disk_loses_only_what_is_on_it(tmp_path: Path) -> None:
 
         host.work.joinpath("other-94").unlink()
         host.put_into_trash("large", 30)
-        fill(host.work, 94)
+        fill(host.work, 94)  # on so small a disk, that counts as full
         eventually(lambda: not host.trash())
         assert host.tags() == {"theirs", "v4", "v5"}
 

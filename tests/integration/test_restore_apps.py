@@ -14,7 +14,7 @@ import pytest
 
 from mesosctl.errors import ExitCode
 from mesosctl.operations.recovery.apps.refill import HOLD
-from mesosctl.shared.disk_space import DEFAULT_HEADROOM, DiskSpace
+from mesosctl.shared.disk_space import DiskSpace
 from tests import recorded, strict_mesos
 from tests.integration.resident_app import ROLE
 from tests.integration.restore_site import POD, SMALL, VOLUMES, Site, database, running, with_password
@@ -289,7 +289,7 @@ def test_on_a_rather_full_disk_each_plan_names_the_entry_that_the_agent_then_del
         site.run("backup full.backup --volumes")
         site.run("volume export /full/db full.tar --yes")
         with (disk / "ballast").open("wb") as ballast:
-            os.posix_fallocate(ballast.fileno(), 0, DiskSpace.of(disk).room(DEFAULT_HEADROOM) - 6 * MB)
+            os.posix_fallocate(ballast.fileno(), 0, DiskSpace.of(disk).room_until_full() - 6 * MB)
 
         restore = "restore full.backup --app /full/db --replace-volume"
         assert "of /older/db may be deleted" in site.run(restore, ExitCode.REFUSED)

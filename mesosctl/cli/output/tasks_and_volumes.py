@@ -60,8 +60,8 @@ def to_trash(volume: StoredVolume, how_long: str = "", *, incoming_bytes: int | 
     """What will happen to the data of a volume. `incoming_bytes` replace them; None if their size is unknown."""
     if volume.trash_keeps(incoming_bytes):
         return f"will go to the trash{how_long}{volume.trash_caveat(incoming_bytes or 0)}"
-    if incoming_bytes is None and volume.trash_room:
-        return f"will go to the trash, unless the new data take more than {byte_size(volume.trash_room)}"
+    if incoming_bytes is None and volume.room_until_deletion:
+        return f"will go to the trash, unless the new data take more than {byte_size(volume.room_until_deletion)}"
     return click.style(TOO_FULL, fg="red")
 
 

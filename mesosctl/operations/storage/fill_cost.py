@@ -1,7 +1,8 @@
 """What filling volumes will cost the trash. `restore`, with or without `--app`, and `volume import` all go by this.
 
 New data arrive next to the old ones. If that takes a disk beyond its headroom, the agent deletes entries of its trash,
-whichever app they belong to: the oldest first, and those that wait for their app last.
+whichever app they belong to: the oldest first, and those that wait for their app last. Entries that are less
+than a day old go only if the disk gets full.
 """
 
 from __future__ import annotations
@@ -93,16 +94,16 @@ def possible_hosts(cluster: Cluster, definition: Spec) -> list[str]:
 
 def _giving_way(entries: Sequence[StoredVolume], incoming_bytes: int) -> Iterator[StoredVolume]:
     """The entries of one disk that go if it gets so many bytes, in that order."""
-    room = entries[0].trash_room
-    if room is None or not incoming_bytes:
+    if entries[0].trash_room is None or not incoming_bytes:
         return
 
-    is_short_already = room == 0  # by how much, its agent does not say
+    freed = 0
     for entry in sorted(entries, key=lambda entry: (bool(entry.claim), entry.since or 0.0)):
-        if incoming_bytes < room and not is_short_already:
-            return
-        yield entry
-        room += entry.used_bytes or 0
+        # With no room at all, the disk may be any amount beyond the limit: its agent does not say how far.
+        room = entry.room_until_deletion
+        if not room or incoming_bytes >= room + freed:
+            yield entry
+            freed += entry.used_bytes or 0
 
 
 def _disk(volume: StoredVolume) -> Disk:

@@ -6,9 +6,10 @@ the kinds, the cheapest to lose first, and removes a thing only while its own fi
     cached files, finished containers, unused images        from `Pressure.FILLING`
     old sandboxes                                           from `Pressure.SHORT`
     recent sandboxes, anonymous volumes, the trash          likewise, but only if that relieves the disk
+    trash that is less than a day old                       likewise, but only at `Pressure.FULL`
 
-The last row is what users would miss. If others have filled a disk, all of it together may change nothing, and then it
-stays. It also waits while the engine or a framework has not said whether something cheaper can go.
+The last two rows are what users would miss. If others have filled a disk, all of it together may change nothing, and
+then it stays. It also waits while the engine or a framework has not said whether something cheaper can go.
 """
 
 from __future__ import annotations
@@ -161,19 +162,26 @@ class Collector:
         self._sizes = await asyncio.to_thread(self._measure, candidates)
         candidates = self._without_negligible_sandboxes(round, candidates)
 
-        remaining: dict[int, Amount] = {}
-        for garbage in candidates:
-            self._count(garbage, remaining, 1)
+        # What could still be freed of each disk. Young trash is no help to one that is merely short.
+        on_full_disk: dict[int, Amount] = {}
+        on_short_disk: dict[int, Amount] = {}
+
+        def count(garbage: Garbage, sign: int) -> None:
+            self._count(garbage, on_full_disk, sign)
+            if not garbage.needs_full_disk:
+                self._count(garbage, on_short_disk, sign)
+
+        def is_worth_freeing(device: int, space: DiskSpace) -> bool:
+            available = (on_full_disk if space.is_full else on_short_disk).get(device, Amount())
+            return _relieves(available, space, round.headroom) and not self._awaits_answer(round, device, space)
 
         for garbage in candidates:
-            disks = round.pressed(garbage.places, Pressure.SHORT)
-            is_worth_it = any(
-                _relieves(remaining.get(device, Amount()), space, round.headroom)
-                and not self._awaits_answer(round, device, space)
-                for device, space in disks.items()
-            )
-            if is_worth_it:
-                self._count(garbage, remaining, -1)
+            count(garbage, 1)
+
+        for garbage in candidates:
+            disks = round.pressed(garbage.places, Pressure.FULL if garbage.needs_full_disk else Pressure.SHORT)
+            if any(is_worth_freeing(device, space) for device, space in disks.items()):
+                count(garbage, -1)
                 await self._remove(round, garbage)
                 if garbage.kind is Kind.CONTAINER_WITH_DATA:
                     await self._free(round, (Kind.IMAGE,), Pressure.FILLING)

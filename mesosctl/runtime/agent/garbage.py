@@ -38,6 +38,8 @@ class Garbage:
     """Does nothing if it is needed again by then. Raises OSError. None: nobody can say now whether it is needed."""
     measure: Callable[[], Amount] = Amount
     """Needed from `RECENT_SANDBOX` on. It is called in a thread. Raises OSError."""
+    needs_full_disk: bool = False
+    """It stays on a disk that is merely short. Only heeded from `RECENT_SANDBOX` on."""
 
 
 class Owner(Protocol):

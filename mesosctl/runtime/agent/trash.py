@@ -35,7 +35,7 @@ from mesosctl.runtime.agent.trees import delete_tree, measure_tree
 from mesosctl.runtime.agent.volumes import disk_root, is_whole_disk, persistence_id, volume_path
 from mesosctl.runtime.atomic_files import write_durably
 from mesosctl.runtime.protocol.resources import Resource
-from mesosctl.shared.disk_space import Amount
+from mesosctl.shared.disk_space import YOUNG_TRASH_SECONDS, Amount
 from mesosctl.shared.durable_folders import sync_folder
 
 log = logging.getLogger(__name__)
@@ -124,6 +124,10 @@ class Trash:
             for entry in self.entries(EntryState.MOVING, EntryState.KEPT)
             if entry.state is EntryState.KEPT or entry.is_stuck
         ]
+
+    def is_young(self, entry: Entry) -> bool:
+        """Whether an entry is so new that somebody may not have noticed the loss of its volume yet."""
+        return self._now() - entry.record.trashed < YOUNG_TRASH_SECONDS
 
     def announce(self, volume: Resource, retention: float) -> Entry:
         """Record that a volume is about to be destroyed. Its data stay in place until `move_in`."""

@@ -216,7 +216,7 @@ class VolumeApi:
             "created": self._keeper.created.get(str(path)),
             "empty": not has_data(path),
             "used_by": self._users(volume),
-            **self._room_view(path, has_own_disk=is_whole_disk(volume)),
+            **self._room_view(path, has_own_disk=is_whole_disk(volume), is_young=True),
         }
 
     def _entry_view(self, entry: Entry) -> Json:
@@ -227,20 +227,24 @@ class VolumeApi:
             "trashed": record.trashed,
             "expires": record.expires,
             "claim": record.claim,
-            **self._room_view(entry.path, has_own_disk=record.inside),
+            **self._room_view(entry.path, has_own_disk=record.inside, is_young=self._keeper.trash.is_young(entry)),
         }
 
-    def _room_view(self, path: Path, *, has_own_disk: bool) -> Json:
-        """Return how far a disk is from the point where the collector may empty its trash. None if it never will."""
+    def _room_view(self, path: Path, *, has_own_disk: bool, is_young: bool) -> Json:
+        """Return how far a disk is from the point where the collector may empty its trash. None if it never will.
+
+        `is_young`: the data are in their first day in the trash, or would be if their volume were destroyed now.
+        """
         with suppress(OSError):
             if self._headroom and not has_own_disk and not path.is_mount():
                 space = DiskSpace.of(path)
                 return {
                     "trash_room": space.room(self._headroom),
+                    "young_trash_room": space.room_until_full() if is_young else None,
                     "room_until_filling": space.room_until_filling(self._headroom),
                     "trash_limit": 1 - self._headroom,
                 }
-        return {"trash_room": None, "room_until_filling": None, "trash_limit": None}
+        return {"trash_room": None, "young_trash_room": None, "room_until_filling": None, "trash_limit": None}
 
 
 def _eviction_view(eviction: Eviction) -> Json:

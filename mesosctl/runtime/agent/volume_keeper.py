@@ -130,7 +130,14 @@ class VolumeKeeper:
 
     async def garbage(self, kind: Kind) -> list[Garbage]:
         return [
-            Garbage(kind, entry.id, (_place(entry),), partial(self._give_up, entry, kind), entry.used)
+            Garbage(
+                kind,
+                entry.id,
+                (_place(entry),),
+                partial(self._give_up, entry, kind),
+                entry.used,
+                needs_full_disk=self.trash.is_young(entry),
+            )
             for entry in self._on_shared_disks()
             if _kind(entry) is kind
         ]

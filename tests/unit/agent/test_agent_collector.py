@@ -29,6 +29,7 @@ class Thing:
     held_by: Thing | None = None
     is_undecided: bool = False
     error: Exception | None = None
+    is_young: bool = False
 
 
 class Host:
@@ -76,6 +77,7 @@ class Host:
                 (thing.place,),
                 None if thing.is_undecided else partial(self._remove, thing),
                 partial(self._amount, sum(each.percent for each in self.things if thing in (each, each.held_by))),
+                needs_full_disk=thing.is_young,
             )
             for thing in self.things
             if thing.kind is kind and thing.held_by not in self.things
@@ -124,6 +126,19 @@ def test_data_stay_on_a_disk_that_they_cannot_relieve(host: Host, percent: float
 def test_a_full_disk_gets_as_much_of_the_trash_as_lets_tasks_write_again(host: Host) -> None:
     host.fill(100, Thing(Kind.TRASH, 2), Thing(Kind.TRASH, 2), Thing(Kind.WAITING_DATA, 2))
     assert host.collect() == [Kind.TRASH]
+
+
+def test_young_trash_goes_only_from_a_full_disk_and_only_until_it_is_no_longer_full(host: Host) -> None:
+    host.fill(98, *(Thing(Kind.TRASH, 5, is_young=True) for _ in range(4)))
+    assert host.collect() == []
+
+    host.fill(100)
+    assert host.collect() == [Kind.TRASH]
+
+
+def test_older_data_stay_if_only_young_trash_could_relieve_the_disk(host: Host) -> None:
+    host.fill(95, Thing(Kind.TRASH, 1), Thing(Kind.TRASH, 20, is_young=True))
+    assert host.collect() == []
 
 
 def test_recent_logs_stay_if_they_take_hardly_any_space(host: Host) -> None:
@@ -191,7 +206,7 @@ def test_an_image_that_did_not_fit_gets_room_but_not_that_of_the_trash(host: Hos
 
 
 def test_a_starting_agent_gives_up_data_only_on_demand(host: Host) -> None:
-    host.fill(100, Thing(Kind.WAITING_DATA, 5), Thing(Kind.TRASH, 5), Thing(Kind.OLD_SANDBOX, 0.1))
+    host.fill(100, Thing(Kind.WAITING_DATA, 5), Thing(Kind.TRASH, 5, is_young=True), Thing(Kind.OLD_SANDBOX, 0.1))
     asyncio.run(host.collector.relieve_full_disk(WORK))
     assert host.removed == [Kind.OLD_SANDBOX]
     assert asyncio.run(host.collector.give_up_one(WORK))

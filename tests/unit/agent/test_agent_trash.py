@@ -331,6 +331,10 @@ def test_the_oldest_entries_go_until_the_disk_has_room(tmp_path: Path, monkeypat
     collector = Collector(0.1, lambda: 0.0)
     collector.watch(host.keeper)
     asyncio.run(collector.collect())
+    assert len(host.trash()) == 4, "the disk is not full, and all entries are less than a day old"
+
+    host.now += WEEK / 7
+    asyncio.run(collector.collect())
     assert host.trash() == [{"d": ""}, {"a": ""}]
 
 

@@ -38,6 +38,16 @@ def test_the_oldest_entries_of_the_same_disk_go_until_the_data_fit(size, room, e
     assert list(endangered(Fill(size=size, volume_id=VOLUME.id), room=room)) == expected
 
 
+@pytest.mark.parametrize(("size", "expected"), [(1, ["old"]), (549, ["old"]), (550, ["old", "young"])])
+def test_an_entry_in_its_first_day_goes_only_if_the_data_fill_the_disk(size, expected):
+    old = replace(trashed("old"), since=1, used_bytes=50, trash_room=0)
+    young = replace(trashed("young"), since=2, used_bytes=50, trash_room=0, young_trash_room=500)
+    cost = estimate([Fill(size=size, volume_id=VOLUME.id)], [Holdings("a1", volumes=(VOLUME,), trash=(young, old))])
+
+    assert [item.entry.entry for item in cost.endangered] == expected
+    assert (old.trash_keeps(), young.trash_keeps(499), young.trash_keeps(500)) == (False, True, False)
+
+
 def test_a_new_volume_counts_only_on_the_hosts_that_may_get_it():
     existing = Fill(size=120, volume_id=VOLUME.id)
     assert endangered(existing, Fill(size=50, hosts=["a1", "a2"])) == {"old": False, "new": True}
