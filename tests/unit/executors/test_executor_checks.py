@@ -15,7 +15,7 @@ from mesosctl.runtime.executor.checks.targets import CommandTarget, HttpTarget, 
 from mesosctl.runtime.protocol.basics import AgentID, Label, Labels, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo, NetworkInfo
 from mesosctl.runtime.protocol.tasks import CheckInfo, CheckStatusInfo, HealthCheck, TaskInfo
-from mesosctl.runtime.task_labels import CHECK_REPORTS_EARLY
+from mesosctl.runtime.task_labels import CHECK_REPORTS_EARLY, CHECK_STARTS_EARLY
 from tests.clock import SimulatedClock
 
 COMMAND = CommandInfo(value="true")
@@ -283,6 +283,18 @@ def test_a_try_that_was_given_up_has_no_result() -> None:
         assert (killed, results) == ([True], [])
 
     asyncio.run(probe())
+
+
+@pytest.mark.parametrize(
+    ("script", "times", "reports"),
+    [([1, 0], [1, 3, 14], [(4, True, False)]), ([1], [1, 3, 5, 16], [(6, False, False), (17, False, False)])],
+    ids=["passes", "keeps failing"],
+)
+def test_a_check_that_starts_early_counts_no_failure_during_its_delay(script, times, reports) -> None:
+    check = msgspec.structs.replace(health(), delay_seconds=5.0)
+    bench = Bench(msgspec.structs.replace(task(check), labels=Labels((Label(CHECK_STARTS_EARLY, "true"),))), script)
+    bench.clock.advance(20)
+    assert (bench.times(), bench.reports) == (times, reports)
 
 
 def test_each_new_cause_in_the_grace_period_is_reported_on_request() -> None:

@@ -8,6 +8,7 @@ the first success do not count during the grace period. An attempt that never re
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Protocol
@@ -26,7 +27,10 @@ from mesosctl.runtime.executor.checks.targets import (
 )
 from mesosctl.runtime.protocol.basics import Labels
 from mesosctl.runtime.protocol.tasks import CheckInfo, CheckStatusInfo, HealthCheck, TaskInfo
-from mesosctl.runtime.task_labels import CHECK_HOST, CHECK_REPORTS_EARLY, label_value
+from mesosctl.runtime.task_labels import CHECK_HOST, CHECK_REPORTS_EARLY, CHECK_STARTS_EARLY, label_value
+
+_EARLY_INTERVAL_SECONDS = 1.0
+"""Between the attempts of a health check that starts during its delay."""
 
 
 class CheckProber(Protocol):
@@ -53,7 +57,9 @@ class TaskChecks:
         self._rhythms: list[_Rhythm] = []
         if task.health_check:
             health = _Health(task.health_check, task.labels, clock, observer)
-            self._rhythms.append(_Rhythm(_pace(task.health_check), clock, prober, health.target, health.heard))
+            starts_early = label_value(task.labels, CHECK_STARTS_EARLY) is not None
+            pace = _pace(task.health_check)
+            self._rhythms.append(_Rhythm(pace, clock, prober, health.target, health.heard, starts_early=starts_early))
         if task.check:
             check = _Check(task.check, observer)
             self._rhythms.append(_Rhythm(_pace(task.check), clock, prober, check.target, check.heard))
@@ -143,10 +149,20 @@ def _pace(check: CheckInfo | HealthCheck) -> _Pace:
 
 
 class _Rhythm:
-    """Tries a target repeatedly, one attempt at a time."""
+    """Tries a target repeatedly, one attempt at a time.
+
+    One that `starts_early` also tries during its delay, until the first success. Those failures are not passed on.
+    """
 
     def __init__(
-        self, pace: _Pace, clock: Clock, prober: CheckProber, target: Target, heard: Callable[[Result, str], None]
+        self,
+        pace: _Pace,
+        clock: Clock,
+        prober: CheckProber,
+        target: Target,
+        heard: Callable[[Result, str], None],
+        *,
+        starts_early: bool = False,
     ) -> None:
         self._pace = pace
         self._clock = clock
@@ -155,7 +171,10 @@ class _Rhythm:
         self._heard = heard
         self._give_up: GiveUp | None = None
         self._paused = False
-        self._timer: Timer = clock.after(pace.delay, self._try)
+        self._early_until = clock.monotonic() + pace.delay if starts_early else -math.inf
+        self._is_early_attempt = False
+        first = min(pace.delay, _EARLY_INTERVAL_SECONDS) if starts_early else pace.delay
+        self._timer: Timer = clock.after(first, self._try)
         """For the next attempt, or for the timeout of this one."""
 
     def pause(self) -> None:
@@ -169,6 +188,7 @@ class _Rhythm:
             self._timer = self._clock.after(0, self._try)
 
     def _try(self) -> None:
+        self._is_early_attempt = self._clock.monotonic() < self._early_until
         if self._pace.timeout > 0:
             self._timer = self._clock.after(self._pace.timeout, self._too_late)
         self._give_up = self._prober.probe(self._target, self._done)
@@ -179,6 +199,11 @@ class _Rhythm:
     def _done(self, result: Result | NotTried, problem: str = "") -> None:
         self._give_up = None
         self._timer.cancel()
+        if self._is_early_attempt and (isinstance(result, NotTried) or not is_success(self._target, result)):
+            self._timer = self._clock.after(_EARLY_INTERVAL_SECONDS, self._try)
+            return
+
+        self._early_until = -math.inf
         self._timer = self._clock.after(self._pace.interval, self._try)
         if not isinstance(result, NotTried):
             self._heard(result, problem)

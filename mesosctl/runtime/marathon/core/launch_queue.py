@@ -36,6 +36,7 @@ from typing import NamedTuple
 import msgspec
 
 from mesosctl.runtime.clock import Clock, each_in_turn
+from mesosctl.runtime.marathon.core.early_checks import ask_for_early_check
 from mesosctl.runtime.marathon.core.effects import MarathonEffects
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.job_runner import JobRunner
@@ -160,12 +161,18 @@ class Launcher:
         """Reservations to release when they are offered, by id."""
         self._unconfirmed: set[str] = set()
         """Ids of the spare reservations that were made less than `_CONFIRM_SECONDS` ago."""
+        self._checked_early: set[str] = set()
+        """Ids of the instances whose next launch follows a hold."""
 
     # The queue.
 
     def enqueue(self, app: RunSpec) -> None:
         """Another instance of the app waits: revive offers as soon as it may be launched."""
         self._want_offers(self._backoff.until(app))
+
+    def check_early(self, instance: Instance) -> None:
+        """Let the instance's next task pass its health check before the default delay has ended."""
+        self._checked_early.add(instance.id)
 
     def release(self, reservation: Reservation) -> None:
         """Give up a reservation that no instance needs any more, once it is offered."""
@@ -572,15 +579,20 @@ class Launcher:
 
     def _operation(self, spec: RunSpec, instance: Instance, match: Match, secrets: SecretValues) -> Offer.Operation:
         """The launch of a task for an app; for a pod, of a task group with its own executor."""
+        is_checked_early = instance.id in self._checked_early
+        self._checked_early.discard(instance.id)
+
         if isinstance(spec, Pod):
+            tasks = task_group(spec, instance, match, self._options.task_users.default(spec.id), secrets)
             group = _Operation.LaunchGroup(
                 executor_info(spec, instance, match, self._framework_id),
-                TaskGroupInfo(
-                    tuple(task_group(spec, instance, match, self._options.task_users.default(spec.id), secrets))
-                ),
+                TaskGroupInfo(tuple(map(ask_for_early_check, tasks) if is_checked_early else tasks)),
             )
             return _Operation(type=_Operation.Type.LAUNCH_GROUP, launch_group=group)
+
         task = task_info(spec, instance.task_id, match, self._options, secrets, hostname_at_launch(instance, spec))
+        if is_checked_early:
+            task = ask_for_early_check(task)
         return _Operation(type=_Operation.Type.LAUNCH, launch=_Operation.Launch((task,)))
 
     def _provision(self, instance: Instance, app: RunSpec, match: Match) -> Instance:
