@@ -14,7 +14,14 @@ from mesosctl.clients.errors import Exists, MarathonError, NotFound, Unavailable
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.marathon_model.answers.release import CRASHES
-from mesosctl.shared.marathon_model.answers.residents import PATH, Resident, ResidentList
+from mesosctl.shared.marathon_model.answers.residents import (
+    LOST_PATH,
+    PATH,
+    LostVolume,
+    LostVolumeList,
+    Resident,
+    ResidentList,
+)
 from mesosctl.support.polling import retry, wait_until
 from mesosctl.transport import TransportError
 
@@ -61,6 +68,16 @@ class Residents:
         except ResidentsUnsupported:
             return False
 
+    def can_start_over(self) -> bool:
+        return self._listing().starts_over
+
+    def list_lost(self) -> Sequence[LostVolume]:
+        """Return the apps whose volumes were given up. Releases before 0.7 and Apache's Marathon record none."""
+        try:
+            return decoded(self._marathon.request("GET", LOST_PATH), LostVolumeList, self._marathon.url).losses
+        except NotFound:
+            return ()
+
     def _listing(self) -> ResidentList:
         try:
             return decoded(self._marathon.request("GET", PATH), ResidentList, self._marathon.url)
@@ -92,6 +109,15 @@ class Residents:
     def rename(self, instance: str, hostname: str) -> None:
         """Set the lasting host name of a held instance's container."""
         self._step(instance, "rename", {"hostname": hostname})
+
+    def start_over(self, instance: str, host: str, reason: str) -> None:
+        """Give up the volumes on the agent with this hostname, and hold the instance on new ones until `release`."""
+        self._step(instance, "start-over", {"host": host, "reason": reason})
+
+    def note_filled(self, instance: str) -> None:
+        """Tell Marathon that the instance's volumes have got saved data. Releases before 0.7 do not record that."""
+        with suppress(NotFound):
+            self._step(instance, "filled", {})
 
     @contextmanager
     def held(self, instance: str, reason: str) -> Iterator[Resident]:
@@ -158,7 +184,7 @@ class Residents:
 
     # Waiting.
 
-    def wait_ready(self, instance: str) -> Resident:
+    def wait_ready(self, instance: str, *, with_readiness_checks: bool = False) -> Resident:
         """Wait until the instance is healthy or suspended, or has failed to launch on a copy.
 
         Raises ResidentCrashing after as many crashes as fail a release. Those before this wait do not count, because
@@ -168,7 +194,7 @@ class Residents:
         ready_since: dict[int, float] = {}
 
         def is_proven(resident: Resident) -> bool:
-            if resident.ready:
+            if resident.ready and not (with_readiness_checks and resident.awaits_readiness):
                 since = ready_since.setdefault(resident.incarnation, time.monotonic())
                 return resident.has_health_checks or time.monotonic() - since >= UNCHECKED_SECONDS
             if (resident.suspended and resident.stopped) or resident.launch_error:
@@ -177,7 +203,7 @@ class Residents:
                 raise ResidentCrashing(f"it has crashed {crashes} times")
             return False
 
-        return self.wait(instance, is_proven, "healthy")
+        return self.wait(instance, is_proven, "ready" if with_readiness_checks else "healthy")
 
     def wait(
         self, instance: str, holds: Callable[[Resident], bool], state: str, renew: Callable[[], None] = lambda: None

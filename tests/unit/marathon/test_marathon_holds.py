@@ -9,6 +9,7 @@ from mesosctl.runtime.marathon.core.residents import ResidentConflict
 from mesosctl.runtime.marathon.core.structs import Condition, Hold, Instance
 from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
+from mesosctl.runtime.task_labels import CHECK_STARTS_EARLY, label_value
 from mesosctl.shared.marathon_model.answers.release import release_failure
 from mesosctl.shared.marathon_model.answers.residents import MoveStage, Resident
 from tests.unit.marathon.residents import Site, database, deployed, next_leader, running, volume_of
@@ -277,6 +278,37 @@ def test_an_app_whose_volume_is_given_up_starts_on_an_empty_one() -> None:
     assert site.effects.suppressed == 2, "Marathon still asks for the offer of an agent that is gone"
 
 
+def test_an_instance_starts_over_only_once_its_task_is_out_of_sight_and_then_waits_for_its_data() -> None:
+    site = deployed()
+    before, restore = running(site), Hold("restore")
+    with pytest.raises(ResidentConflict, match="still has a task on a1"):
+        site.marathon.residents.start_over(before, "a1", restore)
+
+    site.status(before.task_id, TaskState.TASK_UNREACHABLE)
+    for _ in range(2):  # a repeated request must not give up the new volume
+        site.marathon.residents.start_over(only(site), "a1", restore)
+        site.settle(("a2",))
+        site.settle(("a2",))
+    assert (only(site).id, only(site).task, hosts_with_volumes(site)) == (before.id, None, ["a1", "a2"])
+
+    site.status(before.task_id)
+    assert before.task_id in [task_id for task_id, _, _ in site.effects.kills]
+
+
+@pytest.mark.parametrize(("delay", "expected"), [({}, [None, "true", None]), ({"delaySeconds": 30}, [None] * 3)])
+def test_only_the_start_after_a_hold_is_checked_during_the_default_delay(delay, expected) -> None:
+    site = Site()
+    site.put(database(healthChecks=[{"protocol": "COMMAND", "command": {"value": "true"}, **delay}]))
+    settle(site)
+    site.marathon.residents.hold(only(site), EXPORT)
+    settle(site)
+    site.marathon.residents.release(only(site))
+    settle(site)
+    site.status(only(site).task_id, TaskState.TASK_KILLED)
+    settle(site)
+    assert [label_value(task.labels, CHECK_STARTS_EARLY) for task in site.effects.tasks()] == expected
+
+
 def test_destroying_an_app_releases_both_ends_of_its_move() -> None:
     site = ready_to_switch()
     site.delete("/db")
@@ -302,7 +334,7 @@ async def test_calls_for_what_has_no_volumes_or_with_wrong_fields_are_refused(ap
     await api("POST", "/v2/apps", {"id": "/web", "cmd": "run"})
     await api.settle()
     (instance,) = api.context.marathon.instances()
-    assert (await api("GET", "/v2/volumes")).json == {"instances": [], "addsOnHost": True}
+    assert (await api("GET", "/v2/volumes")).json == {"instances": [], "addsOnHost": True, "startsOver": True}
     assert (await api("POST", f"/v2/volumes/{instance.id}/hold", {"reason": "export"})).status == 404
     assert (await api("POST", "/v2/volumes", {"app": "/web", "reason": "import"})).status == 409
     assert (await api("POST", "/v2/volumes", {"app": "/none", "reason": "import"})).status == 404

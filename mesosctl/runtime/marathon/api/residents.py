@@ -11,7 +11,7 @@ from mesosctl.runtime.marathon.api.context import Context, answer, body
 from mesosctl.runtime.marathon.api.errors import ApiError, unknown_app
 from mesosctl.runtime.marathon.core.structs import Hold, Instance
 from mesosctl.shared.marathon_model import absolute
-from mesosctl.shared.marathon_model.answers.residents import PATH, ResidentList
+from mesosctl.shared.marathon_model.answers.residents import LOST_PATH, PATH, LostVolumeList, ResidentList
 
 Call = TypeVar("Call")
 _Name = Annotated[str, msgspec.Meta(min_length=1, max_length=255)]
@@ -57,6 +57,11 @@ class _GiveUpCall(_Call, frozen=True):
     host: _Name
 
 
+class _StartOverCall(_Call, frozen=True):
+    host: _Name
+    reason: _Name
+
+
 class ResidentRoutes:
     """Each step answers with the instance once the change is stored, or with 204 if that has ended it."""
 
@@ -66,6 +71,7 @@ class ResidentRoutes:
     def routes(self) -> list[web.RouteDef]:
         return [
             web.get(PATH, self.list),
+            web.get(LOST_PATH, self.list_lost),
             web.post(PATH, self.add),
             web.post(PATH + "/{instance}/hold", self.hold),
             web.post(PATH + "/{instance}/release", self.release),
@@ -75,13 +81,18 @@ class ResidentRoutes:
             web.post(PATH + "/{instance}/finish", self.finish),
             web.post(PATH + "/{instance}/cancel", self.cancel),
             web.post(PATH + "/{instance}/give-up", self.give_up),
+            web.post(PATH + "/{instance}/start-over", self.start_over),
+            web.post(PATH + "/{instance}/filled", self.filled),
         ]
 
     async def list(self, request: web.Request) -> web.Response:
         residents = self._context.marathon.residents
-        views = ResidentList(tuple(map(residents.view, residents.all())), adds_on_host=True)
+        views = ResidentList(tuple(map(residents.view, residents.all())), adds_on_host=True, starts_over=True)
         await self._context.writer.flush()  # clients delete data on the strength of this, so the next leader must agree
         return answer(request, views)
+
+    async def list_lost(self, request: web.Request) -> web.Response:
+        return answer(request, LostVolumeList(tuple(self._context.marathon.residents.lost_volumes())))
 
     async def add(self, request: web.Request) -> web.Response:
         call, marathon = await _call(request, _AddCall), self._context.marathon
@@ -132,6 +143,16 @@ class ResidentRoutes:
     async def give_up(self, request: web.Request) -> web.Response:
         call, instance = await _call(request, _GiveUpCall), self._instance(request)
         self._context.marathon.residents.give_up(instance, call.host)
+        return await self._stored(request, instance.id)
+
+    async def start_over(self, request: web.Request) -> web.Response:
+        call, instance = await _call(request, _StartOverCall), self._instance(request)
+        self._context.marathon.residents.start_over(instance, call.host, Hold(call.reason))
+        return await self._stored(request, instance.id)
+
+    async def filled(self, request: web.Request) -> web.Response:
+        instance = self._instance(request)
+        self._context.marathon.residents.note_filled(instance)
         return await self._stored(request, instance.id)
 
     def _instance(self, request: web.Request) -> Instance:

@@ -86,6 +86,7 @@ RIGHTS: dict[str, frozenset[str]] = {
     "GET /v2/tasks": READ,
     "POST /v2/tasks/delete": DEPLOY,
     "GET /v2/volumes": READ,
+    "GET /v2/volumes/lost": READ,
     "GET /v2/deployments": READ,
     "DELETE /v2/deployments/{id}": DEPLOY,
     "GET /v2/queue": READ,

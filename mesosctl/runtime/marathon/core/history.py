@@ -14,7 +14,7 @@ import msgspec
 
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.effects import HistoryChanged, MarathonEffects
-from mesosctl.runtime.marathon.core.structs import AppHistory, HistoryEvent, Instance, InstanceTask, TaskPlace
+from mesosctl.runtime.marathon.core.structs import AppHistory, Goal, HistoryEvent, Instance, InstanceTask, TaskPlace
 from mesosctl.shared.marathon_model import Pod, version_text
 
 MAX_CHANGES = 100
@@ -45,6 +45,8 @@ class EventKind(StrEnum):
     KILLED = "killed"
     SHUTDOWN = "shutdown"
     GRACE_EXCEEDED = "grace-exceeded"
+    VOLUME_LOST = "volume-lost"
+    VOLUME_FILLED = "volume-filled"
 
 
 class Histories:
@@ -119,6 +121,31 @@ class Histories:
             self._store([instance.app_id])
         else:
             self._save_soon(instance.app_id)
+
+    def note_lost_volumes(self, instance: Instance) -> None:
+        """Record that an instance's volumes were given up, so that its successor starts with empty ones."""
+        if instance.site and instance.goal is not Goal.DECOMMISSIONED:
+            message = f"its volume on {instance.site.agent.host} was given up"
+            self._add_volume_event(instance, EventKind.VOLUME_LOST, message)
+
+    def note_filled_volumes(self, instance: Instance) -> None:
+        """Record that a client has put saved data into an instance's volumes."""
+        place = f" on {instance.agent.host}" if instance.agent else ""
+        self._add_volume_event(instance, EventKind.VOLUME_FILLED, f"its volume{place} was filled with saved data")
+
+    def last_volume_loss(self, app_id: str) -> HistoryEvent | None:
+        """Return the last loss of an app's volumes, unless the app has been filled or created anew since."""
+        for event in reversed(self.of(app_id).changes):
+            if event.kind == EventKind.VOLUME_LOST:
+                return event
+            if event.kind in (EventKind.VOLUME_FILLED, EventKind.CREATED, EventKind.REMOVED):
+                break
+        return None
+
+    def _add_volume_event(self, instance: Instance, kind: EventKind, message: str) -> None:
+        """These count as changes: the crashes that an empty volume may cause must not push them out."""
+        event = HistoryEvent(self._clock.now(), kind.value, message, None, instance.app.version)
+        self._effects.persist(self.add([(instance.app_id, event)]), lambda: None)
 
     def ended(self, instance: Instance) -> None:
         """Remember where the instance's tasks ran, for their logs. This is stored with the next event."""

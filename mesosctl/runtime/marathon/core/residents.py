@@ -8,6 +8,11 @@ Marathon never sees the data. A client copies them, and each of its steps change
     finish    the old site is released, once the instance is healthy or suspended
     cancel    the instance stays on the old site, or returns to it unless a process may have started on the copy
 
+If the host of its volumes is lost, there are two ways on:
+
+    give_up       the instance is removed, and its successor starts with empty volumes
+    start_over    the instance stays, without volumes and held, so that it gets new ones and waits for their data
+
 An instance has one site and at most one task, so two copies never run together, whichever Marathon leads. A step that
 is repeated changes nothing.
 """
@@ -36,7 +41,7 @@ from mesosctl.runtime.marathon.core.structs import (
 )
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.shared.marathon_model import RunSpec
-from mesosctl.shared.marathon_model.answers.residents import MoveStage, Resident, SiteVolume, VolumeSite
+from mesosctl.shared.marathon_model.answers.residents import LostVolume, MoveStage, Resident, SiteVolume, VolumeSite
 
 _replace = msgspec.structs.replace
 
@@ -51,7 +56,8 @@ class ResidentConflict(Refusal):
 class ResidentInstances:
     """The steps of holds and moves.
 
-    `is_healthy` says whether a running instance passes its checks. Methods raise ResidentConflict.
+    `is_healthy` says whether a running instance passes its health checks, and `passes_readiness` whether it passes its
+    readiness checks, which it starts. Methods raise ResidentConflict.
     """
 
     def __init__(
@@ -63,6 +69,7 @@ class ResidentInstances:
         history: Histories,
         is_healthy: Callable[[Instance], bool | None],
         reconcile_soon: Callable[[], None],
+        passes_readiness: Callable[[Instance], bool] = lambda instance: True,
     ) -> None:
         self._clock = clock
         self._instances = instances
@@ -71,7 +78,10 @@ class ResidentInstances:
         self._history = history
         self._is_healthy = is_healthy
         self._reconcile_soon = reconcile_soon
+        self._passes_readiness = passes_readiness
         self._leases: dict[str, Timer] = {}
+        self._awaiting_readiness: set[str] = set()
+        """Ids of the instances that have not passed their readiness checks since their hold ended."""
 
     def resume(self, instance: Instance) -> None:
         """Continue with an instance from the store. Its lease starts again, because the leaders' clocks may differ."""
@@ -92,9 +102,11 @@ class ResidentInstances:
             app=instance.app_id,
             incarnation=instance.incarnation,
             stopped=instance.task is None,
+            unreachable=instance.condition is Condition.UNREACHABLE,
             suspended=instance.goal is Goal.STOPPED,
             ready=self._is_ready(instance),
             has_health_checks=instance.app.checked,
+            awaits_readiness=self._check_readiness(instance),
             awaits_first_start=_awaits_first_start(instance),
             launch_error=_launch_error(instance),
             held_for=instance.hold.reason if instance.hold else "",
@@ -105,6 +117,16 @@ class ResidentInstances:
             keeps_hostname=has_lasting_hostname(instance.app) and instance.hostname is not None,
             hostname=instance.hostname or "",
         )
+
+    def lost_volumes(self) -> list[LostVolume]:
+        """Return the apps and pods that have lost volumes, and have not been filled with saved data since."""
+        losses = []
+        for app_id in sorted(self._history.ids()):
+            if event := self._history.last_volume_loss(app_id):
+                successors = (instance for instance in self._instances.of_app(app_id) if instance.created >= event.at)
+                has_started = any(instance.task or instance.incarnation > 1 for instance in successors)
+                losses.append(LostVolume(app=app_id, at=event.at, message=event.message, has_started=has_started))
+        return losses
 
     # Holds.
 
@@ -157,11 +179,41 @@ class ResidentInstances:
             raise ResidentConflict(instance, f"cannot be named {hostname}, because another instance has that name")
         self._instances.put(_replace(instance, hostname=hostname), quiet=True)
 
+    def start_over(self, instance: Instance, host: str, hold: Hold) -> None:
+        """Give up the instance's volumes on this host, and hold it until a client has filled new ones."""
+        if instance.hold and instance.hold.reason != hold.reason:
+            raise ResidentConflict(instance, f"is already held for {instance.hold.reason}")
+        if instance.move:
+            raise ResidentConflict(instance, "is moving to another agent")
+        site = instance.site
+        if site is None or site.agent.host != host:
+            # The client may repeat a request whose answer was lost.
+            if instance.hold:
+                return
+            raise ResidentConflict(instance, f"has no volumes on {host}")
+        if instance.task and instance.condition is not Condition.UNREACHABLE:
+            raise ResidentConflict(instance, f"still has a task on {host}")
+
+        if instance.task:
+            self._lifecycle.kill(instance)  # gives the task up, so that it is killed if its host returns
+            instance = self._instances.get(instance.id) or instance
+        # One record has both the hold and the loss of the volumes, so no leader launches it on empty ones.
+        self._instances.put(_replace(instance, agent=None, reservation=None, crashes=None, hold=hold), quiet=True)
+        self._renew(instance.id, hold)
+        self._launcher.look_for_site()
+
+    def note_filled(self, instance: Instance) -> None:
+        """Record that the instance's volumes have been filled, which ends the report of its app's lost volumes."""
+        self._history.note_filled_volumes(instance)
+
     def _put_released(self, instance: Instance) -> None:
         if lease := self._leases.pop(instance.id, None):
             lease.cancel()
         self._instances.put(_replace(instance, hold=None), quiet=True)
         if instance.goal is Goal.RUNNING:
+            if instance.app.readinessChecks:
+                self._awaiting_readiness.add(instance.id)
+            self._launcher.check_early(instance)
             self._launcher.enqueue(instance.app)
 
     def _renew(self, instance_id: str, hold: Hold) -> None:
@@ -238,6 +290,7 @@ class ResidentInstances:
         elif site and site.agent.host == host and _can_return(instance):
             self._abandon_spare(_swapped(instance))
         elif site and site.agent.host == host:
+            self._history.note_lost_volumes(instance)
             self._lifecycle.stop(instance)
             self._launcher.abandon(site.reservation)
 
@@ -255,6 +308,12 @@ class ResidentInstances:
         if instance.condition is not Condition.RUNNING or instance.goal is not Goal.RUNNING or instance.hold:
             return False
         return not instance.app.checked or bool(self._is_healthy(instance))
+
+    def _check_readiness(self, instance: Instance) -> bool:
+        """Return whether an instance has yet to pass its readiness checks after a hold. Asking starts them."""
+        if instance.id in self._awaiting_readiness and self._is_ready(instance) and self._passes_readiness(instance):
+            self._awaiting_readiness.remove(instance.id)
+        return instance.id in self._awaiting_readiness
 
 
 def _is_resident(instance: Instance) -> bool:

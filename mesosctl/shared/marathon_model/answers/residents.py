@@ -7,6 +7,7 @@ from enum import StrEnum
 import msgspec
 
 PATH = "/v2/volumes"
+LOST_PATH = f"{PATH}/lost"
 
 
 class MoveStage(StrEnum):
@@ -45,11 +46,15 @@ class Resident(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """The number of its task, or of its next one. While it is stopped and this stays the same, nothing has written."""
     stopped: bool
     """Whether it has no task."""
+    unreachable: bool = False
+    """Whether the master has lost sight of its task. Releases before 0.7 do not say."""
     suspended: bool = False
     """Whether its app was scaled down without it."""
     ready: bool = False
     """Whether it runs, and passes its health checks if it has any."""
     has_health_checks: bool = False
+    awaits_readiness: bool = False
+    """Whether it has started again after a hold, and has yet to pass its readiness checks."""
     awaits_first_start: bool = False
     """Whether it has switched to a copy on which no process has started. Once it is stopped, it can return."""
     launch_error: str = ""
@@ -73,3 +78,21 @@ class ResidentList(msgspec.Struct, frozen=True, rename="camel"):
     instances: tuple[Resident, ...]
     adds_on_host: bool = False
     """Whether a client can choose the agent of an instance that it adds. Releases before 0.6 lack that."""
+    starts_over: bool = False
+    """Whether it has the step `start-over`. Releases before 0.7 lack that."""
+
+
+class LostVolume(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
+    """An app or a pod whose volume was given up, and that has not been filled with saved data since."""
+
+    app: str
+    at: float
+    """When it was given up, in seconds since the epoch."""
+    message: str
+    """The event in the app's history, which names the host."""
+    has_started: bool
+    """Whether another instance has been launched since."""
+
+
+class LostVolumeList(msgspec.Struct, frozen=True):
+    losses: tuple[LostVolume, ...]
