@@ -11,7 +11,7 @@ from mesosctl.cli.maintain.draining import moves_document, show_moves
 from mesosctl.cli.output import restarts, versions
 from mesosctl.cli.output.summary import exit_code
 from mesosctl.cli.output.tasks_and_volumes import holdings_document, task_lines
-from mesosctl.cli.output.volume_moves import volume_lines, volumes_document
+from mesosctl.cli.output.volume_moves import kept_lines, volume_lines, volumes_document
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.model import Cluster, Role
@@ -32,6 +32,7 @@ class RemoveView(ClusterView[Departure, Outcome]):
         _show_upgrade(plan, self.cluster)
 
     def show_outcome(self, plan: Departure, outcome: Outcome) -> None:
+        _show_kept(plan)
         _show_departed(self.cluster, self.host, f"{self.host} has been removed")
 
     def document(self, plan: Departure | None, outcome: Outcome | None) -> Fields:
@@ -55,6 +56,7 @@ class ReplaceView(ClusterView[Succession, Outcome]):
         _show_upgrade(plan.departure, self.cluster)
 
     def show_outcome(self, plan: Succession, outcome: Outcome) -> None:
+        _show_kept(plan.departure)
         _show_departed(self.cluster, self.old, f"{plan.new.name} has replaced {self.old}")
 
     def document(self, plan: Succession | None, outcome: Outcome | None) -> Fields:
@@ -98,7 +100,7 @@ def _document(plan: Departure, cluster: Cluster) -> Fields:
         "zookeeper_members": list(plan.zookeeper_members),
         **moves_document(plan.moves),
         **holdings_document(plan.holdings),
-        **volumes_document(plan.volumes),
+        **volumes_document(plan),
         "revoked": asdict(revoked) if revoked else None,
     }
 
@@ -116,7 +118,8 @@ def _show_departure(plan: Departure, cluster: Cluster) -> None:
     if plan.force:
         echo(f"  {name} will not be contacted; its tasks will be replaced immediately")
     else:
-        echo(f"  {name}: everything that mesosctl installed will be removed, with all data and logs")
+        data = "all logs and all other data" if plan.kept else "all data and logs"
+        echo(f"  {name}: everything that mesosctl installed will be removed, with {data}")
     _show_revocation(name, revoked_with(cluster, host))
     lost = ", and its address added to lost_hosts, so that the other hosts ignore it" if plan.force else ""
     echo(f"  {cluster.path.name}: {name} will be deleted{lost}")
@@ -167,6 +170,11 @@ def _show_revocation(name: str, revoked: Revoked | None) -> None:
         echo(f"  {name}: {what} will be revoked")
     if revoked.needs_rotation:
         echo(f"  {name} held secrets that other hosts also use; they will stay valid until `secure --rotate`")
+
+
+def _show_kept(plan: Departure) -> None:
+    if lines := list(kept_lines(plan)):
+        echo("\n" + "\n".join(lines))
 
 
 def _show_departed(cluster: Cluster, name: str, result: str) -> None:

@@ -37,7 +37,8 @@ def departure_options(host: str) -> Callable[[Function], Function]:
     delete_volumes = click.option(
         "--delete-volumes",
         is_flag=True,
-        help=f"Delete the persistent volumes of {host} instead of moving them. Their apps start with empty ones.",
+        help=f"Delete the persistent volumes of {host} instead of moving or keeping them. Their apps start with "
+        "empty ones.",
     )
     options = (force, delete_volumes, dry_run_option, yes_option, timeout_option, host_options, connection_options)
 

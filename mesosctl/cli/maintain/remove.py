@@ -37,8 +37,8 @@ def remove(
 
     Apps with persistent volumes move to other agents with their data. Replacements of the other tasks start first, as
     with `drain`. Its ZooKeeper server leaves the ensemble, and everything that mesosctl installed is removed, with all
-    data and logs. Finally the host is deleted from the inventory. Lists all this and asks first. If it is interrupted,
-    run it again.
+    data and logs. Only the data of volumes that cannot move stay there. Finally the host is deleted from the inventory.
+    Lists all this and asks first. If it is interrupted, run it again.
     """
     session = host_session(connection, options)
     if has_left_inventory(session.cluster, host):

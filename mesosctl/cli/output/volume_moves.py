@@ -2,32 +2,51 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 import click
 
-from mesosctl.cli.output.tasks_and_volumes import deletion_lines, described
-from mesosctl.operations.apps.volume_plan import LossCause, VolumeLoss, VolumeMove, VolumePlan
+from mesosctl.cli.output.tasks_and_volumes import deletion_lines, described, volume_line
+from mesosctl.operations.apps.volume_plan import LossCause, VolumeLoss, VolumeMove
 from mesosctl.operations.hosts.remove import Departure
 from mesosctl.support.text import printable
 
-_COULD_BE_SAVED = (LossCause.PINNED, LossCause.NO_ROOM, LossCause.UNSUPPORTED)
-
 
 def volume_lines(plan: Departure) -> Iterator[str]:
-    """The volumes that move, then those that are deleted, and what that means for their apps."""
+    """The volumes that move, those that stay on the host or are deleted, and what that means for their apps."""
     for move in plan.volumes.moves:
         yield from _move_lines(plan, move)
-    moved = plan.volumes.moved_volumes
-    staying = [
-        replace(agent, volumes=tuple(volume for volume in agent.volumes if volume.id not in moved))
+    for kept in plan.kept:
+        yield volume_line(replace(kept.volume, path=kept.path), "will stay on that host, in:")
+
+    spared = plan.volumes.moved_volumes | {kept.volume.id for kept in plan.kept}
+    doomed = [
+        replace(agent, volumes=tuple(volume for volume in agent.volumes if volume.id not in spared))
         for agent in plan.holdings
     ]
-    yield from deletion_lines(staying)
+    yield from deletion_lines(doomed)
+
     yield from dict.fromkeys(_loss_line(plan.host.name, loss) for loss in plan.volumes.losses)
-    if any(loss.cause in _COULD_BE_SAVED for loss in plan.volumes.losses):
-        yield "    to keep such data, first run: mesosctl volume export APP FILE"
+    if plan.kept:
+        yield "    to have such data in a file, first run: mesosctl volume export APP FILE"
+        yield "    to delete all volumes of the host instead, and move none, add --delete-volumes"
+    if plan.force and any(loss.cause is LossCause.REQUESTED for loss in plan.volumes.losses):
+        yield from _restore_first_lines(sorted(plan.volumes.lost_apps))
+
+
+def _restore_first_lines(apps: Sequence[str]) -> Iterator[str]:
+    options = " ".join(f"--app {printable(app)}" for app in apps)
+    advice = "If you have a backup, restore it first. The data then go to another host, and no empty instance serves:"
+    yield f"  {click.style(advice, fg='yellow')}"
+    yield f"    mesosctl restore FILE {options} --replace-volume --accept lost-volumes"
+
+
+def kept_lines(plan: Departure) -> Iterator[str]:
+    """Where the data of the volumes that could not move are, once the host has left."""
+    for kept in plan.kept:
+        owner = kept.volume.app or kept.volume.id
+        yield printable(f"{owner}: its data were left on {plan.host.name}, in {kept.path}")
 
 
 def _move_lines(plan: Departure, move: VolumeMove) -> Iterator[str]:
@@ -56,8 +75,9 @@ def _loss_line(host: str, loss: VolumeLoss) -> str:
     return f"  {printable(loss.app)}: its volume on {host} {click.style(printable(fate), fg='red')}\n    {result}"
 
 
-def volumes_document(plan: VolumePlan) -> dict[str, object]:
-    """The fields `moved_volumes` and `lost_volumes` of a command's document."""
+def volumes_document(departure: Departure) -> dict[str, object]:
+    """The fields `moved_volumes`, `lost_volumes` and `kept_volumes` of a command's document."""
+    plan = departure.volumes
     moves = [
         {"app": move.app, "instance": move.instance, "ids": list(move.volumes), "to": move.to} for move in plan.moves
     ]
@@ -65,4 +85,5 @@ def volumes_document(plan: VolumePlan) -> dict[str, object]:
         {"app": loss.app, "instance": loss.instance, "cause": loss.cause.value, "reason": loss.reason}
         for loss in plan.losses
     ]
-    return {"moved_volumes": moves, "lost_volumes": losses}
+    kept = [{"app": item.volume.app or None, "id": item.volume.id, "path": item.path} for item in departure.kept]
+    return {"moved_volumes": moves, "lost_volumes": losses, "kept_volumes": kept}

@@ -91,7 +91,7 @@ class VolumePlan:
     def check_against(self, confirmed: VolumePlan, host: str, fix: str) -> None:
         """Raise MesosctlError if this plan gives up volumes that the one which the operator confirmed did not."""
         if more := sorted(self._losses_by_app() - confirmed._losses_by_app()):
-            what = f"the plan has changed: the volumes of {', '.join(more)} would be deleted too; nothing was deleted"
+            what = f"the plan has changed: the volumes of {', '.join(more)} cannot move either; nothing was deleted"
             raise MesosctlError(what, where=host, fix=fix)
 
     def _losses_by_app(self) -> Counter[str]:

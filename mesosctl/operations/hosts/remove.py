@@ -1,7 +1,8 @@
 """`remove`: takes a host out of the cluster for good.
 
-The steps: move its volumes and its tasks, let its ZooKeeper server leave the ensemble, undo everything on it, take it
-out of the inventory, and tell the other hosts. Each can be repeated, so the operation continues after an interruption.
+The steps: move its volumes and its tasks, let its ZooKeeper server leave the ensemble, undo everything on it except
+the volumes that cannot move, take it out of the inventory, and tell the other hosts. Each can be repeated, so the
+operation continues after an interruption.
 """
 
 from __future__ import annotations
@@ -28,7 +29,8 @@ from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRu
 from mesosctl.operations.context import Context, expect
 from mesosctl.operations.preconditions import quorum_without
 from mesosctl.operations.setup import reset
-from mesosctl.operations.storage import volume_moves
+from mesosctl.operations.storage import kept_volumes, volume_moves
+from mesosctl.operations.storage.kept_volumes import KeptVolume
 from mesosctl.operations.storage.volume_data import Meter, unmetered
 from mesosctl.operations.upgrade import implicit
 from mesosctl.operations.upgrade.implicit import ImplicitUpgrade
@@ -64,6 +66,11 @@ class Departure(Update):
     volumes: VolumePlan = field(default_factory=VolumePlan)
     moves_volumes: bool = False
     """False if all volumes are given up: the host is lost, or the operator wants them deleted."""
+
+    @property
+    def kept(self) -> list[KeptVolume]:
+        """The volumes that cannot move. Their data stay on the host."""
+        return kept_volumes.choose_kept(self.holdings, self.volumes.moved_volumes) if self.moves_volumes else []
 
     @property
     def unplanned_tasks(self) -> list[Task]:
@@ -226,7 +233,7 @@ def depart(context: Context, plan: Departure, timeout: float, meter: Meter) -> N
     if host.has(Role.AGENT):
         _empty_agent(context, plan, timeout, meter)
     _leave_ensemble(context, host)
-    _undo(context.on(host), host)
+    _undo(context.on(host), host, plan.kept)
     update_other_hosts(write_inventory(context, host.name, plan.inventory), host.name)
 
 
@@ -286,11 +293,15 @@ def _leave_ensemble(context: Context, leaving: Host) -> None:
     expect(context.with_cluster(replace(context.cluster, hosts=hosts)).execute(workflow.ensemble_steps(), APPLY), AGAIN)
 
 
-def _undo(context: Context, host: Host) -> None:
-    kept = locked_out(context)
-    steps = reset.steps(context.limit, data=True, keep_access=kept)
-    expect(context.execute(steps, Mode(write=True, revert=True), final=True), AGAIN)
+def _undo(context: Context, host: Host, kept: Sequence[KeptVolume]) -> None:
+    without_other_login = locked_out(context)
+    steps = reset.steps(context.limit, data=True, keep_access=without_other_login)
     if kept:
+        # Steps are undone from last to first, so this one runs when the agent has stopped, just before the deletion.
+        steps.insert([step.stage for step in steps].index(reset.DATA) + 1, kept_volumes.build_step(kept))
+    expect(context.execute(steps, Mode(write=True, revert=True), final=True), AGAIN)
+
+    if without_other_login:
         context.events.warn(
             f"warning: {host.name}: {reset.KEY_KEPT}. `keys revoke` no longer reaches this host: once you have another "
             f"way in, delete the lines with mesosctl-{context.cluster.name} from authorized_keys of all its accounts"

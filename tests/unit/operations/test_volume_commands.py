@@ -2,6 +2,8 @@
 
 import dataclasses
 import json
+import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -12,6 +14,7 @@ from mesosctl.facts.mesos import MesosFacts
 from mesosctl.operations.backup.trees import Lost
 from mesosctl.operations.recovery.orphaned_workloads import Losses
 from mesosctl.operations.recovery.restore import RestorePlan
+from mesosctl.operations.storage import kept_volumes
 from mesosctl.operations.storage.fill_cost import Fill, FillCost, estimate
 from mesosctl.transport.http import HttpServer
 from tests.unit.app_server import serving
@@ -153,7 +156,11 @@ def test_a_silent_agent_is_not_taken_for_an_empty_one(mesosctl, agents):
     assert changes(agents) == [("purge", "e1")]
 
 
-DELETING = ["reset --data --yes-really demo", "remove a1 -y", "replace a1 a2=192.0.2.9 -n"]
+DELETING = [
+    "reset --data --yes-really demo",
+    "remove a1 --delete-volumes -y",
+    "replace a1 a2=192.0.2.9 --delete-volumes -n",
+]
 
 
 @pytest.mark.parametrize("line", DELETING)
@@ -166,6 +173,33 @@ def test_what_the_agent_reports_is_listed_before_it_is_deleted(mesosctl, hosts, 
     assert f"/db: volume data on a1 will be deleted\n    {live().path}" in screen
     assert "/db: trashed volume e1 on a1 will be deleted" in screen
     assert "/big: volume data on a1 will stay on its disk" in screen
+
+
+@pytest.mark.parametrize("line", ["remove a1 -y", "replace a1 a2=192.0.2.9 -n"])
+def test_a_volume_that_does_not_move_stays_on_the_host_that_leaves(mesosctl, hosts, agents, line):
+    hosts["a1"].facts = dataclasses.replace(hosts["a1"].facts, running=frozenset({"mesos-agent"}))
+    report(agents, live(), trashed(), live("/big", path="/disks/b"))
+    screen = mesosctl(line, 2 if line.endswith("-n") else 0).out
+    kept = f"/var/lib/mesos/agent/.mesosctl-kept-volumes/r/{live().id}"
+    assert f"/db: volume data on a1 will stay on that host, in:\n    {kept}" in screen
+    assert "/big: volume data on a1 will stay on that host, in:\n    /disks/b" in screen
+    assert "volume data on a1 will be deleted" not in screen
+    assert (f"/db: its data were left on a1, in {kept}" in screen) == line.endswith("-y")
+
+
+def test_keeping_a_volume_overwrites_nothing_that_was_kept_before(tmp_path):
+    source = tmp_path / "volumes/roles/r/it's $mine"
+    volume = dataclasses.replace(live(), path=str(source))
+    (kept,) = kept_volumes.choose_kept([Holdings("a1", volumes=(volume,), work_dir=str(tmp_path))], moved=())
+    (command,) = kept_volumes.build_step([kept]).resources(None, None, None)
+    for rows in ("first", "second"):
+        source.mkdir(parents=True)
+        (source / "rows").write_text(rows)
+        subprocess.run(["sh", "-c", f"{command.check} && {command.revert} && ! {command.check}"], check=True)
+
+    folder = tmp_path / kept_volumes.FOLDER
+    assert sorted(path.read_text() for path in folder.glob("r/*/rows")) == ["first", "second"]
+    assert (Path(kept.path, "rows").read_text(), folder.stat().st_mode & 0o777) == ("second", 0o700)
 
 
 @pytest.mark.parametrize(("options", "deletes"), [("--data", True), ("", False)])

@@ -272,7 +272,9 @@ def test_the_volume_of_a_silent_agent_is_given_up_only_explicitly(mesosctl, worl
     world.agents.pop("a1")
     world.offering.remove("a1")
     assert "its agent is not responding" in mesosctl("remove a1 -y", 4).err
-    assert "/db: its volume on a1 will be given up" in mesosctl(f"remove a1 {option} -y").out
+    screen = mesosctl(f"remove a1 {option} -y").out
+    assert "/db: its volume on a1 will be given up" in screen
+    assert ("mesosctl restore FILE --app /db --app /idle --replace-volume" in screen) == (option == "--force")
     world.deploy({"id": "/idle", "instances": 1}, on="a2")
     assert sorted(volume for task in world.tasks.values() for volume in task.volumes) == sorted(world.volumes("a2"))
     assert len(world.tasks) == 2
