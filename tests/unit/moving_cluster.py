@@ -138,7 +138,10 @@ class MovingCluster:
                 (task,) = group.task_group.tasks
                 self._start(task.task_id.value, (*group.executor.resources, *task.resources))
         for task_id in self.tasks:
-            self.site.status(task_id, healthy=self.is_healthy)
+            self.site.status(task_id, healthy=self.is_task_healthy(task_id))
+
+    def is_task_healthy(self, task_id):
+        return self.is_healthy
 
     def _start(self, task_id, resources):
         if self.site.marathon.instance_of(task_id).agent.host in self.unlaunchable:
@@ -182,7 +185,7 @@ class MovingCluster:
         """Both the request and its answer can get lost."""
         if method == "GET":
             self._step()
-            return self._serve("list", "", None)
+            return self._serve("list_lost" if path.endswith("/lost") else "list", "", None)
         if error := self._step():
             raise error
         instance, step = path.split("/")[-2:]

@@ -37,6 +37,8 @@ from mesosctl.operations.apps.plans import AppsPlan
 from mesosctl.operations.backup import control_machine, instances, saving, sealed, secret_keys, trees
 from mesosctl.operations.backup.contents import Contents, Data, SavedVolume
 from mesosctl.operations.backup.instances import omitted
+from mesosctl.operations.backup.partial import describe_gaps
+from mesosctl.operations.backup.saving import BackupWritten
 from mesosctl.operations.backup.volumes import BackupPlan, BackUpWithVolumes, SavedData, is_selected
 from mesosctl.operations.recovery.apps.operation import RestoreApps
 from mesosctl.operations.recovery.outgrowing import Arrival, OldLogins
@@ -44,7 +46,7 @@ from mesosctl.operations.recovery.restore import Restore, Restored, RestorePlan,
 from mesosctl.shared.disk_space import TOO_FULL
 from mesosctl.support.text import plural, printable, some
 
-LOSSES = ("lost-apps", "lost-settings", "lost-volumes", "lost-features", "gained-rights", "split-data")
+LOSSES = ("lost-apps", "lost-settings", "lost-volumes", "empty-volumes", "lost-features", "gained-rights", "split-data")
 """The ids that `restore --accept` takes."""
 OF_EACH_APP = "*"
 """What --replace-volume means without a value."""
@@ -80,7 +82,11 @@ def backup(
     everything that `mesosctl state export` saves. That changes nothing on the hosts.
 
     Persistent volumes are included only with --volumes or --volume. Their instances are then stopped one at a time,
-    each while its volumes are copied on its host, or for their whole transfer if the disk lacks ample room.
+    each while its volumes are copied on its host, or for their whole transfer if the disk lacks ample room. Each
+    must be ready again before the next one stops.
+
+    If one does not come back, or a host with volumes is down, the backup is partial and the exit code is 1. While such
+    a host is down, only apps that --volume names are stopped.
     """
     selection = ("/", *apps) if all_volumes else apps
     if (no_stop or no_local_copy) and not selection:
@@ -109,17 +115,26 @@ def backup(
         replaces=replaces,
         meter=meter,
     )
-    view: SaveView[BackupPlan] = SaveView(file, lambda plan: [*held, *_volumes_to_save(plan)], AFTER_BACKUP)
+    view = SaveVolumesView(file, lambda plan: [*held, *_volumes_to_save(plan)], AFTER_BACKUP, operation)
     return session.perform(operation, view, yes=yes, dry_run=dry_run)
+
+
+@dataclass
+class SaveVolumesView(SaveView[BackupPlan]):
+    operation: BackUpWithVolumes
+
+    def document(self, plan: BackupPlan | None, outcome: BackupWritten | None) -> Fields:
+        """A partial backup ends with an error, and its document must still describe the file that was written."""
+        return super().document(plan, outcome or self.operation.written)
 
 
 def _volumes_to_save(plan: BackupPlan) -> Iterator[str]:
     for volume in plan.contents.volumes:
         warning = ", read while its task runs, so it may be inconsistent" if volume.is_live else ""
         yield f"{_described(volume)} on {volume.host}{warning}"
-    for app in plan.being_restored:
-        yield click.style(f"not the volumes of {app}, because its restore is not finished", fg="yellow")
-    yield from _omissions(plan.contents, explained=plan.being_restored)
+    for gap in describe_gaps(plan.contents.unsaved):
+        yield click.style(f"not the volumes of {gap}", fg="yellow")
+    yield from _omissions(plan.contents, explained=[instance.app for instance in plan.contents.unsaved])
     for unowned in plan.unowned:
         yield f"not the volume {unowned.id} on {unowned.host}, which no app has: use mesosctl volume export"
     if plan.interrupted:
@@ -153,7 +168,7 @@ def _described(volume: SavedVolume) -> str:
     type=click.Choice(LOSSES),
     multiple=True,
     help="Replace apps, secrets or settings of the masters, or release volumes, that the backup does not have; "
-    "or accept what differs on another Mesos.",
+    "start apps empty that a partial backup lacks; or accept what differs on another Mesos.",
 )
 @click.option(
     "--replace-volume",
@@ -181,7 +196,8 @@ def restore(
     """Restore the apps and settings of the backup FILE, and wait until the apps run.
 
     With --app, nothing else is touched. A missing app comes back with its data and its missing secrets. An existing one
-    keeps its definition, and gets the backup's data only with --replace-volume.
+    keeps its definition, and gets the backup's data only with --replace-volume. If the host of its volume is lost, it
+    gets them on another host, and does not start before.
 
     Without --app, the whole cluster is restored. It may be a new one with other hosts, or one whose ZooKeeper has lost
     its data. Marathon, masters and agents are restarted. Tasks in the backup that are still running are kept; the
@@ -230,7 +246,13 @@ def restore(
 
     logins = OldLogins(users=control_machine.user_names(archive), registries=control_machine.registry_names(archive))
     operation = Restore(
-        data=data, made=archive.when, keys=secret_keys.of(archive), saved=saved, replaced=replaced, logins=logins
+        data=data,
+        made=archive.when,
+        keys=secret_keys.of(archive),
+        saved=saved,
+        unsaved=archive.unsaved,
+        replaced=replaced,
+        logins=logins,
     )
     view = RestoreView(session, file, archive, data, replaced)
     return session.perform(operation, view, yes=yes, dry_run=dry_run, accepted=accept)

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 import click
+import msgspec
 
 from mesosctl.cli.common import yes_option
 from mesosctl.cli.layout import show_list
@@ -20,6 +21,7 @@ from mesosctl.model import Secret
 from mesosctl.operations.backup import contents, previous, sealed
 from mesosctl.operations.backup.contents import Contents, SavedVolume
 from mesosctl.operations.backup.saving import BackupWritten, SavePlan
+from mesosctl.support.text import printable, some
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 S = TypeVar("S", bound=SavePlan)
@@ -52,6 +54,8 @@ def opened(file: Path, reference: str | None) -> tuple[Contents, Secret]:
     data = sealed.read(file)
     passphrase = _passphrase(reference, twice=False)
     archive = contents.read(data, passphrase, file)
+    if apps := sorted({instance.app for instance in archive.unsaved}):
+        echo(f"note: {file} is a partial backup, and lacks data of {printable(some(apps, 'in all'))}", err=True)
     if kept := previous.kept_beside(file):
         echo(f"note: an earlier file was kept because it may hold more: {kept[-1]}", err=True)
     return archive, passphrase
@@ -77,6 +81,7 @@ def contents_document(file: Path, archive: Contents) -> Fields:
             {"app": volume.app, "host": volume.host, "id": volume.id, "container_path": volume.path}
             for volume in omitted(archive)
         ]
+        held["unsaved_instances"] = [msgspec.structs.asdict(instance) for instance in archive.unsaved]
         held["apps"] = sorted(trees.apps(archive.data))
         held["settings"] = list(trees.settings(archive.data))
         held["znodes"] = list(trees.names(archive.data))
@@ -116,7 +121,7 @@ class SaveView(PlanView[S, BackupWritten]):
         if not plan:
             return {}
         return {
-            **contents_document(self.file, plan.contents),
+            **contents_document(self.file, (outcome or plan).contents),
             "replaces": plan.replaces,
             "bytes": outcome.size if outcome else None,
             "kept": str(outcome.kept.path) if outcome and outcome.kept else None,

@@ -22,10 +22,11 @@ from mesosctl.cli.output.tasks_and_volumes import (
 )
 from mesosctl.cli.output.verdict import findings_document, show_warnings
 from mesosctl.cli.screen import Fields, echo
+from mesosctl.inspection.empty_volumes import describe_loss
 from mesosctl.operations.backup.contents import Contents, SavedVolume
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.recovery.apps.comeback import Comeback, Obstacle
-from mesosctl.operations.recovery.apps.operation import AppPlan, PreviousData, RestoreAppsPlan
+from mesosctl.operations.recovery.apps.operation import ELSEWHERE, AppPlan, PreviousData, RestoreAppsPlan
 from mesosctl.operations.recovery.apps.refill import RefillPlan
 from mesosctl.operations.recovery.apps.secrets import SecretState
 from mesosctl.shared.marathon_model.answers.verdict import Code
@@ -67,7 +68,12 @@ class RestoreAppsView(ClusterView[RestoreAppsPlan, Outcome]):
             echo(f"warning: the secret {name} differs from the backup's. {_mismatch_advice(name)}", err=True)
 
     def show_nothing_to_do(self, plan: RestoreAppsPlan) -> None:
-        echo("Nothing is missing, so nothing was changed")
+        if emptied := [app.saved.id for app in plan.apps if app.loss and app.saved.instances]:
+            echo(f"Nothing was changed. To restore the data of {some(emptied, 'in all')}, add --replace-volume")
+        elif any(app.loss or app.unavailable for app in plan.apps):
+            echo("Nothing was changed, because this backup lacks the lost data")
+        else:
+            echo("Nothing is missing, so nothing was changed")
 
     def document(self, plan: RestoreAppsPlan | None, outcome: Outcome | None) -> Fields:
         fields = contents_document(self.file, self.archive)
@@ -141,6 +147,12 @@ def _comeback_lines(comeback: Comeback) -> Iterator[str]:
 
 def _existing_lines(app: AppPlan) -> Iterator[str]:
     id = app.saved.id
+    if app.loss:
+        yield click.style(describe_loss(app.loss), fg="yellow")
+    for site in (instance.site for instance in app.unavailable if instance.site):
+        advice = f"; if that host is lost, add {ELSEWHERE}" if app.saved.instances else ""
+        yield click.style(f"{id}: no agent reports its volume on {printable(site.host)}{advice}", fg="yellow")
+
     if app.refill:
         yield f"{id} exists, and will keep its definition"
     elif app.saved.instances:
@@ -153,6 +165,10 @@ def _existing_lines(app: AppPlan) -> Iterator[str]:
 
 def _refill_lines(app: AppPlan, refill: RefillPlan) -> Iterator[str]:
     existing = {} if app.comeback else {item.saved: item.volume for item in refill.replacements}
+    for site in (instance.site for instance in refill.lost if instance.site):
+        fate = "will be given up, and another created; if that host returns, its task is killed and the volume released"
+        yield click.style(f"{refill.app}: the volume on {printable(site.host)} {fate}", fg="red")
+
     instances = app.saved.instances
     for number, instance in enumerate(instances, start=1):
         owner = f"{refill.app}, instance {number} of {len(instances)}" if len(instances) > 1 else refill.app
@@ -199,9 +215,12 @@ def _app_document(app: AppPlan) -> Fields:
         change = "resume" if app.comeback.exists else "create"
     else:
         change = "replace_data" if app.refill else "none"
+    without_volumes = app.refill.lost if app.refill else app.unavailable
     return {
         "id": app.saved.id,
         "change": change,
         "obstacle": app.obstacle,
+        "started_empty": app.loss is not None,
+        "unavailable_hosts": sorted({instance.site.host for instance in without_volumes if instance.site}),
         "taken_ports": list(app.comeback.taken_ports) if app.comeback else [],
     }

@@ -61,6 +61,17 @@ class SavedVolume(msgspec.Struct, frozen=True, kw_only=True):
     """Its task was running, so the copy may be inconsistent."""
 
 
+class UnsavedInstance(msgspec.Struct, frozen=True, kw_only=True):
+    """An instance whose volumes a backup was asked to include, and lacks."""
+
+    app: str
+    instance: str
+    host: str
+    """The hostname of its agent; "" if it had none."""
+    reason: str
+    """A `partial.Gap`, or one of a later release."""
+
+
 class Contents(msgspec.Struct, frozen=True):
     cluster: str
     made: float
@@ -76,6 +87,8 @@ class Contents(msgspec.Struct, frozen=True):
     """None: this is an export of a control machine."""
     volumes: tuple[SavedVolume, ...] = ()
     """In the order of the file's streams."""
+    unsaved: tuple[UnsavedInstance, ...] = ()
+    """Not empty in a partial backup."""
 
     @property
     def when(self) -> str:

@@ -8,14 +8,14 @@ from __future__ import annotations
 
 import json
 import time
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from msgspec.structs import replace
 
 from mesosctl.operations.backup import trees
-from mesosctl.operations.backup.contents import Contents, Data, Znode
+from mesosctl.operations.backup.contents import Contents, Data, UnsavedInstance, Znode
 
 Record = Mapping[str, Any]
 RESTORE = "the restore of the backup made "
@@ -80,6 +80,19 @@ def omitted(contents: Contents) -> list[OwnedVolume]:
     """The volumes whose data a backup lacks."""
     saved = {volume.id for volume in contents.volumes}
     return [volume for volume in volumes(contents.data) if volume.id not in saved] if contents.data else []
+
+
+def starting_empty(
+    unsaved: Sequence[UnsavedInstance], restored: Data, present: Data, on_agents: trees.OnAgents
+) -> list[UnsavedInstance]:
+    """Return those of the instances that a partial backup lacks which will find no volumes after its restore."""
+    known = trees.agents(present)
+    keeping = {
+        id
+        for _, id, instance in trees.instances(restored)
+        if _has_volumes(instance) and trees.stays(instance, known, on_agents)
+    }
+    return [instance for instance in unsaved if instance.instance not in keeping]
 
 
 def unfilled(data: Data, reason: str = RESTORE) -> set[str]:

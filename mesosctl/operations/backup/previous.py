@@ -64,29 +64,31 @@ def _names(path: Path) -> Iterator[Path]:
 
 
 def _why_needed(path: Path, new: Contents, passphrase: Secret) -> str:
+    """Return all reasons to keep the file at `path`; "" if there is none. Whoever tidies up relies on them."""
     try:
         old = contents.read(sealed.read(path), passphrase, path)
     except RefusedError as error:
         return f"it cannot be opened: {error.what}"
     if old.cluster != new.cluster:
         return f"it belongs to the cluster {old.cluster}"
-    # Names are compared, because an app that was started to try the new hosts is no substitute for the lost ones.
-    before, after = _valuables(old), _valuables(new)
-    lost = [kind for kind, names in before.items() if names and names.isdisjoint(after[kind])]
-    if lost:
-        return f"the new one lacks its {' and its '.join(lost)}"
+
+    reasons = []
     # Each volume counts, and by its id: an app that was created again has the same name and an empty volume.
     saved = {volume.id for volume in new.volumes}
     if apps := sorted({volume.app for volume in old.volumes if volume.id not in saved}):
-        return f"a volume of {some(apps, 'in all')} is now left out, or was removed, replaced or moved"
-    return ""
+        reasons.append(f"it has the data of a volume of {some(apps, 'in all')} that the new one lacks")
+
+    # Names are compared, because an app that was started to try the new hosts is no substitute for the lost ones.
+    before, after = _valuables(old), _valuables(new)
+    if lost := [kind for kind, names in before.items() if names and names.isdisjoint(after[kind])]:
+        reasons.append(f"the new one lacks its {' and its '.join(lost)}")
+    return ", and ".join(reasons)
 
 
 def _valuables(backup: Contents) -> dict[str, set[str]]:
     return {
         "apps": set(trees.apps(backup.data)) if backup.data else set(),
         "jobs": set(trees.jobs(backup.data)) if backup.data else set(),
-        "volumes' data": {volume.app for volume in backup.volumes},
         "authority's key": {backup.cluster} if _has_authority_key(backup) else set(),
     }
 

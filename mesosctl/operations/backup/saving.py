@@ -32,6 +32,8 @@ class SavePlan(Plan):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BackupWritten(Outcome):
+    contents: Contents
+    """What the file holds. That is less than was planned if a backup had to end early."""
     size: int
     kept: previous.KeptBackup | None
     pauses: Sequence[Pause] = ()
@@ -57,7 +59,7 @@ def record_written(
     file: Path, contents: Contents, kept: previous.KeptBackup | None, pauses: Sequence[Pause] = ()
 ) -> BackupWritten:
     control_machine.remember(contents)
-    return BackupWritten(size=file.stat().st_size, kept=kept, pauses=pauses)
+    return BackupWritten(contents=contents, size=file.stat().st_size, kept=kept, pauses=pauses)
 
 
 def collect(inventory: Path, cluster: Cluster | None = None, data: Data | None = None) -> tuple[Contents, list[str]]:

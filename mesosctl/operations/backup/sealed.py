@@ -69,6 +69,7 @@ class Writer:
         key, check = _keys(passphrase, salt)
         self._file = file
         self._cipher = AESGCM(key)
+        self._passphrase = passphrase
         self._streams = 0
         format = WITH_STREAMS if has_streams else FORMAT
         head = Head(format=format, release=__version__, size=len(content) + TAG, salt=salt, check=check)
@@ -81,6 +82,11 @@ class Writer:
         for number, piece in enumerate(itertools.chain(pieces, [memoryview(b"")])):
             self._file.write(FRAME_SIZE.pack(len(piece)))
             self._file.write(self._cipher.encrypt(_nonce(stream, number), piece, None))
+
+    def read_back(self) -> Streams:
+        """Open the streams that have been added so far. They can be read until the file is closed."""
+        self._file.flush()
+        return Streams(Path(self._file.name), self._passphrase, self._streams)
 
 
 class Streams:

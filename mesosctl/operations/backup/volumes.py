@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Collection, Sequence
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -16,9 +16,10 @@ from mesosctl.clients.residents import Residents
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Host, Secret
-from mesosctl.operations.backup import instances, previous, trees
-from mesosctl.operations.backup.contents import Contents, SavedVolume
+from mesosctl.operations.backup import instances, partial, previous, trees
+from mesosctl.operations.backup.contents import Contents, SavedVolume, UnsavedInstance
 from mesosctl.operations.backup.instances import OwnedVolume
+from mesosctl.operations.backup.partial import Gap
 from mesosctl.operations.backup.saving import BackupWritten, SavePlan, record_written
 from mesosctl.operations.backup.sealed import Streams, Writer
 from mesosctl.operations.base import Operation
@@ -35,13 +36,14 @@ from mesosctl.operations.storage.volume_users import (
     NO_STOP,
     UNFINISHED_RESTORE,
     WAIT_SECONDS,
+    InstanceNotBack,
     VolumeUsers,
     finish_restore,
 )
 from mesosctl.operations.storage.volumes import measured_holdings
 from mesosctl.shared.marathon_model.answers.residents import Resident
 from mesosctl.support.polling import retry
-from mesosctl.support.text import host_list, some
+from mesosctl.support.text import some
 from mesosctl.transport import TransportError
 
 PLACING_SECONDS = 60.0
@@ -77,13 +79,19 @@ class BackupPlan(SavePlan):
     unowned: Sequence[StoredVolume]
     """Volumes that no instance of Marathon has, so that a restore could not put them anywhere."""
     copies_locally: bool
-    being_restored: Sequence[str] = ()
-    """Selected apps whose volumes are left out, because a restore has filled them only in part."""
 
     @property
     def interrupted(self) -> list[str]:
         """The apps that will be stopped."""
         return sorted({saved.stopped.app for saved in self.instances if saved.stopped and not saved.stopped.stopped})
+
+
+class _CutShort(Exception):
+    """Discards the file that was begun, once a partial one has been written in its stead."""
+
+    def __init__(self, contents: Contents, kept: previous.KeptBackup | None) -> None:
+        self.contents = contents
+        self.kept = kept
 
 
 @dataclass(kw_only=True)
@@ -99,6 +107,8 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
     copies_locally: bool = True
     replaces: bool = False
     meter: Meter = unmetered
+    written: BackupWritten | None = field(default=None, init=False)
+    """Set as soon as there is a file, also if the operation then fails because that is partial."""
     action = "backup"
     when_interrupted = READING_INTERRUPTED
 
@@ -115,39 +125,66 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         owned = list(instances.volumes(self.contents.data))
         require_matches([volume.app for volume in owned], self.selection, "the cluster")
         users = VolumeUsers.ask(context, measured_holdings(context))
-        on_agents = {volume.id: volume for volume in users.volumes()}
+        silent = {agent.host for agent in users.holdings if agent.error}
+        on_agents = {volume.id: volume for volume in users.volumes() if volume.host not in silent}
+        unavailable_apps = {volume.app for volume in owned if volume.id not in on_agents}
         selected = [volume for volume in owned if is_selected(volume.app, self.selection)]
-        being_restored = self._being_restored(selected, users)
+        unsaved = self._being_restored(selected, users)
+        being_restored = {instance.app for instance in unsaved}
 
-        to_save, saved = [], []
+        chosen: list[tuple[InstanceToSave, list[OwnedVolume]]] = []
         for siblings in _by_instance([volume for volume in selected if volume.app not in being_restored]):
-            instance = self._instance([_located(volume, on_agents, users) for volume in siblings], users)
-            to_save.append(instance)
-            saved += [_saved(volume, on_agents[volume.id], instance.is_live) for volume in siblings]
+            stored = [on_agents[volume.id] for volume in siblings if volume.id in on_agents]
+            if len(stored) < len(siblings):
+                unsaved.append(_unsaved(siblings[0], Gap.UNAVAILABLE))
+            elif self._must_spare(stored[0], users, unavailable_apps):
+                unsaved.append(_unsaved(siblings[0], Gap.NOT_STOPPED))
+            else:
+                chosen.append((self._instance(stored, users), siblings))
+
+        # What needs no stop comes first, so that it is saved even if an instance does not come back.
+        chosen.sort(key=lambda choice: users.needs_stop(choice[0].volumes[0]))
+        to_save = [instance for instance, _ in chosen]
+        saved = [
+            _saved(volume, on_agents[volume.id], instance.is_live)
+            for instance, siblings in chosen
+            for volume in siblings
+        ]
+
         owned_ids = {volume.id for volume in owned}
         interrupts = any(instance.stopped and not instance.stopped.stopped for instance in to_save)
         return BackupPlan(
             question="Write this backup?" if interrupts or self.replaces else "",
-            contents=replace(self.contents, volumes=tuple(saved)),
+            contents=replace(self.contents, volumes=tuple(saved), unsaved=tuple(unsaved)),
             replaces=self.replaces,
             instances=to_save,
             unowned=[volume for volume in on_agents.values() if volume.id not in owned_ids],
             copies_locally=self.copies_locally,
-            being_restored=being_restored,
         )
 
-    def _being_restored(self, selected: Sequence[OwnedVolume], users: VolumeUsers) -> list[str]:
-        """Such an app may stay held for days, and must not cost the others their backup.
+    def _being_restored(self, selected: Sequence[OwnedVolume], users: VolumeUsers) -> list[UnsavedInstance]:
+        """Return the instances of the selected apps that a restore has not finished filling.
 
-        Leaving it out loses nothing, because a previous file that has its volumes is kept. Raises RefusedError if no
-        volume would be left to save.
+        Such an app may stay held for days, and must not cost the others their backup. Leaving it out loses nothing,
+        because a previous file that has its volumes is kept. Raises RefusedError if no volume would be left to save.
         """
-        apps = {volume.app for volume in selected}
-        held = sorted(apps & users.being_restored())
-        if held and len(held) == len(apps):
+        held = sorted(app for app in users.being_restored() if is_selected(app, self.selection))
+        if held and all(volume.app in held for volume in selected):
             what = f"{some(held, 'in all')}: held stopped for {UNFINISHED_RESTORE}, and no other volume is selected"
             raise RefusedError(what, fix=f"{finish_restore(held[0])}\n  or back up without volumes")
-        return held
+
+        unsaved = []
+        for resident in (resident for resident in users.residents if resident.app in held):
+            host = resident.site.host if resident.site else ""
+            unsaved.append(
+                UnsavedInstance(app=resident.app, instance=resident.id, host=host, reason=Gap.BEING_RESTORED)
+            )
+        return unsaved
+
+    def _must_spare(self, volume: StoredVolume, users: VolumeUsers, unavailable_apps: Collection[str]) -> bool:
+        """Whether the instance of this volume has to keep running, because others are missing already."""
+        needs_stop = self.stops and users.needs_stop(volume)
+        return needs_stop and not partial.may_stop(volume.app, self.selection, unavailable_apps)
 
     def _instance(self, volumes: Sequence[StoredVolume], users: VolumeUsers) -> InstanceToSave:
         if self.stops:
@@ -156,32 +193,61 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
 
     def apply(self, plan: BackupPlan, context: Context) -> BackupWritten:
         reader, passphrase = VolumeReader(context, copies_locally=plan.copies_locally), self.ask_passphrase()
+        contents = plan.contents
+        not_back: InstanceNotBack | None = None
 
         def add_volumes(writer: Writer) -> None:
+            nonlocal not_back
+            count = 0
             for instance in plan.instances:
-                with reader.streams(instance.stopped, instance.volumes, is_live=instance.is_live) as streams:
-                    for volume, chunks in zip(instance.volumes, streams, strict=True):
-                        context.events.say(f"Saving {volume.app}: volume {volume.container_path} on {volume.host}")
-                        with self.meter(volume.app, volume.used_bytes) as on_progress:
-                            writer.add_stream(counted(chunks, on_progress))
+                try:
+                    self._add_instance(instance, reader, writer, context)
+                except InstanceNotBack as error:
+                    not_back = error
+                    raise self._write_first_volumes(plan.contents, count, writer, passphrase) from None
+                count += len(instance.volumes)
 
         try:
             kept = reader.until_complete(lambda: previous.write_over(self.file, plan.contents, passphrase, add_volumes))
+        except _CutShort as cut:
+            contents, kept = cut.contents, cut.kept
         except MesosctlError:
+            if not_back:
+                context.events.warn(not_back.what)
             context.events.warn("No backup was written" + (f"; {self.file} is unchanged" if plan.replaces else ""))
             raise
-        reader.await_return(done=f"{self.file} is complete")
-        written = record_written(self.file, self.contents, kept, reader.pauses)
-        if plan.being_restored:
-            raise self._incomplete(plan.being_restored, kept)
-        return written
+        self.written = record_written(self.file, contents, kept, reader.pauses)
 
-    def _incomplete(self, apps: Sequence[str], kept: previous.KeptBackup | None) -> MesosctlError:
-        """A nightly job looks only at the exit code."""
-        what = f"{self.file} was written without the volumes of {some(apps, 'in all')}: held for {UNFINISHED_RESTORE}"
-        if kept:
-            what += f". The previous file was kept as {kept.path}"
-        return MesosctlError(what, fix=finish_restore(apps[0]))
+        if not_back is None:
+            try:
+                reader.await_return()
+            except InstanceNotBack as error:
+                not_back = error
+        if not_back or contents.unsaved:  # a nightly job looks only at the exit code
+            raise partial.build_error(self.file, self.written, not_back)
+        return self.written
+
+    def _add_instance(self, instance: InstanceToSave, reader: VolumeReader, writer: Writer, context: Context) -> None:
+        with reader.streams(instance.stopped, instance.volumes, is_live=instance.is_live) as streams:
+            for volume, chunks in zip(instance.volumes, streams, strict=True):
+                context.events.say(f"Saving {volume.app}: volume {volume.container_path} on {volume.host}")
+                with self.meter(volume.app, volume.used_bytes) as on_progress:
+                    writer.add_stream(counted(chunks, on_progress))
+
+    def _write_first_volumes(self, planned: Contents, count: int, begun: Writer, passphrase: Secret) -> _CutShort:
+        """Write a partial backup with the `count` volumes that the file which was `begun` has so far.
+
+        That file cannot be finished, because its encrypted list of volumes comes before their data.
+        """
+        rest = {volume.instance: _unsaved(volume, Gap.CUT_SHORT) for volume in planned.volumes[count:]}
+        contents = replace(planned, volumes=planned.volumes[:count], unsaved=(*planned.unsaved, *rest.values()))
+        streams = begun.read_back()
+
+        def copy_volumes(writer: Writer) -> None:
+            for number in range(count):
+                writer.add_stream(streams.read(number))
+
+        return _CutShort(contents, previous.write_over(self.file, contents, passphrase, copy_volumes))
 
 
 def _by_instance(volumes: Sequence[OwnedVolume]) -> list[list[OwnedVolume]]:
@@ -191,17 +257,8 @@ def _by_instance(volumes: Sequence[OwnedVolume]) -> list[list[OwnedVolume]]:
     return [grouped[instance] for instance in sorted(grouped)]
 
 
-def _located(volume: OwnedVolume, on_agents: dict[str, StoredVolume], users: VolumeUsers) -> StoredVolume:
-    """A nightly run must not replace a complete backup by one that silently lacks a database."""
-    if volume.id not in on_agents:
-        silent = [agent.host for agent in users.holdings if agent.error]
-        reason = f", and the agent on {host_list(silent, 60)} does not answer" if silent else ""
-        raise RefusedError(
-            f"no agent reports a volume of {volume.app}{reason}",
-            where=volume.host,
-            fix="mesosctl doctor says why. To save the other volumes, name their apps with --volume",
-        )
-    return on_agents[volume.id]
+def _unsaved(volume: OwnedVolume | SavedVolume, gap: Gap) -> UnsavedInstance:
+    return UnsavedInstance(app=volume.app, instance=volume.instance, host=volume.host, reason=gap)
 
 
 def _saved(owned: OwnedVolume, stored: StoredVolume, is_live: bool) -> SavedVolume:

@@ -18,7 +18,7 @@ from mesosctl.model.vault import OBTAIN
 from mesosctl.operations.agents.drain import drained_hosts
 from mesosctl.operations.apps.restored import await_tasks
 from mesosctl.operations.backup import instances, recovery_steps, saved_apps, secret_keys, trees, znodes
-from mesosctl.operations.backup.contents import Data, SavedVolume
+from mesosctl.operations.backup.contents import Data, SavedVolume, UnsavedInstance
 from mesosctl.operations.backup.recovery_steps import (
     BEFORE_MARATHON,
     DECISIVE,
@@ -45,6 +45,7 @@ from mesosctl.tasks.safety_checks import runtime, zookeeper_state
 from mesosctl.transport import TransportError
 
 LOST_APPS, LOST_SETTINGS = "lost-apps", "lost-settings"
+EMPTY_VOLUMES = "empty-volumes"
 NOT_STOPPED = (
     "Nothing was restored: a running Marathon would write its own state. Run this again, or go back with "
     "mesosctl start-cluster. If a host is permanently gone, remove it from the inventory first."
@@ -64,6 +65,8 @@ class RestorePlan(Plan):
     lost: trees.Lost
     empty_volumes: Sequence[str]
     """Apps that will start with an empty volume, because no agent of this cluster has theirs."""
+    unsaved: Sequence[UnsavedInstance] = ()
+    """The instances that will start empty because the backup is partial."""
     starts_zookeeper: bool = False
     """ZooKeeper does not serve, so the plan knows nothing of its present data."""
     workloads: Workloads = field(default_factory=Workloads)
@@ -119,6 +122,8 @@ class Restore(Operation[RestorePlan, Restored]):
     keys: SecretKeys = field(default=(), repr=False)
     """The backup's keys for the secrets of apps."""
     saved: SavedData | None = None
+    unsaved: Sequence[UnsavedInstance] = ()
+    """What a partial backup lacks."""
     replaced: Collection[str] = ()
     """Apps and groups whose volumes are filled even if they still exist."""
     logins: outgrowing.OldLogins = field(default_factory=outgrowing.OldLogins)
@@ -181,6 +186,7 @@ class Restore(Operation[RestorePlan, Restored]):
             others=trees.missing(backup, present) if interrupted is None else interrupted,
             lost=replace(lost, apps=tuple(sorted({*lost.apps, *unknown_apps}))),
             empty_volumes=trees.without_volumes(data, present, workloads.summary) if knows_agents else [],
+            unsaved=instances.starting_empty(self.unsaved, data, present, workloads.summary),
             workloads=workloads,
             losses=on_agents,
             ending_runs=sorted(trees.active_runs(present) - trees.active_runs(backup)),
@@ -364,6 +370,10 @@ def check_lost(plan: RestorePlan, accepted: Accepted, made: str, result: str = "
     if plan.lost.settings and not plan.resumed:
         text = f"{lost}: {some(plan.lost.settings, 'in all')}"
         losses.append(Problem(LOST_SETTINGS, (), text, fix, may_be_accepted=True))
+    if apps := sorted({instance.app for instance in plan.unsaved}):
+        text = f"the backup of {made} is partial, and these would start with empty volumes: {some(apps, 'in all')}"
+        advice = "restore a complete backup, such as the FILE.kept-DATE-TIME that this one has replaced"
+        losses.append(Problem(EMPTY_VOLUMES, (), text, advice, apps=tuple(apps), may_be_accepted=True))
     if plan.arrival and not plan.only_fills:
         losses += plan.arrival.refusals()
     losses += plan.losses.refusals(f"the backup of {made} does not know of newer volumes")

@@ -74,8 +74,8 @@ class VolumeReader:
             except CopyLost as lost:
                 self._context.events.warn(f"{lost.where}: {lost.what}. Starting again, without that copy")
 
-    def await_return(self, *, done: str) -> None:
-        """Wait until the stopped instances are healthy again. An error says what is `done`."""
+    def await_return(self, *, done: str = "") -> None:
+        """Wait until the stopped instances are ready again. Raises InstanceNotBack, which says what is `done`."""
         self._stops.await_return(done=done)
 
     def _prepare(self, instance: Resident, volumes: Sequence[StoredVolume], on_host: ExitStack) -> list[LocalCopy]:

@@ -232,6 +232,9 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         pauses = Pauses(context)
         with pauses.stopped(plan.instance, [plan.volume]):
             transferred = self._fill(plan.volume, context)
+            if plan.instance:
+                with context.apis() as apis:
+                    Residents(apis.marathon).note_filled(plan.instance.id)
         way_back = f"are in {plan.previous}" if plan.previous else "come back with `mesosctl volume restore`"
         pauses.await_return(done=f"The data are imported; the previous ones {way_back}")
         return transferred
@@ -253,7 +256,9 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
                 assert held.site
                 volume = choice.among([await_volume(context, volume.id) for volume in held.site.volumes])
                 assert volume
-                return self._fill(volume, context)
+                transferred = self._fill(volume, context)
+                residents.note_filled(instance.id)
+                return transferred
 
     def _fill(self, volume: StoredVolume, context: Context) -> Transferred:
         size = self.source.summary.size if self.source.summary else 0

@@ -53,6 +53,11 @@ class VolumeUsers:
         sites = ((resident, resident.site) for resident in self.residents if resident.site)
         return next((resident for resident, site in sites if volume.id in (own.id for own in site.volumes)), None)
 
+    def lacks_volumes(self, resident: Resident) -> bool:
+        """Whether an instance has volumes, and no agent reports any of them, as when its host is down."""
+        reported = {volume.id for agent in self.holdings for volume in agent.volumes}
+        return resident.site is not None and reported.isdisjoint(volume.id for volume in resident.site.volumes)
+
     def being_restored(self) -> set[str]:
         """The apps and pods whose volumes a `restore --app` has not finished filling."""
         return {resident.app for resident in self.residents if resident.held_for == UNFINISHED_RESTORE}
@@ -98,6 +103,11 @@ class VolumeUsers:
             )
         return None
 
+    def needs_stop(self, volume: StoredVolume) -> bool:
+        """Whether a consistent copy interrupts anything. An instance between two tasks would be kept from starting."""
+        owner = self.owner(volume)
+        return not (owner.suspended and owner.stopped) if owner else self.is_in_use(volume)
+
     def is_in_use(self, volume: StoredVolume) -> bool:
         """Agents that give no details name only their tasks, of which any of the same app may use it."""
         if volume.disk:
@@ -106,47 +116,62 @@ class VolumeUsers:
         return any(task.app == volume.app for task in tasks)
 
 
+class InstanceNotBack(MesosctlError):
+    """An instance that was ready before it was stopped has not become ready again."""
+
+
 class Pauses:
-    """Stops instances for a while. Each returns to its previous state, even if this process is killed."""
+    """Stops instances for a while. Each returns to its previous state, even if this process is killed.
+
+    Only one is missing at a time, whichever apps they belong to: different apps may be members of one database.
+    """
 
     def __init__(self, context: Context) -> None:
         self._context = context
         self._returning: list[Resident] = []
-        """The instances that were healthy before their pause, and have not been seen healthy since."""
+        """The instances that were ready before their pause, and have not been seen ready since."""
 
     @contextmanager
     def stopped(self, instance: Resident | None, volumes: Sequence[StoredVolume]) -> Iterator[None]:
-        """Keep the instance that has these volumes stopped during the block. An app loses only one at a time."""
+        """Keep the instance that has these volumes stopped during the block.
+
+        Raises InstanceNotBack, and stops nothing, if the one that was stopped before does not become ready.
+        """
         if instance is None:
             yield
             return
+
         context, host = self._context, volumes[0].host
-        self.await_return(instance.app)
-        if not instance.stopped:
-            context.events.say(f"Stopping {instance.app} on {host}")
-            context.changing(f"{instance.id} stopped and started", host)
-        with context.apis() as apis, Residents(apis.marathon, WAIT_SECONDS).held(instance.id, context.action) as held:
-            if held.site != instance.site:
-                raise MesosctlError(f"the volumes of {instance.app} have just moved", fix="run this again")
-            for volume in volumes:
-                await_volume(context, volume.id, host)
-            yield
-        if instance.ready:
+        self.await_return()
+        with context.apis() as apis:
+            residents = Residents(apis.marathon, WAIT_SECONDS)
+            current = residents.get(instance.id)  # the plan may be hours old by now
+            if not current.stopped:
+                context.events.say(f"Stopping {instance.app} on {host}")
+                context.changing(f"{instance.id} stopped and started", host)
+
+            with residents.held(instance.id, context.action) as held:
+                if held.site != instance.site:
+                    raise MesosctlError(f"the volumes of {instance.app} have just moved", fix="run this again")
+                for volume in volumes:
+                    await_volume(context, volume.id, host)
+                yield
+
+        if instance.ready or current.ready:
             self._returning.append(instance)
 
-    def await_return(self, app: str = "", *, done: str = "") -> None:
-        """Wait until the stopped instances of this app, or of all, are healthy again. An error says what is `done`."""
-        for instance in [instance for instance in self._returning if app in ("", instance.app)]:
+    def await_return(self, *, done: str = "") -> None:
+        """Wait until the stopped instances are ready again. Raises InstanceNotBack, which says what is `done`."""
+        while self._returning:
+            instance = self._returning[0]
             try:
                 with self._context.apis() as apis:
-                    Residents(apis.marathon, WAIT_SECONDS).wait(instance.id, _has_returned, "healthy again")
+                    Residents(apis.marathon, WAIT_SECONDS).wait_ready(instance.id, with_readiness_checks=True)
             except MesosctlError as error:
-                fix = "\n  ".join(filter(None, (error.fix, done)))
-                raise MesosctlError(error.what, where=error.where, fix=fix) from None
+                raise InstanceNotBack(
+                    f"{instance.app} has not come back after it was stopped: {error.what}",
+                    where=instance.site.host if instance.site else None,
+                    fix="\n  ".join(filter(None, (f"`mesosctl app show {instance.app}` says why", done))),
+                ) from None
             self._context.events.say(f"{instance.app} is running again")
             self._returning.remove(instance)
-
-
-def _has_returned(instance: Resident) -> bool:
-    """Somebody may have scaled its app down meanwhile."""
-    return instance.ready or instance.suspended

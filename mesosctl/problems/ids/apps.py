@@ -104,6 +104,13 @@ IDS = (
         meaning="Marathon has a new framework id, and cannot use a volume that it reserved before. The data are "
         "intact: export and import them. It is only a warning if no instance waits for the volume.",
     ),
+    declare(
+        IdKind.CAUSE,
+        "started-empty",
+        meaning="A warning: the volume of an app was given up with its host, and the app got an empty one. It ends "
+        "when the app is restored, or after a week.",
+        advice="`mesosctl restore FILE --app ID --replace-volume`, or `mesosctl volume import`.",
+    ),
     declare(IdKind.CAUSE, "secrets-off", meaning="An app is waiting for a secret, and secrets are turned off."),
     declare(IdKind.CAUSE, "held", meaning="An instance is held stopped while a command reads or fills its volume."),
     declare(

@@ -30,8 +30,15 @@ IDS = (
         "lost-volumes",
         meaning="`restore` or `recover quorum` would release volumes that the agents have and the older state lacks, "
         "or an agent is not responding. With `restore --app`: the new data may push the replaced ones, or other "
-        "entries, out of the trash.",
+        "entries, out of the trash; or the app's volume would be given up, because its host is not responding.",
         advice="Copy the data that you need, with `volume export` or `backup --volumes`. Then `--accept lost-volumes`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "empty-volumes",
+        meaning="`restore` would start apps with empty volumes: the backup is "
+        "[partial](../recovery.md#partial-backups), and no agent has their data.",
+        advice="Restore a complete backup; the last was kept as `FILE.kept-DATE-TIME`. Or `--accept empty-volumes`.",
     ),
     declare(
         IdKind.REFUSAL,

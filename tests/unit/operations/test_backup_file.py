@@ -184,7 +184,11 @@ VOLUME = SavedVolume(app="/db", instance="db.1", path="data", id="db#data#1", ho
 @pytest.mark.parametrize(
     ("old", "passphrase", "reason"),
     [
-        (msgspec.structs.replace(CONTENTS, volumes=(VOLUME,)), PASSPHRASE, "the new one lacks its volumes' data"),
+        (
+            msgspec.structs.replace(CONTENTS, volumes=(VOLUME,)),
+            PASSPHRASE,
+            "it has the data of a volume of /db that the new one lacks",
+        ),
         (msgspec.structs.replace(CONTENTS, cluster="c2"), PASSPHRASE, "it belongs to the cluster c2"),
         (CONTENTS, Secret("test", "another one"), "it cannot be opened: the passphrase is wrong"),
     ],
@@ -203,6 +207,16 @@ def test_no_run_overwrites_a_file_that_was_kept(old: Contents, passphrase: Secre
     assert [kept.read_bytes() for kept in previous.kept_beside(path)] == originals
 
 
+def test_all_reasons_to_keep_a_file_are_given(tmp_path: Path) -> None:
+    with_job = Data(mesos={}, marathon={"/registry/00/job%3Adump": Znode(b"{}")})
+    previous.write_over(
+        tmp_path / "file", msgspec.structs.replace(CONTENTS, data=with_job, volumes=(VOLUME,)), PASSPHRASE
+    )
+    kept = previous.write_over(tmp_path / "file", CONTENTS, PASSPHRASE)
+    assert kept
+    assert kept.reason == "it has the data of a volume of /db that the new one lacks, and the new one lacks its jobs"
+
+
 @pytest.mark.parametrize(
     ("ids", "is_kept"),
     [([], True), (["db#data#2"], True), ([VOLUME.id], False), ([VOLUME.id, "db#data#2"], False)],
@@ -214,4 +228,4 @@ def test_the_last_copy_of_each_volume_is_kept(ids: list[str], is_kept: bool, tmp
     volumes = (other, *(msgspec.structs.replace(VOLUME, id=id) for id in ids))
     kept = previous.write_over(path, msgspec.structs.replace(CONTENTS, volumes=volumes), PASSPHRASE)
     assert bool(kept) == is_kept
-    assert not kept or kept.reason.startswith("a volume of /db is")
+    assert not kept or kept.reason.startswith("it has the data of a volume of /db")

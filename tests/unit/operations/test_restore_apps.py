@@ -120,7 +120,6 @@ def test_only_a_single_volume_may_have_another_name():
         (users_of(resident("a", held_for="backup")), "held stopped for backup"),
         (users_of(resident("a", move="reserved")), "is moving"),
         (users_of(resident("a"), orphans=("db#data#a",)), "is orphaned"),
-        (replace(users_of(resident("a")), holdings=()), "no agent reports"),
         (VolumeUsers((), obstacle=MesosctlError("it cannot hold")), "it cannot hold"),
     ],
 )
@@ -133,6 +132,25 @@ def test_an_orphaned_volume_is_never_filled():
     users = users_of(resident("a", suspended=True), orphans=("db#data#a",))
     plan = refill.plan(saved_app(saved("a")), DB, users, is_new=False)
     assert (targets(plan), plan.stranded) == ({"a": None}, list(users.residents))
+
+
+def test_giving_up_the_volume_of_a_lost_host_must_be_accepted():
+    users = replace(users_of(resident("a")), holdings=())
+    filling = refill.plan(saved_app(saved("a")), DB, users, is_new=False)
+    assert (targets(filling), filling.lost, filling.replacements) == ({"a": "a"}, list(users.residents), [])
+    plan = RestoreAppsPlan(apps=[AppPlan(saved=saved_app(saved("a")), definition=DB, refill=filling)])
+    assert refusals(plan) == ["lost-volumes"]
+
+
+def test_with_an_earlier_marathon_an_app_whose_host_is_lost_must_be_suspended_first():
+    def plan(**state):
+        users = replace(users_of(resident("a", **state)), holdings=())
+        return refill.plan(saved_app(saved("a")), DB, users, is_new=False, can_start_over=False)
+
+    with pytest.raises(RefusedError, match="mesosctl app scale /db 0"):
+        plan()
+    suspended = plan(suspended=True, stopped=True)
+    assert (targets(suspended), suspended.stranded) == ({"a": None}, suspended.lost)
 
 
 def test_an_app_counts_as_unfinished_only_until_it_has_run():

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
+from mesosctl.clients.residents import Residents
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -35,11 +36,14 @@ from mesosctl.operations.storage.volume_users import VolumeUsers
 from mesosctl.operations.storage.volumes import measured_holdings
 from mesosctl.problems import Problem
 from mesosctl.shared.marathon_model import RunSpec, parse_app, parse_pod
+from mesosctl.shared.marathon_model.answers.residents import LostVolume, Resident
 from mesosctl.shared.marathon_model.answers.verdict import Code, Verdict
 from mesosctl.shared.marathon_model.job import job_path
 from mesosctl.support.text import some
 
 UNFINISHED = "The restore is not finished. Run the same command again."
+ELSEWHERE = f"--replace-volume --accept {LOST_VOLUMES}"
+"""The options that restore an app whose host is lost."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -53,6 +57,10 @@ class AppPlan:
     """None if it exists, and keeps its definition."""
     refill: RefillPlan | None = None
     """None if no volume will be filled."""
+    unavailable: Sequence[Resident] = ()
+    """Its instances whose volumes no agent reports, and which this restore leaves as they are."""
+    loss: LostVolume | None = None
+    """Set if it keeps the empty volume that it got after the backup was made."""
 
     @property
     def instances(self) -> int:
@@ -154,6 +162,9 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
             comebacks = self._comebacks(selected, present, users)
             arrival = self._arrival(context, selected, comebacks)
             apps = [self._plan_app(context, app, comebacks.get(app.id), present, users, arrival) for app in selected]
+            if has_volumes:
+                losses = {loss.app: loss for loss in Residents(marathon).list_lost() if loss.at > self.made}
+                apps = [app if app.refill else replace(app, loss=losses.get(app.saved.id)) for app in apps]
             groups = [group for group in saved_apps.groups(self.data, self.selection) if group["id"] not in present]
 
             needed = {name for app in apps for name in comeback.secret_sources(app.definition).values()}
@@ -162,9 +173,13 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
             verdict = comeback.judge(connection, [app.comeback for app in apps if app.comeback], groups, missing)
             is_marathon_current = bool((marathon.settings().setup or {}).get("restores_apps"))
 
+        is_pending = bool(groups or missing or any(app.comeback or app.refill for app in apps))
+        if not is_pending:
+            _require_available(apps)
+
         cost = fill_cost.estimate(self._fills(context, apps), users.holdings)
         return RestoreAppsPlan(
-            pending=bool(groups or missing or any(app.comeback or app.refill for app in apps)),
+            pending=is_pending,
             question=f"Restore {some([app.id for app in selected], 'in all')}?",
             apps=apps,
             groups=groups,
@@ -185,7 +200,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         if lacking:
             raise RefusedError(
                 f"the backup lacks the data of {some(lacking, 'in all')}; nothing was changed",
-                fix="use one that was made with --volumes, or leave out --replace-volume",
+                fix="use a complete one that was made with --volumes, or leave out --replace-volume",
             )
         require_matches(with_data, self.replaced, "the selected part of the backup")
 
@@ -231,22 +246,23 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         arrival: outgrowing.Arrival | None,
     ) -> AppPlan:
         if returning is None:
-            return self._plan_existing(app, present[app.id], users)
+            return self._plan_existing(context, app, present[app.id], users)
 
         returning = replace(returning, obstacle=_obstacle(context, app, returning, arrival))
         is_filled = app.instances and returning.obstacle is not Obstacle.NO_AGENT
-        filling = refill.plan(app, returning.definition, users, is_new=True) if is_filled else None
+        filling = _plan_refill(context, app, returning.definition, users, is_new=True) if is_filled else None
         return AppPlan(saved=app, definition=returning.definition, comeback=returning, refill=filling)
 
-    def _plan_existing(self, app: SavedApp, definition: Spec, users: VolumeUsers) -> AppPlan:
+    def _plan_existing(self, context: Context, app: SavedApp, definition: Spec, users: VolumeUsers) -> AppPlan:
         if app.instances and is_selected(app.id, self.replaced):
-            return AppPlan(saved=app, definition=definition, refill=refill.plan(app, definition, users, is_new=False))
+            filling = _plan_refill(context, app, definition, users, is_new=False)
+            return AppPlan(saved=app, definition=definition, refill=filling)
         if any(resident.app == app.id and resident.held_for == refill.HOLD for resident in users.residents):
             raise RefusedError(
                 f"{app.id} is stopped, because the replacement of its data was interrupted",
                 fix=f"to finish it, add --replace-volume {app.id}, with a backup that has its volumes",
             )
-        return AppPlan(saved=app, definition=definition)
+        return AppPlan(saved=app, definition=definition, unavailable=_unavailable(app, users))
 
     def _fills(self, context: Context, apps: Sequence[AppPlan]) -> Iterator[Fill]:
         for app in apps:
@@ -269,6 +285,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
             *(plan.arrival.refusals() if plan.arrival else ()),
             *_lost_trash(plan),
             *_lost_data(plan),
+            *_lost_hosts(plan),
             *_split_data(plan),
             *(() if plan.is_marathon_current else _too_old(plan)),
         ]
@@ -315,6 +332,43 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
                     fix = "\n  ".join(filter(None, (error.fix, UNFINISHED)))
                     raise MesosctlError(error.what, where=error.where, fix=fix) from None
         return refills
+
+
+def _unavailable(app: SavedApp, users: VolumeUsers) -> list[Resident]:
+    """Return the app's instances whose volumes no agent reports. Agents are asked only if the backup has volumes."""
+    own = (resident for resident in users.residents if resident.app == app.id)
+    return [resident for resident in own if app.spec.resident and users.lacks_volumes(resident)]
+
+
+def _plan_refill(context: Context, app: SavedApp, definition: Spec, users: VolumeUsers, *, is_new: bool) -> RefillPlan:
+    """Raises RefusedError, also if volumes would be given up although no other agent may take the app."""
+    if not _unavailable(app, users):
+        return refill.plan(app, definition, users, is_new=is_new)
+
+    with context.apis() as apis:
+        can_start_over = Residents(apis.marathon).can_start_over()
+    plan = refill.plan(app, definition, users, is_new=is_new, can_start_over=can_start_over)
+
+    silent = {agent.host for agent in users.holdings if agent.error}
+    if plan.lost and silent.issuperset(fill_cost.possible_hosts(context.cluster, definition)):
+        raise RefusedError(
+            f"the volume of {app.id} is unavailable, and no agent that responds may take the app; nothing was changed",
+            fix=f"add an agent, or change its constraints, for example with `mesosctl app update {app.id} "
+            "'constraints=[]' --no-wait`. Then run this again",
+        )
+    return plan
+
+
+def _require_available(apps: Sequence[AppPlan]) -> None:
+    """A restore that has nothing to do must not pass for done while an app waits for data that the backup has."""
+    for app in apps:
+        if app.unavailable and app.saved.instances:
+            site = app.unavailable[0].site
+            raise RefusedError(
+                f"{app.saved.id} exists, but no agent reports its volume; nothing was changed",
+                where=site.host if site else None,
+                fix=f"`mesosctl doctor` says why. If the host is lost, restore on another one: add {ELSEWHERE}",
+            )
 
 
 def _parsed(definition: Spec) -> RunSpec:
@@ -376,6 +430,18 @@ def _lost_data(plan: RestoreAppsPlan) -> Iterator[Problem]:
                 f"free some space there, or save them first: mesosctl volume export {volume.app} FILE",
                 may_be_accepted=True,
             )
+
+
+def _lost_hosts(plan: RestoreAppsPlan) -> Iterator[Problem]:
+    for instance in (instance for app in plan.apps if app.refill for instance in app.refill.lost):
+        assert instance.site
+        yield Problem(
+            LOST_VOLUMES,
+            (instance.site.host,),
+            f"no agent reports the volume of {instance.app}; giving it up loses what was written after the backup",
+            "if the host can come back, bring it back instead; `mesosctl doctor` says what is wrong with it",
+            may_be_accepted=True,
+        )
 
 
 def _split_data(plan: RestoreAppsPlan) -> Iterator[Problem]:

@@ -10,6 +10,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 
+from msgspec.structs import replace
+
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.residents import ResidentCrashing, Residents, ResidentTimeout
@@ -21,11 +23,14 @@ from mesosctl.operations.backup.saved_apps import SavedApp, SavedInstance
 from mesosctl.operations.backup.volumes import PLACING_SECONDS, SavedData
 from mesosctl.operations.context import Context
 from mesosctl.operations.storage.volume_data import await_volume, counted, fill_volume
+from mesosctl.operations.storage.volume_moves import hostnames
 from mesosctl.operations.storage.volume_users import UNFINISHED_RESTORE, WAIT_SECONDS, VolumeUsers
 from mesosctl.shared.marathon_model.answers.residents import Resident
 
 HOLD = UNFINISHED_RESTORE
 """The reason of the holds."""
+NOTICE_SECONDS = 120.0
+"""How long the master may take to notice that a host is lost."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,7 +59,9 @@ class RefillPlan:
     untouched: Sequence[StoredVolume]
     """The app's volumes for which the backup has no data."""
     stranded: Sequence[Resident]
-    """Instances whose volumes are orphaned. New ones take their place."""
+    """Suspended instances whose volumes are orphaned or lost. New ones take their place."""
+    lost: Sequence[Resident] = ()
+    """Instances whose volumes no agent reports. They give those up, and get new ones."""
 
     @property
     def targets(self) -> list[Resident]:
@@ -72,24 +79,36 @@ class RefillPlan:
         return any(len(self.assignments) > 1 or not saved.hostname.endswith("-0") for saved in moving)
 
 
-def plan(app: SavedApp, definition: Spec, users: VolumeUsers, *, is_new: bool) -> RefillPlan:
-    """Match the saved instances with those of the app, which has this `definition`. Raises RefusedError."""
+def plan(
+    app: SavedApp, definition: Spec, users: VolumeUsers, *, is_new: bool, can_start_over: bool = True
+) -> RefillPlan:
+    """Match the saved instances with those of the app, which has this `definition`. Raises RefusedError.
+
+    Before 0.7, Marathon cannot hold an instance that loses its volumes: then `can_start_over` is False.
+    """
     if users.obstacle:
         raise RefusedError(users.obstacle.what, where=users.obstacle.where, fix=users.obstacle.fix)
     names = _names(app, volume_names(definition))
     on_agents = {volume.id: volume for volume in users.volumes()}
     residents = [resident for resident in users.residents if resident.app == app.id]
     stranded = [resident for resident in residents if set(users.orphans or ()) & set(_volume_ids(resident).values())]
-    _require_suspended(stranded)
+    _require_suspended(stranded, "is orphaned")
 
     usable = [resident for resident in residents if resident not in stranded]
     assignments = _for_new_app(app.instances, usable) if is_new else _for_existing_app(app.instances, usable)
+
+    lost = [item.target for item in assignments if item.target and users.lacks_volumes(item.target)]
+    if not can_start_over:
+        _require_suspended(lost, "is lost")
+        stranded += lost
+    assignments = [_without_lost_volumes(item, can_start_over) if item.target in lost else item for item in assignments]
+
     replacements = []
     for assignment in assignments:
         if assignment.target:
             replacements += _replacements(assignment.saved, assignment.target, names, on_agents)
 
-    own = {id for resident in usable for id in _volume_ids(resident).values()}
+    own = {id for resident in usable if resident not in lost for id in _volume_ids(resident).values()}
     untouched = own - {replacement.volume.id for replacement in replacements}
     return RefillPlan(
         app=app.id,
@@ -98,6 +117,7 @@ def plan(app: SavedApp, definition: Spec, users: VolumeUsers, *, is_new: bool) -
         replacements=replacements,
         untouched=[volume for volume in on_agents.values() if volume.id in untouched],
         stranded=stranded,
+        lost=lost,
     )
 
 
@@ -114,11 +134,18 @@ def _names(app: SavedApp, defined: Sequence[str]) -> dict[str, str]:
     return {name: name for name in saved}
 
 
-def _require_suspended(stranded: Sequence[Resident]) -> None:
+def _without_lost_volumes(assignment: Assignment, can_start_over: bool) -> Assignment:
+    """Return the assignment as it will be once its target has given up its volumes."""
+    assert assignment.target
+    target = replace(assignment.target, site=None, stopped=True) if can_start_over else None
+    return Assignment(assignment.saved, target)
+
+
+def _require_suspended(stranded: Sequence[Resident], state: str) -> None:
     for resident in stranded:
         if not resident.suspended:
             raise RefusedError(
-                f"a volume of {resident.app} is orphaned, and a new instance must not start before its data are there",
+                f"a volume of {resident.app} {state}, and a new instance must not start before its data are there",
                 fix=f"mesosctl app scale {resident.app} 0, then run this again",
             )
 
@@ -171,9 +198,9 @@ def _replacements(
             raise RefusedError(what, fix=f"`mesosctl app show {target.app}` says why")
         if ids[name] not in on_agents:
             raise RefusedError(
-                f"no agent reports the volume {name} of {target.app}; nothing was changed",
+                f"the agent reports only some volumes of {target.app}, and not {name}; nothing was changed",
                 where=target.site.host,
-                fix="mesosctl doctor says why. If the host is lost, first: mesosctl remove HOST --force",
+                fix="`mesosctl doctor` says why; its disk may not be mounted",
             )
         replacements.append(Replacement(on_agents[ids[name]], volume))
     return replacements
@@ -230,6 +257,10 @@ class Refill:
                 self._context.changing(f"{instance.id} removed")
                 residents.give_up(instance.id, instance.site.host)
 
+            for instance in self._plan.lost:
+                if instance not in self._plan.stranded:
+                    self._start_over(residents, instance)
+
             for number, assignment in enumerate(self._plan.assignments, start=1):
                 if not (assignment.target and assignment.target.site):
                     held[assignment.saved.id] = self._place(residents, assignment.target, number)
@@ -242,6 +273,26 @@ class Refill:
                 if _volume_ids(held[id]) != _volume_ids(instance):
                     raise MesosctlError(f"the volumes of {instance.app} have just changed", fix="run this again")
         return held
+
+    def _start_over(self, residents: Residents, instance: Resident) -> None:
+        """Give up the lost volumes of an instance. From then on it is held, however this command ends."""
+        assert instance.site
+        app, host = instance.app, instance.site.host
+        if not _is_out_of_service(instance):
+            self._context.events.say(f"Waiting until the master has lost sight of {app} on {host}")
+            try:
+                with self._residents(NOTICE_SECONDS) as impatient:
+                    impatient.wait(instance.id, _is_out_of_service, "unreachable")
+            except ResidentTimeout:
+                raise MesosctlError(
+                    f"the master still sees a task of {app}, so its volume was not given up",
+                    where=host,
+                    fix="`mesosctl doctor` says why mesosctl gets no answer from that agent",
+                ) from None
+
+        self._context.events.say(f"Giving up the volume of {app} on {host}")
+        self._context.changing(f"volumes of {instance.id} given up")
+        residents.start_over(instance.id, host, HOLD)
 
     def _place(self, residents: Residents, instance: Resident | None, number: int) -> Resident:
         """Get volumes for an instance, or for a new one."""
@@ -275,14 +326,20 @@ class Refill:
         context, data, ids = self._context, self._data, _volume_ids(instance)
         for source in saved.volumes:
             stream, name = data.volumes.index(source), self._plan.names[source.path]
-            volume, size = await_volume(context, ids[name]), data.streams.size(stream)
+            volume, size = await_volume(context, ids[name], self._host_of(instance)), data.streams.size(stream)
             context.events.say(f"Filling {source.app}: volume {name} on {volume.host}")
             with closing(data.streams.read(stream)) as chunks, data.meter(source.app, size) as on_progress:
                 fill_volume(context, volume, self._noting_end(counted(chunks, on_progress)), is_trusted=True, size=size)
 
-        if self._renames and saved.hostname not in ("", instance.hostname):
-            with self._residents() as residents:
+        with self._residents() as residents:
+            residents.note_filled(instance.id)
+            if self._renames and saved.hostname not in ("", instance.hostname):
                 residents.rename(instance.id, saved.hostname)
+
+    def _host_of(self, instance: Resident) -> str:
+        """Return the inventory's name for an instance's host, or "". Asking all agents would wait for a lost one."""
+        cluster, hostname = self._context.cluster, instance.site.host if instance.site else ""
+        return next((host.name for host in cluster.hosts if hostname in hostnames(cluster, host)), "")
 
     def _noting_end(self, chunks: Iterator[bytes]) -> Iterator[bytes]:
         """A volume stays as it is until its whole stream has been sent."""
@@ -311,6 +368,10 @@ class Refill:
         """A new client for each step, because an idle connection may not outlast a transfer."""
         with self._context.apis() as apis:
             yield Residents(apis.marathon, timeout)
+
+
+def _is_out_of_service(resident: Resident) -> bool:
+    return resident.stopped or resident.unreachable
 
 
 def _is_stopped(resident: Resident) -> bool:

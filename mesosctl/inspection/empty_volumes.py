@@ -1,0 +1,49 @@
+"""What `doctor` and `restore --app` say about an app that got an empty volume in place of a lost one."""
+
+from __future__ import annotations
+
+import time
+from contextlib import closing
+
+from mesosctl.clients.apis import ClusterApis
+from mesosctl.clients.residents import Residents
+from mesosctl.errors import MesosctlError
+from mesosctl.inspection.status import ClusterStatus
+from mesosctl.model import Cluster
+from mesosctl.problems import Problem, Severity
+from mesosctl.shared.marathon_model.answers.residents import LostVolume
+from mesosctl.support.text import printable
+from mesosctl.tasks.marathon.component import Marathons
+
+ID = "started-empty"
+WARNED_SECONDS = 7 * 86400
+"""The warning ends by itself, because an app may get its data elsewhere, as a replica does."""
+
+
+def describe_loss(loss: LostVolume) -> str:
+    """Return a sentence that begins with the app."""
+    verb = "started" if loss.has_started else "will start"
+    when = time.strftime("%Y-%m-%d %H:%M", time.localtime(loss.at))
+    return printable(f"{loss.app} {verb} with an empty volume: {loss.message} on {when}")
+
+
+def find_warnings(cluster: Cluster, status: ClusterStatus) -> list[Problem]:
+    """Return a warning for each app that has recently lost a volume, and has not been restored since."""
+    marathons = status.healths.get("marathon")
+    if status.disasters or not (isinstance(marathons, Marathons) and marathons.leaders):
+        return []
+
+    try:
+        with closing(ClusterApis(cluster, via_ssh=True)) as apis:
+            losses = Residents(apis.marathon).list_lost()
+    except MesosctlError:
+        return []  # other findings say why Marathon does not answer
+    return [_warn_of(loss) for loss in losses if time.time() - loss.at < WARNED_SECONDS]
+
+
+def _warn_of(loss: LostVolume) -> Problem:
+    fix = (
+        f"to get the data of a backup: mesosctl restore FILE --app {printable(loss.app)} --replace-volume. "
+        "If the app does not need them, ignore this; the warning ends after a week"
+    )
+    return Problem(ID, (), describe_loss(loss), fix, title="an app has lost its data", severity=Severity.WARNING)

@@ -1,0 +1,90 @@
+"""Partial backups: which instances a backup must leave out, and what the operator is told about them."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from enum import StrEnum
+from pathlib import Path
+
+from mesosctl.clients.marathon import absolute
+from mesosctl.errors import MesosctlError
+from mesosctl.operations.backup.contents import UnsavedInstance
+from mesosctl.operations.backup.saving import BackupWritten
+from mesosctl.operations.storage.volume_users import UNFINISHED_RESTORE, finish_restore
+from mesosctl.support.text import host_list, some
+
+
+class Gap(StrEnum):
+    """Why a backup lacks the volumes of an instance. The values are stored in the file."""
+
+    UNAVAILABLE = "unavailable"
+    """No agent reported them, usually because their host was down."""
+    NOT_STOPPED = "not-stopped"
+    """Another instance was unavailable, and this one might have been a second member of the same database."""
+    CUT_SHORT = "cut-short"
+    """An instance that was stopped earlier did not come back."""
+    BEING_RESTORED = "being-restored"
+    """A restore had filled them only in part."""
+
+
+_EXPLANATIONS: dict[str, str] = {
+    Gap.UNAVAILABLE: "no agent reports the volume",
+    Gap.NOT_STOPPED: "no instance is stopped while another with a volume is unavailable",
+    Gap.CUT_SHORT: "no instance is stopped after one has not come back",
+    Gap.BEING_RESTORED: f"held for {UNFINISHED_RESTORE}",
+}
+
+
+def may_stop(app: str, selection: Collection[str], unavailable_apps: Collection[str]) -> bool:
+    """Whether the operator has agreed to stop an app although instances of `unavailable_apps` are missing.
+
+    A group does not count if it contains one of those. It may be the group of a database's members, in a nightly job.
+    """
+    if not unavailable_apps:
+        return True
+
+    for name in map(absolute, selection):
+        group = name.rstrip("/") + "/"
+        is_intact_group = not any(other.startswith(group) for other in unavailable_apps)
+        if app == name or (app.startswith(group) and is_intact_group):
+            return True
+    return False
+
+
+def describe_gaps(unsaved: Sequence[UnsavedInstance]) -> Iterator[str]:
+    """Yield a line for each reason, with all its apps and their hosts."""
+    for reason in dict.fromkeys(instance.reason for instance in unsaved):
+        affected = [instance for instance in unsaved if instance.reason == reason]
+        places = {f"{instance.app} on {instance.host}" if instance.host else instance.app for instance in affected}
+        yield f"{', '.join(sorted(places))}: {_EXPLANATIONS.get(reason, reason)}"
+
+
+def build_error(file: Path, written: BackupWritten, cause: MesosctlError | None) -> MesosctlError:
+    """Return the error that says what a file has and lacks. `cause` is that of an instance that did not come back."""
+    unsaved = written.contents.unsaved
+    saved_apps = sorted({volume.app for volume in written.contents.volumes})
+    volumes = f"the volumes of {some(saved_apps, 'in all')}" if saved_apps else "no volume"
+
+    lines = [cause.what] if cause else []
+    lines.append(f"{file} is {'a partial backup' if unsaved else 'complete'}. It has all definitions, and {volumes}")
+    lines += (f"It lacks {gap}" for gap in describe_gaps(unsaved))
+    if kept := written.kept:
+        lines.append(f"The previous file was kept as {kept.path} because {kept.reason}")
+
+    fixes = [cause.fix] if cause and cause.fix else []
+    return MesosctlError("\n    ".join(lines), fix="\n  ".join([*fixes, *_advise(unsaved)]))
+
+
+def _advise(unsaved: Sequence[UnsavedInstance]) -> Iterator[str]:
+    def having(gap: Gap) -> list[UnsavedInstance]:
+        return [instance for instance in unsaved if instance.reason == gap]
+
+    if unavailable := having(Gap.UNAVAILABLE):
+        hosts = host_list(sorted({instance.host for instance in unavailable}), 60)
+        yield f"`mesosctl doctor` says what is wrong with {hosts}; then run this again"
+    if spared := having(Gap.NOT_STOPPED):
+        yield f"to stop and save an app that does not depend on the missing ones, name it: --volume {spared[0].app}"
+    if having(Gap.CUT_SHORT):
+        yield "once it works, run this again"
+    if held := having(Gap.BEING_RESTORED):
+        yield finish_restore(held[0].app)

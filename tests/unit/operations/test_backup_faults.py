@@ -1,0 +1,270 @@
+"""`backup` and `restore --app` when instances are slow, do not come back, or lose their host."""
+
+import json
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from mesosctl.clients.residents import Residents
+from mesosctl.engine.limit import Limit
+from mesosctl.errors import ExitCode, MesosctlError, RefusedError
+from mesosctl.inspection.empty_volumes import describe_loss
+from mesosctl.model import Secret
+from mesosctl.operations.backup import contents, instances, partial, previous, saved_apps, sealed, trees
+from mesosctl.operations.backup.contents import BackupFile, Contents, Data, UnsavedInstance
+from mesosctl.operations.backup.volumes import BackUpWithVolumes, SavedData
+from mesosctl.operations.context import Context, Ledger
+from mesosctl.operations.recovery import restore
+from mesosctl.operations.recovery.apps import refill
+from mesosctl.operations.storage import volume_reading, volume_users
+from mesosctl.operations.storage.volumes import measured_holdings
+from mesosctl.problems.accepted import Accepted
+from mesosctl.runtime.marathon.store.archive import Archive
+from mesosctl.runtime.protocol.tasks import TaskState
+from tests.unit.marathon.residents import database
+from tests.unit.moving_cluster import Fault, Killed, MovingCluster
+from tests.unit.operations.every_operation import cluster, hosts, master, mesosctl
+from tests.unit.operations.stored_trees import tree
+
+__all__ = ["hosts", "master", "mesosctl"]  # fixtures
+
+INVENTORY = """\
+name: demo
+hosts:
+  m1: {address: 192.0.2.1, roles: [zookeeper, master, marathon], zookeeper_id: 1}
+  a1: {address: 192.0.2.11, roles: [agent]}
+  a2: {address: 192.0.2.12, roles: [agent]}
+  a3: {address: 192.0.2.13, roles: [agent]}
+"""
+FILE = Path("night.backup")
+PASSPHRASE = Secret("test", "correct horse")
+CHECKED = {"healthChecks": [{"protocol": "COMMAND", "command": {"value": "true"}, "maxConsecutiveFailures": 0}]}
+MEMBERS = {"/etcd/e1": "a1", "/etcd/e2": "a2", "/etcd/e3": "a3"}
+
+
+class BackedUpCluster(MovingCluster):
+    """Its volumes can be read and filled, and a task takes `start_seconds` to become healthy."""
+
+    def __init__(self, monkeypatch, loaded):
+        self.start_seconds = 0
+        self.started = {}
+        self.fewest_healthy = 99
+        super().__init__(monkeypatch)
+        limit = Limit(hosts=loaded.hosts, stages=None)
+        self.context = Context(cluster=loaded, limit=limit, action="backup", ledger=Ledger(writable=True))
+        self.marathon.queue = list
+        monkeypatch.setattr(volume_users, "await_volume", self._await_volume)
+        monkeypatch.setattr(refill, "await_volume", self._await_volume)
+        monkeypatch.setattr(volume_reading, "read_volume", self._read)
+        monkeypatch.setattr(refill, "fill_volume", self._fill)
+
+    def is_task_healthy(self, task_id):
+        now = self.site.clock.now()
+        return now >= self.started.setdefault(task_id, now + self.start_seconds)
+
+    def sleep(self, seconds):
+        super().sleep(seconds)
+        self.fewest_healthy = min(self.fewest_healthy, sum(map(self.is_task_healthy, self.tasks)))
+
+    def lose(self, host):
+        self.power_off(host)
+        for task_id in [id for id in self.tasks if self.site.marathon.instance_of(id).agent.host == host]:
+            del self.tasks[task_id]
+            self.site.status(task_id, TaskState.TASK_UNREACHABLE)
+
+    def back_up(self, *selection, stops=True):
+        stored = Archive({}, 50).record(self.site.effects.changes)
+        data = Data({}, tree({key: value for key, value in stored.items() if value}))
+        archive = Contents("demo", 1.0, "anna@desk", BackupFile(b"", 1.0), {}, {}, data)
+        backup = BackUpWithVolumes(
+            file=FILE,
+            contents=archive,
+            ask_passphrase=lambda: PASSPHRASE,
+            selection=selection,
+            stops=stops,
+            copies_locally=False,
+        )
+        return backup.apply(backup.plan(self.context), self.context)
+
+    def restore(self, app_id):
+        archive = read(FILE)
+        (app,) = saved_apps.select(archive.data, archive.volumes, [app_id])
+        users = volume_users.VolumeUsers.ask(self.context, measured_holdings(self.context))
+        plan = refill.plan(app, app.definition, users, is_new=False)
+        data = SavedData(archive.volumes, sealed.Streams(FILE, PASSPHRASE, len(archive.volumes)), "")
+        refill.Refill(self.context, plan, data, renames=True).run()
+
+    def _read(self, context, volume, is_live):
+        yield json.dumps(self.rows[volume.id]).encode()
+
+    def _fill(self, context, volume, chunks, **options):
+        self._step()
+        self.rows[volume.id] = json.loads(b"".join(chunks))
+        self._step()
+
+
+@pytest.fixture
+def loaded(mesosctl):
+    Path("inventory.yaml").write_text(INVENTORY)
+    return cluster()
+
+
+@pytest.fixture
+def world(loaded, monkeypatch):
+    world = BackedUpCluster(monkeypatch, loaded)
+    for id, host in MEMBERS.items():
+        world.deploy(database(id=id, **CHECKED), on=host)
+    world.fewest_healthy = len(MEMBERS)
+    return world
+
+
+def read(path):
+    return contents.read(sealed.read(path), PASSPHRASE, path)
+
+
+def saved_rows(path):
+    archive = read(path)
+    streams = sealed.Streams(path, PASSPHRASE, len(archive.volumes))
+    return {volume.app: json.loads(b"".join(streams.read(at))) for at, volume in enumerate(archive.volumes)}
+
+
+def gaps(path):
+    return {instance.app: instance.reason for instance in read(path).unsaved}
+
+
+def test_slow_members_of_different_apps_are_never_missing_together(world):
+    world.start_seconds = 20
+    world.back_up("/")
+    assert world.fewest_healthy == 2
+    assert (list(saved_rows(FILE)), gaps(FILE)) == (list(MEMBERS), {})
+
+
+def test_after_an_instance_that_does_not_come_back_no_other_stops_and_what_was_read_is_saved(world):
+    world.back_up("/")
+    (last,) = world.site.running("/etcd/e3")
+    world.crashing = {"a2"}
+
+    with pytest.raises(MesosctlError, match="/etcd/e2 has not come back") as failure:
+        world.back_up("/")
+    assert failure.value.exit_code == ExitCode.FAILED
+    assert "the volumes of /etcd/e1, /etcd/e2" in failure.value.what
+    assert last.task_id in world.tasks
+
+    assert (list(saved_rows(FILE)), gaps(FILE)) == (["/etcd/e1", "/etcd/e2"], {"/etcd/e3": "cut-short"})
+    assert saved_rows(FILE)["/etcd/e2"] == world.rows[world.volumes("a2")[0]]
+    (kept,) = previous.kept_beside(FILE)
+    assert (str(kept) in failure.value.what, list(saved_rows(kept))) == (True, list(MEMBERS))
+    assert not list(Path().glob(f".{FILE}*"))
+
+
+def test_the_file_is_complete_if_only_the_last_instance_does_not_come_back(world):
+    world.crashing = {"a3"}
+    with pytest.raises(MesosctlError, match=r"night\.backup is complete"):
+        world.back_up("/")
+    assert (list(saved_rows(FILE)), gaps(FILE)) == (list(MEMBERS), {})
+
+
+def test_while_a_host_is_down_only_what_needs_no_stop_is_saved(world):
+    world.deploy(database(id="/idle"), on="a2")
+    world.deploy({"id": "/idle", "instances": 0})
+    world.lose("a1")
+    tasks = set(world.tasks)
+
+    with pytest.raises(MesosctlError, match="is a partial backup") as failure:
+        world.back_up("/")
+    assert (failure.value.exit_code, set(world.tasks)) == (ExitCode.FAILED, tasks)
+    assert list(saved_rows(FILE)) == ["/idle"]
+    assert gaps(FILE) == {"/etcd/e1": "unavailable", "/etcd/e2": "not-stopped", "/etcd/e3": "not-stopped"}
+    assert sorted(trees.apps(read(FILE).data)) == [*MEMBERS, "/idle"]
+
+    with pytest.raises(MesosctlError, match="is a partial backup"):
+        world.back_up("/", stops=False)
+    assert (gaps(FILE), set(world.tasks)) == ({"/etcd/e1": "unavailable"}, tasks)
+
+
+def test_an_app_that_is_named_is_saved_although_another_host_is_down(world):
+    world.lose("a1")
+    world.back_up("/etcd/e2")
+    assert (list(saved_rows(FILE)), gaps(FILE)) == (["/etcd/e2"], {})
+
+
+@pytest.mark.parametrize(
+    ("app", "name", "may_stop"),
+    [("/etcd/e2", "/", False), ("/etcd/e2", "etcd", False), ("/etcd/e2", "etcd/e2", True), ("/shop/db", "/shop", True)],
+)
+def test_a_group_with_an_unavailable_member_is_no_consent_to_stop_another(app, name, may_stop):
+    assert partial.may_stop(app, [name], ["/etcd/e1"]) == may_stop
+
+
+def test_the_previous_release_reads_a_partial_backup(world):
+    names = [name for name in Contents.__struct_fields__ if name != "unsaved"]
+    world.lose("a1")
+    with suppress(MesosctlError):
+        world.back_up("/", "/etcd/e2")
+    earlier = msgspec.msgpack.decode(msgspec.msgpack.encode(read(FILE)), type=msgspec.defstruct("Earlier", names))
+    assert [volume["app"] for volume in earlier.volumes] == list(saved_rows(FILE)) == ["/etcd/e2"]
+
+
+def test_a_restore_needs_consent_to_start_empty_what_a_partial_backup_lacks(world):
+    world.lose("a1")
+    with suppress(MesosctlError):
+        world.back_up("/")
+    archive, on_agents = read(FILE), trees.OnAgents(volumes=frozenset(world.volumes("a2") + world.volumes("a3")))
+    empty = instances.starting_empty(archive.unsaved, archive.data, Data({}, {}), on_agents)
+    assert empty == [UnsavedInstance(app="/etcd/e1", instance=empty[0].instance, host="a1", reason="unavailable")]
+
+    plan = restore.RestorePlan(resumed=False, others=[], lost=trees.Lost((), ()), empty_volumes=[], unsaved=empty)
+    with pytest.raises(RefusedError, match="--accept empty-volumes"):
+        restore.check_lost(plan, Accepted(["lost-volumes"]), "today")
+    restore.check_lost(plan, Accepted(["empty-volumes"]), "today")
+
+
+def lose_database_after_backup(monkeypatch, loaded):
+    """Return a cluster that fails the test if a task of /db starts with anything but the backup's rows."""
+    world = BackedUpCluster(monkeypatch, loaded)
+    world.deploy(database(**CHECKED))
+    world.back_up("/")
+    world.lose("a1")
+    (instance,) = world.site.marathon.instances()
+    world.written[instance.id], world.steps = len(saved_rows(FILE)["/db"]), 0
+    assert world.written[instance.id]
+    return world, instance.id
+
+
+@pytest.mark.parametrize("fault", [Fault.KILL, pytest.param(Fault.CTRL_C, marks=pytest.mark.slow)])
+def test_no_empty_instance_starts_wherever_the_restore_from_a_lost_host_is_interrupted(monkeypatch, loaded, fault):
+    world, _ = lose_database_after_backup(monkeypatch, loaded)
+    world.restore("/db")
+    assert world.steps >= 10
+
+    for step in range(1, world.steps + 1):
+        world, instance = lose_database_after_backup(monkeypatch, loaded)
+        world.fault = (step, fault)
+        with pytest.raises((KeyboardInterrupt, Killed)):
+            world.restore("/db")
+        world.is_killed = False
+        world.elect()
+        world.site.clock.advance(120)
+        world.sleep(2)
+
+        if not world.tasks:
+            world.restore("/db")
+            world.sleep(2)
+        assert [task.instance for task in world.tasks.values()] == [instance]
+        assert world.site.running("/db")[0].agent.host != "a1"
+
+
+def test_an_app_that_started_empty_is_reported_until_it_is_restored(monkeypatch, loaded):
+    world, instance = lose_database_after_backup(monkeypatch, loaded)
+    residents = Residents(world.marathon)
+    residents.give_up(instance, "a1")
+    assert describe_loss(*residents.list_lost()).startswith("/db will start with an empty volume: its volume on a1")
+    world.sleep(3)
+    world.elect()
+    assert describe_loss(*residents.list_lost()).startswith("/db started with an empty volume")
+
+    monkeypatch.setattr(world, "offering", [])  # the fake would take the backup's rows for outdated ones
+    world.restore("/db")
+    assert not residents.list_lost()
