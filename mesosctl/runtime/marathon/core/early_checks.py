@@ -11,13 +11,15 @@ from msgspec.structs import replace
 from mesosctl.runtime.protocol.basics import Label, Labels
 from mesosctl.runtime.protocol.tasks import TaskInfo
 from mesosctl.runtime.task_labels import CHECK_STARTS_EARLY
+from mesosctl.shared.marathon_model.app import AppHealthCheck
 
-_DEFAULT_DELAY_SECONDS = 15
+_DEFAULT_DELAY = AppHealthCheck().delaySeconds
+"""Pods have the same."""
 
 
 def ask_for_early_check(task: TaskInfo) -> TaskInfo:
     """Return the task with the label that lets its health check pass during the default delay."""
-    if task.health_check is None or task.health_check.delay_seconds != _DEFAULT_DELAY_SECONDS:
+    if task.health_check is None or task.health_check.delay_seconds != _DEFAULT_DELAY:
         return task
     others = task.labels.labels if task.labels else ()
     return replace(task, labels=Labels((*others, Label(CHECK_STARTS_EARLY, "true"))))
