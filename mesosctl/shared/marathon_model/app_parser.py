@@ -46,6 +46,7 @@ from mesosctl.shared.marathon_model.app import (
 from mesosctl.shared.marathon_model.errors import InvalidJson, ValidationError, Violation
 from mesosctl.shared.marathon_model.group import ROOT, absolute, parent
 from mesosctl.shared.marathon_model.json_reader import read
+from mesosctl.shared.marathon_model.single_instance import with_implied_strategy
 from mesosctl.shared.marathon_model.volume_names import volume_name_for, with_volume_names_of
 
 OPERATORS: tuple[str, ...] = get_args(Operator)
@@ -178,8 +179,9 @@ def parse_app(
         raise InvalidJson(Violation("/id", "error.path.missing"))
     id = absolute(form.id, base)
     if id not in present:
-        return _complete(App(id), form, network_name)
-    return with_volume_names_of(present[id], _complete(_replacement(present[id]), form, network_name))
+        return _complete(App(id), form, network_name, old=None)
+    old = present[id]
+    return with_volume_names_of(old, _complete(_replacement(old), form, network_name, old=old))
 
 
 def update_app(old: App, raw: object, *, partial: bool = True, network_name: str | None = None) -> App:
@@ -191,7 +193,7 @@ def update_app(old: App, raw: object, *, partial: bool = True, network_name: str
     if form.version is not None and any(getattr(form, name) is not None for name in _CHANGES):
         raise ValidationError(Violation("/", "The 'version' field may only be combined with the 'id' field."))
     start = old if partial else _replacement(old)
-    return with_volume_names_of(old, _complete(start, form, network_name))
+    return with_volume_names_of(old, _complete(start, form, network_name, old=old))
 
 
 def _replacement(old: App) -> App:
@@ -201,7 +203,7 @@ def _replacement(old: App) -> App:
     return App(old.id, maxLaunchDelaySeconds=old.maxLaunchDelaySeconds, version=old.version, versionInfo=info)
 
 
-def _complete(start: App, form: AppForm, network_name: str | None) -> App:
+def _complete(start: App, form: AppForm, network_name: str | None, *, old: App | None) -> App:
     _refuse_contradictions(form)
     group = parent(start.id)
     fields: dict[str, Any] = {name: value for name in _TAKEN if (value := getattr(form, name)) is not None}
@@ -219,7 +221,8 @@ def _complete(start: App, form: AppForm, network_name: str | None) -> App:
         fields["container"] = _container(container, form)
     if (ports := _port_definitions(form)) is not None:
         fields["portDefinitions"] = ports
-    return _with_defaults(msgspec.structs.replace(start, **fields), form, network_name)
+    app = _with_defaults(msgspec.structs.replace(start, **fields), form, network_name)
+    return with_implied_strategy(app, old) if form.unreachableStrategy is None else app
 
 
 def _fetch(form: AppForm) -> tuple[Fetch, ...] | None:

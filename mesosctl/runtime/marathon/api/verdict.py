@@ -17,10 +17,11 @@ from mesosctl.runtime.marathon.api.task_warnings import foreseen_warnings
 from mesosctl.shared.marathon_model import RunSpec, ValidationError, Violation
 from mesosctl.shared.marathon_model.answers.verdict import PATH, Change, Code
 from mesosctl.shared.marathon_model.consequences import ClusterServices
-from mesosctl.shared.marathon_model.edits import Presence, requests_of
+from mesosctl.shared.marathon_model.edits import Presence, id_of, requests_of
 from mesosctl.shared.marathon_model.group import find_spec, touched
 from mesosctl.shared.marathon_model.ingress import IngressFacts
 from mesosctl.shared.marathon_model.review import ChangeReview
+from mesosctl.shared.marathon_model.single_instance import warn_of_lost_host
 
 MOST_REQUESTS = 5000
 """Groups, pods and jobs in one dry run. Each is as much work as a real request."""
@@ -66,6 +67,9 @@ class VerdictRoutes:
         for id in sorted({*touched(old, new), *restarted}):
             if spec := find_spec(new, id):
                 review.warnings += foreseen_warnings(self._context.marathon, spec)
+        for id in sorted({*touched(old, new), *restarted, *map(id_of, change.apps)}):
+            if spec := find_spec(new, id):
+                review.warnings += warn_of_lost_host(find_spec(old, id), spec)
 
     def _instances_with_volumes(self, spec: RunSpec) -> int:
         return sum(instance.reservation is not None for instance in self._context.marathon.instances(spec.id))

@@ -95,6 +95,10 @@ class Code(StrEnum):
     """A program that would be killed without its grace period."""
     VOLUME_OWNER = "volume-owner"
     """A volume that the image's user may be unable to write to."""
+    NOT_REPLACED = "not-replaced"
+    """A new single-instance app, which stays down while its host is lost."""
+    MAY_RUN_TWICE = "may-run-twice"
+    """A single-instance app whose `unreachableStrategy` replaces a task that may still be running."""
 
 
 class Finding(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):

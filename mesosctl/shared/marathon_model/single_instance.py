@@ -1,0 +1,44 @@
+"""Keeps an app with the label MARATHON_SINGLE_INSTANCE_APP from running twice when its host is lost.
+
+The task on a lost host may still be running. So a new app with the label gets `unreachableStrategy: disabled`, unless
+it states a strategy. An existing app keeps the one that it has, and is warned about it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from mesosctl.shared.marathon_model.answers.verdict import Code, Finding
+from mesosctl.shared.marathon_model.app import App
+from mesosctl.shared.marathon_model.group import RunSpec
+from mesosctl.shared.marathon_model.validation import SINGLE_INSTANCE
+
+MAY_RUN_TWICE = (
+    f"despite {SINGLE_INSTANCE}, it is replaced when its host is lost, although the old task may still be running"
+)
+NEVER_TWICE = "to prevent a second copy, set unreachableStrategy: disabled"
+
+
+def is_single_instance(spec: RunSpec) -> bool:
+    return isinstance(spec, App) and spec.labels.get(SINGLE_INSTANCE) == "true"
+
+
+def with_implied_strategy(app: App, old: App | None) -> App:
+    """Return an app whose definition states no `unreachableStrategy`, with the one that the label implies."""
+    if not is_single_instance(app) or app.resident:
+        return app
+    return replace(app, unreachableStrategy=old.unreachableStrategy if old else "disabled")
+
+
+def warn_of_lost_host(before: RunSpec | None, after: RunSpec) -> Iterator[Finding]:
+    """Yield a warning about what the loss of its host does to a single-instance app."""
+    if not is_single_instance(after):
+        return
+    if after.unreachableStrategy != "disabled":
+        yield Finding(Code.MAY_RUN_TWICE, after.id, "/", MAY_RUN_TWICE, NEVER_TWICE)
+    elif before is None:
+        message = "as a single instance, it will not be replaced while its host is lost"
+        fix = "it waits until the host returns or is removed"
+        yield Finding(Code.NOT_REPLACED, after.id, "/", message, fix)

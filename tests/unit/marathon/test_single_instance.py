@@ -1,0 +1,54 @@
+"""A new single-instance app is not replaced while its host is lost. An existing one keeps its strategy."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Any
+
+import msgspec
+import pytest
+
+from mesosctl.shared.marathon_model import SINGLE_INSTANCE, UnreachableStrategy, app_json, parse_app, update_app
+from mesosctl.shared.marathon_model.answers.verdict import PATH, Verdict
+from tests.unit.marathon_api import Api, serving
+
+PLAIN = {"id": "/single", "cmd": "serve", "upgradeStrategy": {"minimumHealthCapacity": 0, "maximumOverCapacity": 0}}
+SINGLE = PLAIN | {"labels": {SINGLE_INSTANCE: "true"}}
+AT_ONCE = {"unreachableStrategy": {"inactiveAfterSeconds": 0, "expungeAfterSeconds": 0}}
+
+
+def test_only_a_new_app_without_a_strategy_gets_disabled() -> None:
+    assert parse_app(SINGLE).unreachableStrategy == "disabled"
+    assert parse_app(SINGLE | AT_ONCE).unreachableStrategy == UnreachableStrategy()
+    assert parse_app(PLAIN | {"labels": {SINGLE_INSTANCE: "false"}}).unreachableStrategy == UnreachableStrategy()
+
+
+@pytest.mark.parametrize("stored", [SINGLE, SINGLE | AT_ONCE, PLAIN])
+def test_an_existing_app_keeps_its_strategy(stored: dict[str, Any]) -> None:
+    old = parse_app(stored)
+    later = [
+        update_app(old, SINGLE, partial=True),
+        update_app(old, SINGLE, partial=False),
+        parse_app(SINGLE, present={old.id: old}),  # as a member of a group
+        parse_app(app_json(old)),  # as a restore or a rollback sends it
+    ]
+    assert {app.unreachableStrategy for app in later} == {old.unreachableStrategy}
+
+
+def test_a_release_says_what_the_loss_of_the_host_does() -> None:
+    async def warn(api: Api, app: dict[str, Any]) -> list[str]:
+        answer = await api("POST", PATH, {"apps": [app]})
+        return [finding.code for finding in msgspec.json.decode(answer.body, type=Verdict).warnings]
+
+    async def check() -> None:
+        async with serving() as api:
+            assert await warn(api, SINGLE) == ["not-replaced"]
+            assert await warn(api, PLAIN) == []
+
+            assert (await api("POST", "/v2/apps", SINGLE | AT_ONCE)).status == 201
+            await api.settle()
+            assert await warn(api, SINGLE) == ["may-run-twice"]
+            assert await warn(api, SINGLE | {"cmd": "serve better"}) == ["may-run-twice"]
+            assert await warn(api, SINGLE | {"unreachableStrategy": "disabled"}) == []
+
+    asyncio.run(check())
