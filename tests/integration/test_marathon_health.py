@@ -275,7 +275,8 @@ def test_unreachable_instances_are_waited_for_or_replaced(world: World) -> None:
     strategies: dict[str, Any] = {
         "waits": "disabled",
         "inactive": {"inactiveAfterSeconds": 1, "expungeAfterSeconds": 3600},
-        "expunged": {"inactiveAfterSeconds": 0, "expungeAfterSeconds": 0},
+        "expunged": {"inactiveAfterSeconds": 1, "expungeAfterSeconds": 2},
+        "default": {"inactiveAfterSeconds": 0, "expungeAfterSeconds": 0},
     }
     spread = {"instances": 2, "constraints": [["hostname", "GROUP_BY", "2"]]}
     base = {"cmd": "sleep 1000", "cpus": 0.01, "mem": 16, **spread}
@@ -290,10 +291,10 @@ def test_unreachable_instances_are_waited_for_or_replaced(world: World) -> None:
 
     site.send("agent-2", signal.SIGSTOP)
     world.until(lambda: world.queued("/away/inactive") and world.queued("/away/expunged"))
-    world.until(lambda: _unreachable(world.marathon) == lost["waits"] | lost["inactive"])
+    world.until(lambda: _unreachable(world.marathon) == lost["waits"] | lost["inactive"] | lost["default"])
     assert world.queued("/away/waits") is None
     site.send("agent-2", signal.SIGCONT)
-    for name in ("waits", "inactive"):
+    for name in ("waits", "inactive", "default"):
         world.until(lambda name=name: world.ids(f"/away/{name}") == before[name])
     world.until(lambda: len(world.ids("/away/expunged") - lost["expunged"]) == 2)
     world.until(

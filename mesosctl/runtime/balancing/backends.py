@@ -28,6 +28,14 @@ def backend_name(route: IngressRoute) -> str:
 
 
 def usable(upstreams: tuple[Upstream, ...], in_use: set[str]) -> list[Upstream]:
-    """Without news of a task, it keeps its traffic; an unreachable one only if there is no other."""
-    known = [upstream for upstream in upstreams if upstream.state == "ready" or upstream.task in in_use]
-    return [upstream for upstream in known if upstream.state != "unreachable"] or known
+    """Return the tasks that get requests: the ready ones, and those in use whose health is unknown.
+
+    If there are none, all unreachable tasks get them. Agents are lost one after another, so keeping only those in use
+    would send an app's whole load to its last task.
+    """
+    serving = [
+        upstream
+        for upstream in upstreams
+        if upstream.state == "ready" or (upstream.state == "unknown" and upstream.task in in_use)
+    ]
+    return serving or [upstream for upstream in upstreams if upstream.state == "unreachable"]

@@ -254,7 +254,10 @@ class UpgradeStrategy(msgspec.Struct, frozen=True):
 
 
 class UnreachableStrategy(msgspec.Struct, frozen=True):
-    """When an unreachable instance is replaced, and when it is removed. Times are in seconds."""
+    """When an unreachable instance is replaced, and when it is removed. Times are in seconds.
+
+    With the default, 0 and 0, it is replaced at once, but removed only when its replacement is ready.
+    """
 
     inactiveAfterSeconds: int = 0
     expungeAfterSeconds: int = 0

@@ -91,7 +91,10 @@ class Upstream(msgspec.Struct, frozen=True):
     host: str
     port: PortNumber
     state: Literal["ready", "unknown", "unreachable"] = "ready"
-    """`unknown`: its health is; a new leader has no results yet."""
+    """`unknown`: its health is; a new leader has no results yet.
+
+    `unreachable`: it served until the master or Marathon lost sight of it. It is used only if there is no other.
+    """
 
 
 class IngressRoute(msgspec.Struct, frozen=True, omit_defaults=True):

@@ -472,8 +472,8 @@ def test_checks_go_to_the_address_of_the_agent(ip: str | None, asked: str) -> No
     world.clock.advance(5)
     (health,) = world.effects.probes
     world.answer(200)
-    (readiness,) = world.effects.probes
-    assert (health.host, readiness.host) == (asked, asked)
+    agent, readiness = world.effects.probes
+    assert (health.host, agent.host, readiness.host) == (asked, asked, asked)
 
 
 def test_a_pod_counts_one_crash_for_all_its_containers() -> None:

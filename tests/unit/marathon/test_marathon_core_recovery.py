@@ -175,7 +175,7 @@ def test_a_second_report_of_its_loss_does_not_cancel_its_removal() -> None:
 def test_zero_replaces_at_once() -> None:
     world = World()
     unreachable(world, {"inactiveAfterSeconds": 0, "expungeAfterSeconds": 0})
-    assert world.conditions("/sleep") == [Condition.SCHEDULED]
+    assert world.conditions("/sleep") == [Condition.UNREACHABLE_INACTIVE, Condition.SCHEDULED]
 
 
 def test_disabled_waits_for_ever() -> None:

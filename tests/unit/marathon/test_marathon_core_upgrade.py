@@ -28,7 +28,7 @@ def app(version: str, count: int, minimum: float, over: float) -> App:
 
 def instances(letters: str, minimum: float, over: float) -> list[Instance]:
     """`o` old and running; the same: `u` unhealthy, `q` nothing was heard of; `s` old and staging, `w` old and waiting,
-    `x` old and given up, `l` old and leaving, `n` new and ready, `p` new and not ready."""
+    `x` old and replaced, `l` old and leaving, `n` new and ready, `p` new and not ready."""
     conditions = {"s": Condition.STAGING, "w": Condition.SCHEDULED, "x": Condition.UNREACHABLE_INACTIVE}
     return [
         Instance(
@@ -44,7 +44,11 @@ def instances(letters: str, minimum: float, over: float) -> list[Instance]:
 
 
 VIEW = HealthView(
-    healthy=lambda i: False if i.id[0] == "u" else None, ready=lambda i: i.id[0] in "no", heard=lambda i: i.id[0] != "q"
+    healthy=lambda i: False if i.id[0] == "u" else None,
+    ready=lambda i: i.id[0] in "no",
+    heard=lambda i: i.id[0] != "q",
+    serves=lambda i: i.id[0] in "no",
+    may_serve=lambda i: True,
 )
 
 
@@ -85,7 +89,7 @@ def test_what_is_done_at_once(minimum: float, over: float, there: str, launch: i
     desired = DesiredState(app(NEW, 4, minimum, over), 4, replace=True, since=0)
     result = reconcile(desired, instances(there, minimum, over), VIEW)
     assert (result.launch, "".join(i.id[0] for i in result.kill)) == (launch, kill)
-    assert not result.done or set(there) <= set("n")
+    assert not result.done or set(there) <= set("nx")
 
 
 def test_it_is_done_when_the_new_ones_are_ready_and_the_old_ones_gone() -> None:

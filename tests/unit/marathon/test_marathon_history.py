@@ -80,7 +80,7 @@ def test_unhealthy_lost_and_drained_instances_are_events() -> None:
     assert incidents(world) == [
         ("unhealthy", "instance killed as unhealthy on a1: HTTP status 503", 1),
         ("killed", "instance on a1 was killed by Mesos: Agent is draining", 1),
-        ("lost", "instance on a1 became unreachable", 1),
+        ("lost", "instance on a1 became unreachable: the master lost contact with its agent", 1),
     ]
 
 

@@ -25,6 +25,7 @@ from tests.unit.simulation.world import World
 
 ROLE, PRINCIPAL = "r", "marathon"
 _Type = Call.Type
+_PASSED = ProbeResult(connected=True, status=200)
 
 
 class MarathonFramework(Framework):
@@ -45,6 +46,8 @@ class MarathonFramework(Framework):
         self.calm = True
         self.options = Options(role=ROLE, principal=PRINCIPAL, limits=limits)
         self.store: dict[str, bytes] = {}
+        self.answer_probe: Callable[[Probe], tuple[float, ProbeResult]] = lambda probe: (1, _PASSED)
+        """Gives the seconds that a probe takes, and its result."""
 
     def start_scheduler(self) -> None:
         self._runs += 1
@@ -121,7 +124,8 @@ class _Effects:
     def publish(self, event: dict[str, Any]) -> None: ...
 
     def probe(self, probe: Probe) -> None:
-        self._process.after(1, lambda: self._process.core.probed(probe, ProbeResult(connected=True, status=200)))
+        seconds, result = self._process._framework.answer_probe(probe)
+        self._process.after(seconds, lambda: self._process.core.probed(probe, result))
 
 
 def _agent(agent_id: str | None) -> AgentID | None:

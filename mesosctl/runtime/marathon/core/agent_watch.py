@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core.effects import MarathonEffects
+from mesosctl.runtime.marathon.core.host_sight import HostSight
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.structs import Instance, TaskAgent
 from mesosctl.runtime.protocol.cluster import AgentInfo
@@ -26,10 +27,11 @@ _BATCH_SECONDS = 0.5
 
 
 class AgentWatch:
-    def __init__(self, clock: Clock, effects: MarathonEffects, instances: Instances) -> None:
+    def __init__(self, clock: Clock, effects: MarathonEffects, instances: Instances, sight: HostSight) -> None:
         self._clock = clock
         self._effects = effects
         self._instances = instances
+        self._sight = sight
         self._unanswered: dict[str, str | None] = {}
         """The tasks of which this master has said nothing yet, with their agents' ids."""
         self._rounds = 0
@@ -69,7 +71,11 @@ class AgentWatch:
         return self._rounds > _PATIENT_ROUNDS and any(task.id in self._unanswered for task in instance.tasks)
 
     def offered(self, offers: Sequence[Offer]) -> None:
-        """Note the hosts that are back as new agents, as after a reinstallation."""
+        """Note the ports of agents, and the hosts that are back as new agents, as after a reinstallation."""
+        for offer in offers:
+            if offer.url:
+                self._sight.note_port(offer.agent_id.value, offer.url.address.port)
+
         awaited = [instance.agent for instance in self._instances.stranded.values() if instance.agent]
         ids = {offer.hostname: offer.agent_id.value for offer in offers} if awaited else {}
         self._succeeded = {
@@ -85,6 +91,8 @@ class AgentWatch:
         if not self._described:
             self._clock.after(_BATCH_SECONDS, self._update_instances)
         self._described[agent_id] = info
+        if info.port:
+            self._sight.note_port(agent_id, info.port)
 
     def _ask_again(self) -> None:
         self._unanswered = {task: agent for task, agent in self._unanswered.items() if self._instances.of_task(task)}

@@ -253,11 +253,11 @@ class Deployments:
             return None
         before, after = run.before.get(app_id), run.after.get(app_id)
         kills = frozenset(run.deployment.kills.get(app_id, ()))
+        had = before.instances if before else 0
         match run.begun.get(app_id):
             case "ScaleApplication" if after:
-                return DesiredState(after, after.instances, since=run.since, kills=kills)
+                return DesiredState(after, after.instances, since=run.since, kills=kills, count_before=had)
             case "RestartApplication" if after:
-                had = before.instances if before else 0
                 return DesiredState(
                     after, after.instances, replace=True, since=run.since, kills=kills, count_before=had
                 )

@@ -11,11 +11,13 @@ from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.agent_watch import AgentWatch
 from mesosctl.runtime.marathon.core.crashes import Crashes, ending, verb
 from mesosctl.runtime.marathon.core.deployments import AppTurn
+from mesosctl.runtime.marathon.core.fallbacks import is_fallback
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
 from mesosctl.runtime.marathon.core.obstacles import STOP_OLD_FIRST, DeclinedOffer, Obstacle, no_room, obstacle
 from mesosctl.runtime.marathon.core.port_checks import PortChecks
+from mesosctl.runtime.marathon.core.replaced_tasks import ReplacedTasks
 from mesosctl.runtime.marathon.core.room import RoomForApp
 from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, CrashSeries, Goal, Instance
 from mesosctl.runtime.marathon.core.symptoms import Symptoms, describe_unserved, unserved
@@ -26,6 +28,7 @@ from mesosctl.shared.marathon_model.answers.diagnosis import (
     Diagnosis,
     FailingInstances,
     InstanceCounts,
+    ReplacedTask,
     UnhealthyInstances,
     WaitingInstances,
     WaitsFor,
@@ -75,6 +78,7 @@ class Diagnoser:
         readiness: ReadinessChecks,
         crashes: Crashes,
         agents: AgentWatch,
+        replaced: ReplacedTasks,
         definition: Callable[[Instance], RunSpec],
         ready: Callable[[Instance], bool],
     ) -> None:
@@ -86,12 +90,14 @@ class Diagnoser:
         self._readiness = readiness
         self._crashes = crashes
         self._agents = agents
+        self._replaced = replaced
         self._definition = definition
         self._ready = ready
         self._symptoms = Symptoms(clock, instances, health, ports, definition, ready)
 
     def of(self, app: RunSpec, *, turn: AppTurn | None, connected: bool, urls: tuple[AppUrl, ...] = ()) -> Diagnosis:
-        active = [instance for instance in self._instances.of_app(app.id) if instance.goal is Goal.RUNNING]
+        instances = self._instances.of_app(app.id)
+        active = [instance for instance in instances if instance.goal is Goal.RUNNING and not is_fallback(instance)]
         counts = self._counts(app, active)
         failing = self._failing(app, active)
         waiting = self._without_room(active, turn) if connected else None
@@ -129,6 +135,7 @@ class Diagnoser:
             unhealthy=unhealthy,
             urls=urls,
             absent_hosts=tuple(sorted({instance.agent.host for instance in absent if instance.agent})),
+            replaced=self._list_replaced(app, instances),
         )
         symptoms = self._symptoms.of(app, diagnosis, waiting.obstacle if waiting else None, turn, connected=connected)
         if turn is None:
@@ -136,6 +143,21 @@ class Diagnoser:
         is_stuck = release_failure(symptoms, since=turn.deployment.version) is not None
         progress = self._progress(app, turn, active, failing, waiting)
         return _replace(diagnosis, symptoms=symptoms, deploying=_replace(progress, stuck=is_stuck))
+
+    def _list_replaced(self, app: RunSpec, instances: Sequence[Instance]) -> tuple[ReplacedTask, ...]:
+        """Return the unreachable tasks that the app no longer counts, although they may still be running."""
+        inactive = [instance for instance in instances if instance.condition is Condition.UNREACHABLE_INACTIVE]
+        return tuple(
+            ReplacedTask(
+                id=instance.id if isinstance(app, Pod) else instance.task_id,
+                host=instance.agent.host,
+                agent_id=instance.agent.id,
+                unreachable_since=version_text(instance.lost_at),
+                given_up=instance.goal is Goal.DECOMMISSIONED,
+            )
+            for instance in (*inactive, *self._replaced.of_app(app.id))
+            if instance.agent
+        )
 
     def _progress(
         self,

@@ -92,6 +92,8 @@ class Purpose(StrEnum):
     HEALTH = "health"
     READINESS = "readiness"
     PORT = "port"
+    HOST = "host"
+    """A connection to an agent's own port. The probe's `task_id` is the id of that agent."""
 
 
 class Probe(msgspec.Struct, frozen=True):

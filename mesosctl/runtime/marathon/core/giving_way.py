@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 
 from mesosctl.runtime.clock import Clock, Timer
+from mesosctl.runtime.marathon.core.fallbacks import is_fallback
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.kill_selection import select
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
@@ -58,7 +59,8 @@ class GivingWay:
         if self._has_crashed(app) or self._launcher.set_aside_reason(app) or self._launcher.secret_problem(app):
             return None
 
-        launched = [instance for instance in self._instances.of_app(app.id) if instance.task]
+        instances = self._instances.of_app(app.id)
+        launched = [instance for instance in instances if instance.task and not is_fallback(instance)]
         old = [instance for instance in launched if config_version(instance.app) != config_version(app)]
         new = [instance for instance in launched if config_version(instance.app) == config_version(app)]
         if not all(map(self._view.ready, new)) or any(instance.goal is not Goal.RUNNING for instance in old):

@@ -10,6 +10,9 @@ updates, and kill their unhealthy tasks themselves. Each of Marathon's own check
 
 An instance is unhealthy if one check is failing, and healthy if all are alive. Otherwise its health is unknown.
 
+A probe that gets no connection may have failed in the network. It counts towards the kill only if `host_sight` finds
+that Marathon reaches the host. Until two such failures have counted, the task `may_serve` clients, as a last resort.
+
 Invariants:
 
 - A health check has either one timer or one probe under way. A task that hangs cannot make probes pile up.
@@ -31,6 +34,7 @@ import msgspec
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core import events
 from mesosctl.runtime.marathon.core.effects import MarathonEffects, Probe, ProbeResult, Purpose
+from mesosctl.runtime.marathon.core.host_sight import HostSight
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.structs import Condition, HealthResult, Instance, InstanceTask, ReadinessResult
 from mesosctl.runtime.marathon.core.task_info import run_by_agent
@@ -39,6 +43,8 @@ from mesosctl.shared.marathon_model import AppHealthCheck, Pod, PortMapping
 
 _FIRST_AFTER_SECONDS = 5.0
 """Until the first health check of a task that runs, unless its interval is shorter."""
+_STRIKES_BEYOND_DOUBT = 2
+"""One is not enough: the network may have recovered between a probe and the check of its host."""
 _MOST_CHARACTERS = 300
 _replace = msgspec.structs.replace
 
@@ -54,6 +60,10 @@ class _Watch:
         """The last failure of checks in their grace period. Clients see it, but it decides nothing."""
         self.unheard: set[int] = set()
         """Checks run by Marathon that have not been answered yet."""
+        self.unconnected: set[int] = set()
+        """Checks whose last probe got no connection."""
+        self.strikes: dict[int, int] = {}
+        """For each failing check, its failures in a row that the network does not explain."""
         self.timers: dict[int, Timer] = {}
 
 
@@ -68,12 +78,14 @@ class HealthChecks:
         clock: Clock,
         effects: MarathonEffects,
         instances: Instances,
+        sight: HostSight,
         failed: Callable[[Instance, str], None],
         changed: Callable[[str], None],
     ) -> None:
         self._clock = clock
         self._effects = effects
         self._instances = instances
+        self._sight = sight
         self._failed = failed
         self._changed = changed
         self._watched: dict[str, _Watch] = {}
@@ -99,6 +111,30 @@ class HealthChecks:
         if any(result is not None and not result.alive for result in results):
             return False
         return True if results and None not in results else None
+
+    def may_serve(self, instance: Instance, *, is_inherited: bool) -> bool:
+        """Whether the instance passed its checks when they last reached it.
+
+        `is_inherited`: an earlier leader has launched it. Its results are lost, so it gets the benefit of the doubt.
+        """
+        if not instance.app.checked:
+            return True
+        if isinstance(instance.app, Pod):
+            return bool(_pod_healthy(instance))
+        watch = self._watched.get(instance.task_id)
+        if watch is None:
+            status = instance.task.status if instance.task else None
+            return is_inherited and not (status and status.healthy is False)
+
+        for number, result in enumerate(watch.results):
+            if result and result.alive:
+                continue
+            has_passed = result is not None and result.last_success is not None
+            has_failed = result is not None or number in watch.excused
+            is_in_doubt = number in watch.unconnected and watch.strikes.get(number, 0) < _STRIKES_BEYOND_DOUBT
+            if not (has_passed or is_inherited) or (has_failed and not is_in_doubt):
+                return False
+        return True
 
     def last_error(self, instance: Instance) -> str:
         """Why an instance that is not healthy has failed its check; "" if its agent does not say."""
@@ -155,8 +191,15 @@ class HealthChecks:
         self._schedule_probe(watch, probe.task_id, probe.number, check.intervalSeconds)
         self._mark_heard(instance, watch, probe.number)
         alive = _alive(check, result)
-        if alive is None:
+        # A probe that was under way when the agent was lost says nothing about the task.
+        if alive is None or (not result.connected and instance.condition.unreachable):
             return
+        if result.connected:
+            watch.unconnected.discard(probe.number)
+            self._sight.note_answer(instance)
+        else:
+            watch.unconnected.add(probe.number)
+
         cause = _cause(result)
         # Counting these failures would kill a slow starter every time, before it could become healthy.
         if not alive and self._in_grace(watch, check, watch.results[probe.number]):
@@ -164,9 +207,16 @@ class HealthChecks:
             watch.excused[probe.number] = HealthResult(alive=False, last_failure=now, last_failure_cause=cause)
             return
         self._record_result(instance, watch, probe.number, alive, cause)
-        if not alive:
-            self._publish(events.failed_health_check(instance, check))
-            self._kill_if_over_limit(instance, watch.results[probe.number], check)
+        if alive:
+            watch.strikes.pop(probe.number, None)
+            return
+
+        self._publish(events.failed_health_check(instance, check))
+        judge = partial(self._judge_failure, probe, watch.results[probe.number])
+        if result.connected:
+            judge(True)
+        else:
+            self._sight.check(instance, judge)
 
     def _age(self, instance: Instance) -> float:
         """For how many seconds the task has run. Its start time is the agent's, whose clock may differ."""
@@ -239,11 +289,25 @@ class HealthChecks:
             self._publish(events.instance_health_changed(instance, after))
             self._changed(instance.app_id)
 
-    def _kill_if_over_limit(self, instance: Instance, result: HealthResult | None, check: AppHealthCheck) -> None:
-        most = check.maxConsecutiveFailures
-        if result and most and result.consecutive_failures >= most:
-            reason = result.last_failure_cause or "failed health checks"
-            self._failed(instance, reason)
+    def _judge_failure(self, probe: Probe, failure: HealthResult | None, is_host_in_sight: bool) -> None:
+        """Count a failed probe against its task, unless the network explains it. Kill a task that is over its limit."""
+        instance, watch = self._instances.of_task(probe.task_id), self._watched.get(probe.task_id)
+        latest = watch.results[probe.number] if watch else None
+        if instance is None or watch is None or latest is None or latest.alive:
+            return
+        if not is_host_in_sight:
+            # The next failure does not count either: its probe may have been sent before the network recovered.
+            watch.strikes[probe.number] = -1
+            return
+        if latest is not failure or instance.condition.unreachable:
+            return
+
+        strikes = watch.strikes[probe.number] = watch.strikes.get(probe.number, 0) + 1
+        if strikes == _STRIKES_BEYOND_DOUBT:
+            self._changed(instance.app_id)
+        most = instance.app.healthChecks[probe.number].maxConsecutiveFailures
+        if most and strikes >= most:
+            self._failed(instance, latest.last_failure_cause or "failed health checks")
 
     def _publish(self, event: events.Event) -> None:
         self._effects.publish(events.stamped(event, self._clock.now()))

@@ -5,8 +5,9 @@ An instance outlives its tasks. Its condition says where its present task is:
     Scheduled → Provisioned → Staging → Starting → Running → Killing → ended (Failed, Killed, Gone …)
 
 A task can skip conditions, and can become Unreachable and come back. After the times in its app's
-`unreachableStrategy`, an unreachable instance is replaced (UnreachableInactive), and then removed. Its goal says what
-follows when the task has ended:
+`unreachableStrategy`, an unreachable instance is replaced (UnreachableInactive), and then removed. With the default
+strategy it is replaced at once, and `fallbacks` says when it is removed. Its goal says what follows when the task has
+ended:
 
     Running           Scheduled again, as the next incarnation; after a failure, once the backoff has passed
     Stopped           Reserved: it keeps its volumes, and waits for `run_again`
@@ -35,10 +36,13 @@ from mesosctl.runtime.marathon.core import events
 from mesosctl.runtime.marathon.core.conditions import condition_of, is_host_stopping
 from mesosctl.runtime.marathon.core.crashes import Crashes
 from mesosctl.runtime.marathon.core.effects import LastFailureChanged, MarathonEffects
+from mesosctl.runtime.marathon.core.fallbacks import DEFAULT_STRATEGY, REMEMBER_SECONDS
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.history import EventKind, Histories
+from mesosctl.runtime.marathon.core.host_sight import HostSight
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
+from mesosctl.runtime.marathon.core.replaced_tasks import ReplacedTasks
 from mesosctl.runtime.marathon.core.reservation_fit import recorded_volumes, with_volumes
 from mesosctl.runtime.marathon.core.resident_containers import with_running_hostname
 from mesosctl.runtime.marathon.core.structs import (
@@ -97,7 +101,6 @@ _BY_IMPORTANCE = (
     Condition.FINISHED,
 )
 """A pod's instance has the first of these conditions that one of its containers has."""
-_UNREACHABLE = (Condition.UNREACHABLE, Condition.UNREACHABLE_INACTIVE)
 _LOST = (Condition.DROPPED, Condition.GONE, Condition.UNKNOWN)
 _NOT_RUNNING_YET = (Condition.STAGING, Condition.STARTING)
 _ENDED_IN_LAUNCH = (
@@ -125,6 +128,8 @@ class InstanceLifecycle:
         readiness: ReadinessChecks,
         crashes: Crashes,
         history: Histories,
+        replaced: ReplacedTasks,
+        sight: HostSight,
         definition: Callable[[Instance], RunSpec],
         reconcile_soon: Callable[[], None],
     ) -> None:
@@ -137,6 +142,8 @@ class InstanceLifecycle:
         self._readiness = readiness
         self._crashes = crashes
         self._history = history
+        self._replaced = replaced
+        self._sight = sight
         self.kills = KillQueue(options, clock, effects, definition)
         self._unreachable = UnreachableTimers(clock, self._deactivate, self._expunge, reconcile_soon)
 
@@ -177,6 +184,7 @@ class InstanceLifecycle:
             acknowledge()
             return
         last = task.status
+        status = _with_last_known_details(status, task)
         # The answer to a reconciliation has no uuid and needs no acknowledgement. Storing those that bring no news
         # would rewrite every instance at each reconciliation.
         if last is not None and status.uuid is None and _is_same(last, status):
@@ -185,7 +193,7 @@ class InstanceLifecycle:
             self._announce_state(instance, status)
             self._note_forced_end(instance, task, status)
         instance = with_running_hostname(_with_status(instance, task_id, condition, status, self._clock.now()))
-        instance = _with_volume_states(instance, status)
+        instance = self._sight.record_port(_with_volume_states(instance, status))
         condition = _condition_of_all(instance)
         if status.state is TaskState.TASK_GONE_BY_OPERATOR and instance.reservation:
             # Its agent will never make another offer, so the instance would wait for its volumes forever.
@@ -214,7 +222,7 @@ class InstanceLifecycle:
 
     def kill(self, instance: Instance) -> None:
         """Kill the instance's task; another one follows if its goal is to run. An unreachable instance is given up."""
-        if instance.condition in _UNREACHABLE:
+        if instance.condition.unreachable:
             # No agent could confirm the kill, so a deployment would wait for it indefinitely.
             self._give_up(instance, instance.condition)
         else:
@@ -223,9 +231,7 @@ class InstanceLifecycle:
     def connected(self) -> None:
         """Repeat the kills in progress, which the master may have missed, and time the unreachable instances."""
         self.kills.resend()
-        self._unreachable.connected(
-            instance for instance in self._instances.all() if instance.condition in _UNREACHABLE
-        )
+        self._unreachable.connected(instance for instance in self._instances.all() if instance.condition.unreachable)
 
     def disconnected(self) -> None:
         self._unreachable.disconnected()
@@ -239,6 +245,10 @@ class InstanceLifecycle:
             instance = _replace(instance, goal=Goal.DECOMMISSIONED)
             self._instances.put(instance, quiet=True)
         self.kill(instance)
+
+    def remove_ended(self, instance: Instance) -> None:
+        """Remove a fallback whose task is known to have ended, although the master does not say so."""
+        self._remove(instance, Condition.GONE)
 
     def suspend(self, instance: Instance) -> None:
         """Kill the instance's task but keep its reservation until `run_again`. Without one, remove the instance."""
@@ -294,8 +304,10 @@ class InstanceLifecycle:
         same = condition is instance.condition
         changed = _replace(instance, condition=condition, since=instance.since if same else now)
         if condition is Condition.UNREACHABLE:
-            if not same:
-                self._note_loss(changed, EventKind.LOST, "became unreachable")
+            if not same and changed.agent and changed.goal is Goal.RUNNING:
+                # Mesos' own message, "health check timed out", is about its pings. People would blame the app's checks.
+                message = f"instance on {changed.agent.host} became unreachable: the master lost contact with its agent"
+                self._history.incident(changed, EventKind.LOST, message)
             # It was to end anyway, and its kill can no longer be confirmed.
             if changed.goal is not Goal.RUNNING or any(self.kills.pending(task.id) for task in changed.tasks):
                 self._give_up(changed, condition, then)
@@ -393,6 +405,7 @@ class InstanceLifecycle:
     def _unknown(self, task_id: str, status: TaskStatus, condition: Condition) -> None:
         """Kill a task without an instance: it was given up, or belongs to an earlier Marathon."""
         if condition.terminal:
+            self._replaced.note_end(task_id)
             app_id, instance_id = origin(task_id)
             self._publish(events.unknown_instance_terminated(instance_id, app_id, condition))
             self._launcher.look_for_unknown_reservation()
@@ -409,7 +422,7 @@ class InstanceLifecycle:
     def _expunge(self, instance_id: str) -> None:
         """Remove an instance that is still unreachable."""
         instance = self._instances.get(instance_id)
-        if instance and instance.condition in _UNREACHABLE:
+        if instance and instance.condition.unreachable:
             self._remove(instance, instance.condition)
 
     def _remove(self, instance: Instance, condition: Condition, then: Callable[[], None] = lambda: None) -> None:
@@ -420,6 +433,8 @@ class InstanceLifecycle:
         if instance.spare and instance.spare.reservation.confirmed:
             self._launcher.release(instance.spare.reservation)
         self._instances.remove(instance, condition, then)
+        if condition.unreachable:
+            self._replaced.add(instance)
 
     def _forget(self, instance: Instance) -> None:
         """Drop what is known about the instance's present tasks."""
@@ -615,10 +630,11 @@ class UnreachableTimers:
             return
 
         # The times count from the loss of the agent, so a change of leader does not start them again.
-        gone = self._seconds_gone(instance)
+        gone = max(0.0, self._clock.now() - instance.lost_at)
+        remembered = REMEMBER_SECONDS if strategy == DEFAULT_STRATEGY else strategy.expungeAfterSeconds
         connected = self._clock.monotonic() - self._connected_at
         until_inactive = _time_left(strategy.inactiveAfterSeconds, gone, connected)
-        until_expunged = max(until_inactive, _time_left(strategy.expungeAfterSeconds, gone, connected))
+        until_expunged = max(until_inactive, _time_left(remembered, gone, connected))
 
         if until_inactive <= 0:
             self._deactivate(instance.id)
@@ -642,11 +658,6 @@ class UnreachableTimers:
 
         return self._clock.after(seconds, due)
 
-    def _seconds_gone(self, instance: Instance) -> float:
-        status = instance.task.status if instance.task else None
-        at = status.unreachable_time.nanoseconds / 1e9 if status and status.unreachable_time else instance.since
-        return max(0.0, self._clock.now() - at)
-
 
 def _time_left(allowed: float, gone: float, connected: float) -> float:
     """Of the seconds that are `allowed` to an agent. It has been `gone`, and Marathon `connected`, for so many."""
@@ -664,6 +675,19 @@ def _time_left(allowed: float, gone: float, connected: float) -> float:
 def _condition_of_all(instance: Instance) -> Condition:
     """The condition of an instance with these tasks."""
     return min((task.condition for task in instance.tasks), key=_BY_IMPORTANCE.index)
+
+
+def _with_last_known_details(status: TaskStatus, task: InstanceTask) -> TaskStatus:
+    """Complete a status about the loss or the return of a task with its last known addresses and health.
+
+    The master writes these statuses itself, without the details. Routes need them to keep using the task.
+    """
+    last = task.status
+    condition = condition_of(status)
+    if last is None or condition.terminal or not (condition.unreachable or task.condition.unreachable):
+        return status
+    healthy = last.healthy if status.healthy is None else status.healthy
+    return _replace(status, container_status=status.container_status or last.container_status, healthy=healthy)
 
 
 def _with_status(instance: Instance, task_id: str, condition: Condition, status: TaskStatus, now: float) -> Instance:

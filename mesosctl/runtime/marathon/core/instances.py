@@ -11,6 +11,7 @@ import msgspec
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core import events
 from mesosctl.runtime.marathon.core.effects import InstanceChanged, InstanceRemoved, MarathonEffects
+from mesosctl.runtime.marathon.core.fallbacks import is_fallback
 from mesosctl.runtime.marathon.core.placement import Placement
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance, InstanceTask
 from mesosctl.shared.marathon_model import RunSpec, config_version
@@ -36,6 +37,8 @@ class Instances:
         """Instances that wait for volumes without a task, by id."""
         self.stranded: dict[str, Instance] = {}
         """Unreachable instances that have a reservation, by its id."""
+        self.fallbacks: dict[str, Instance] = {}
+        """Unreachable instances that are remembered until their replacements are ready, by id."""
         self._waiting: dict[str, dict[str, None]] = {}
         """Ids of instances to launch, by app."""
         self._of_next_task: dict[str, str] = {}
@@ -168,6 +171,8 @@ class Instances:
                 self.stranded[instance.reservation.id] = instance
         if instance.spare:
             self._of_spare[instance.spare.reservation.id] = instance.id
+        if is_fallback(instance):
+            self.fallbacks[instance.id] = instance
         if instance.needs_site:
             self.needing_site[instance.id] = instance
         self._of_task.update((task.id, instance.id) for task in instance.tasks)
@@ -207,6 +212,7 @@ class Instances:
             if old.spare:
                 self._of_spare.pop(old.spare.reservation.id, None)
             self.needing_site.pop(old.id, None)
+            self.fallbacks.pop(old.id, None)
             if not old.task:
                 self._of_next_task.pop(old.task_id, None)
             for task in old.tasks:

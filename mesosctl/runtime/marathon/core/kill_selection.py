@@ -19,7 +19,6 @@ _ORDER = (
     Condition.STARTING,
 )
 _BY_HEALTH = (False, None, True)
-"""An instance that has returned with its agent gets no requests until it is checked, so its replacement must stay."""
 
 
 def select(
@@ -56,6 +55,66 @@ def select(
             if victim.agent:
                 groups[field][field_value(victim.agent, field)] -= 1
     return tuple(chosen)
+
+
+def select_surplus(
+    app: RunSpec, instances: Sequence[Instance], count: int, healthy: Callable[[Instance], bool | None]
+) -> tuple[Instance, ...]:
+    """Return the `count` instances to kill of an app that has too many because replaced ones have returned.
+
+    Constraints ignore a replaced instance, so it may break one when it returns. Such conflicts are resolved first.
+    """
+    left = list(instances)
+    chosen: list[Instance] = []
+    while len(chosen) < count and (conflicting := _find_conflict(app, left, healthy)):
+        chosen += _select_least_proven(app, conflicting, 1, healthy)
+        left.remove(chosen[-1])
+    return (*chosen, *_select_least_proven(app, left, count - len(chosen), healthy))
+
+
+def _select_least_proven(
+    app: RunSpec, instances: Sequence[Instance], count: int, healthy: Callable[[Instance], bool | None]
+) -> tuple[Instance, ...]:
+    """Choose like `select`, but take the youngest of the running instances whose health is unknown.
+
+    An instance that has returned may not have been checked again, while its replacement is still starting.
+    """
+    chosen = select(app, instances, count, (), healthy)
+
+    def is_unproven(instance: Instance) -> bool:
+        return instance.condition is Condition.RUNNING and instance.app.checked and healthy(instance) is None
+
+    others = [instance for instance in chosen if not is_unproven(instance)]
+    youngest = sorted(filter(is_unproven, instances), key=lambda instance: instance.created, reverse=True)
+    return (*others, *youngest[: len(chosen) - len(others)])
+
+
+def _find_conflict(
+    app: RunSpec, instances: Sequence[Instance], healthy: Callable[[Instance], bool | None]
+) -> list[Instance]:
+    """Return instances of which one must go to satisfy a UNIQUE, MAX_PER or CLUSTER constraint; none if all hold."""
+    for constraint in app.constraints:
+        if constraint.operator not in ("UNIQUE", "MAX_PER", "CLUSTER"):
+            continue
+        by_value: dict[str | None, list[Instance]] = {}
+        for instance in instances:
+            if instance.agent:
+                by_value.setdefault(field_value(instance.agent, constraint.fieldName), []).append(instance)
+        groups = list(by_value.values())
+
+        if constraint.operator == "CLUSTER":
+            if len(groups) > 1 and not constraint.value:
+                return min(groups, key=lambda group: (_count_working(group, healthy), len(group)))
+            continue
+        most = int(constraint.value or 1) if constraint.operator == "MAX_PER" else 1
+        if overfull := next((group for group in groups if len(group) > most), None):
+            return overfull
+    return []
+
+
+def _count_working(instances: Sequence[Instance], healthy: Callable[[Instance], bool | None]) -> int:
+    running = (instance for instance in instances if instance.condition is Condition.RUNNING)
+    return sum(not instance.app.checked or bool(healthy(instance)) for instance in running)
 
 
 def _rank(instance: Instance) -> int:

@@ -39,15 +39,17 @@ from mesosctl.runtime.marathon.core.effects import (
 from mesosctl.runtime.marathon.core.giving_way import GivingWay
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.history import EventKind, Histories
+from mesosctl.runtime.marathon.core.host_sight import HostSight
 from mesosctl.runtime.marathon.core.instance_lifecycle import InstanceLifecycle
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
 from mesosctl.runtime.marathon.core.offer_resources import reservation_violations
 from mesosctl.runtime.marathon.core.port_checks import PortChecks
 from mesosctl.runtime.marathon.core.reconciler import DesiredState, HealthView, ReconcileQueue, reconcile
+from mesosctl.runtime.marathon.core.replaced_tasks import ReplacedTasks, is_record
 from mesosctl.runtime.marathon.core.reservation_fit import existing_sizes
 from mesosctl.runtime.marathon.core.residents import ResidentInstances
-from mesosctl.runtime.marathon.core.routes import RouteTable
+from mesosctl.runtime.marathon.core.routes import RouteTable, UpstreamState
 from mesosctl.runtime.marathon.core.secrets import SecretStore
 from mesosctl.runtime.marathon.core.serving import Serving
 from mesosctl.runtime.marathon.core.structs import (
@@ -90,7 +92,7 @@ from mesosctl.shared.marathon_model.field_table import INSTANCES, TOTAL_INSTANCE
 from mesosctl.shared.marathon_model.volume_changes import VolumeSizes
 
 _OVERDUE_SECONDS = 30.0
-"""Interval of the search for launches that take too long."""
+"""Interval of the search for launches that take too long, and of the questions about unreachable tasks."""
 _AT_ONCE = 100
 """Instances of an app that are added or ended before other work gets its turn."""
 _BATCHES_PER_APP = 20
@@ -138,14 +140,16 @@ class Marathon:
         )
         self.jobs, self.matcher = self._launcher.jobs, self._launcher.matcher
         self.secrets.more_users = lambda: self.jobs.apps
-        self._health = HealthChecks(clock, effects, self._instances, self._unhealthy, self._queue.add)
+        self._replaced = ReplacedTasks(clock, effects)
+        self._sight = HostSight(clock, effects)
+        self._health = HealthChecks(clock, effects, self._instances, self._sight, self._unhealthy, self._queue.add)
         self._readiness = ReadinessChecks(clock, effects, self._instances, self._queue.add)
         self.ports = PortChecks(clock, effects, self._instances, lambda: self.has_names)
         self.history = Histories(clock, effects, lambda app_id: app_id in self._specs)
         self.crashes = Crashes(clock, self._instances, self.history, apache_mesos=options.apache_mesos)
         self.routes = RouteTable(self)
         self.serving = Serving(clock, self, self.routes)
-        self.agents = AgentWatch(clock, effects, self._instances)
+        self.agents = AgentWatch(clock, effects, self._instances, self._sight)
         self._diagnoser = Diagnoser(
             clock,
             self._instances,
@@ -155,6 +159,7 @@ class Marathon:
             self._readiness,
             self.crashes,
             self.agents,
+            self._replaced,
             self._definition,
             self._ready,
         )
@@ -168,6 +173,8 @@ class Marathon:
             self._readiness,
             self.crashes,
             self.history,
+            self._replaced,
+            self._sight,
             self._definition,
             self._queue.run_soon,
         )
@@ -180,7 +187,13 @@ class Marathon:
             self._health.healthy,
             self.reconcile_soon,
         )
-        self._view = HealthView(self._health.healthy, self._ready, self._health.heard)
+        self._view = HealthView(
+            healthy=self._health_for_kills,
+            ready=self._ready,
+            heard=self._health.heard,
+            serves=lambda instance: self.upstream_state(instance) == "ready",
+            may_serve=self._may_serve,
+        )
         self._giving_way = GivingWay(clock, self._instances, self._launcher, self._view, self._reconcile_now)
         self._deployments = Deployments(clock, effects, self._queue.add, self._stopped, self._finished)
 
@@ -189,11 +202,13 @@ class Marathon:
         self._set_root(snapshot.root)
         self._version = snapshot.root.version or version_text(self._clock.now())
         self.history.load(snapshot.histories)
-        self._instances.load(snapshot.instances)
+        instances = [instance for instance in snapshot.instances if not is_record(instance)]
+        self._instances.load(instances)
+        self._replaced.load(filter(is_record, snapshot.instances))
         self.jobs.start(snapshot.jobs)
         for deployment in snapshot.deployments:
             self._deployments.add(deployment)
-        for instance in snapshot.instances:
+        for instance in instances:
             with self._launcher.faults.contained(instance.app_id, f"resume {instance.id}"):
                 self._lifecycle.resume(instance)
                 self.residents.resume(instance)
@@ -273,6 +288,30 @@ class Marathon:
     def is_leaving(self, instance: Instance) -> bool:
         """Whether the instance's task is being killed, or is about to be."""
         return instance.goal is not Goal.RUNNING or self._lifecycle.kills.pending(instance.task_id)
+
+    def upstream_state(self, instance: Instance) -> UpstreamState | None:
+        """Return how the ingress and VIPs may use an instance (see `Upstream`), or None if it must get no requests."""
+        if instance.task is None or self.is_leaving(instance):
+            return None
+        if instance.condition is Condition.RUNNING:
+            healthy = self.healthy(instance) if instance.app.checked else True
+            if healthy is not False:
+                return "ready" if healthy and self.passes_readiness(instance) else "unknown"
+        elif not instance.condition.unreachable:
+            return None
+        return "unreachable" if self._may_serve(instance) else None
+
+    def instances_in_dns(self, app_id: str) -> list[Instance]:
+        """Return the instances that an app's DNS names list: the running ones, and unreachable ones if none is ready.
+
+        An instance is listed before it is ready, because it may need its own name to become so.
+        """
+        instances = [instance for instance in self._instances.of_app(app_id) if not self.is_leaving(instance)]
+        running = [instance for instance in instances if instance.condition is Condition.RUNNING]
+        lost = [instance for instance in instances if instance.condition.unreachable and self._may_serve(instance)]
+        if lost and not any(map(self._view.serves, running)):
+            return running + lost
+        return running
 
     def note_ingress(self) -> None:
         """An ingress follows this Marathon: tasks leave it before they are killed."""
@@ -408,6 +447,7 @@ class Marathon:
         """Accept or decline each of these offers, at once unless there is much to launch."""
         for instance in self._launcher.stranded_on(offers):
             self._lifecycle.kill(instance)
+        self._review_lost_tasks(offers)
         self.agents.offered(offers)
         self._launcher.offers(offers)
         self._queue.run_soon()
@@ -430,6 +470,8 @@ class Marathon:
                 self._readiness.probed(probe, result)
             case Purpose.PORT:
                 self.ports.probed(probe, result)
+            case Purpose.HOST:
+                self._sight.probed(probe, result)
         self._queue.run_soon()
 
     # Changes of the tree.
@@ -559,6 +601,8 @@ class Marathon:
     def _stopped(self, app_id: str) -> None:
         """The app was removed, and its last instance is gone."""
         self._launcher.forget(app_id)
+        for record in self._replaced.of_app(app_id):
+            self._replaced.drop(record)
         self._effects.persist((LastFailureChanged(app_id, None),), lambda: None)
         self._publish(events.app_terminated(app_id))
 
@@ -657,10 +701,63 @@ class Marathon:
     def _unhealthy(self, instance: Instance, reason: str) -> None:
         self._lifecycle.unhealthy(instance, reason)
 
+    # Tasks that are out of sight.
+
+    def _may_serve(self, instance: Instance) -> bool:
+        """Whether an instance served when Marathon last knew about it, so that clients may still reach it."""
+        if instance.task is None or instance.task.started_at is None:
+            return False
+        is_inherited = self._instances.age(instance.task) > self.seconds_led
+        if not (is_inherited or self.passes_readiness(instance)):
+            return False
+        return self._health.may_serve(instance, is_inherited=is_inherited)
+
+    def _health_for_kills(self, instance: Instance) -> bool | None:
+        """Return an instance's health, but None instead of a failure that the network may have caused."""
+        healthy = self._health.healthy(instance)
+        return None if healthy is False and self._may_serve(instance) else healthy
+
+    def _review_lost_tasks(self, offers: Sequence[Offer]) -> None:
+        """Stop remembering tasks whose hosts are back without them, before other tasks get their ports."""
+        lost = self._list_lost_instances()
+        if not lost:
+            return
+        by_host = {(offer.hostname, offer.url.address.port): offer for offer in offers if offer.url}
+        for instance in lost:
+            assert instance.agent
+            assert instance.task
+            offer = by_host.get((instance.agent.host, instance.task.agent_port or 0))
+            if offer is None or offer.agent_id.value == instance.agent.id:
+                continue
+            # Two agents cannot listen at one address, so the task's agent has ended.
+            if is_record(instance):
+                self._replaced.drop(instance)
+            else:
+                self._lifecycle.remove_ended(instance)
+
+        offering = {offer.agent_id.value for offer in offers}
+        self._ask_about(instance for instance in lost if instance.agent and instance.agent.id in offering)
+
+    def _list_lost_instances(self) -> list[Instance]:
+        return [*self._instances.fallbacks.values(), *self._replaced.all()]
+
+    def _ask_about(self, lost: Iterable[Instance]) -> None:
+        """Reconcile unreachable tasks. A master that was elected after their loss does not report their end unasked."""
+        tasks = [
+            (task.id, instance.agent.id if instance.agent else None)
+            for instance in lost
+            for task in instance.tasks
+            if not task.condition.terminal
+        ]
+        if tasks and self._connected:
+            self._effects.reconcile(tasks)
+
     # Regular work.
 
     def _check_overdue(self) -> None:
         self._lifecycle.check_overdue(self.agents.seconds_in_sight)
+        self._replaced.drop_expired()
+        self._ask_about(self._list_lost_instances())
 
     def _reconcile_tasks(self, least_age: float = 0.0) -> None:
         """Ask the master for the status of all tasks."""

@@ -11,7 +11,8 @@ The instances of an app are sorted into these sets:
       new      the others; `ready` once they run and have passed their checks
     leaving    should not run, but their tasks have not ended yet
 
-Suspended instances are in none of them. Nor are those that were replaced as unreachable, unless they are old.
+Suspended instances are in none of them. Nor are those that were replaced as unreachable, unless they are old. Fallbacks
+never are: `reconcile` only says when they are no longer needed.
 
 Invariants:
 
@@ -31,7 +32,8 @@ from typing import NamedTuple
 import msgspec
 
 from mesosctl.runtime.clock import TURN_SECONDS, Clock, Timer
-from mesosctl.runtime.marathon.core.kill_selection import select
+from mesosctl.runtime.marathon.core.fallbacks import is_fallback, select_expendable
+from mesosctl.runtime.marathon.core.kill_selection import select, select_surplus
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
 from mesosctl.shared.marathon_model import RunSpec, config_version
 
@@ -55,7 +57,7 @@ class DesiredState(msgspec.Struct, frozen=True):
     remove: bool = False
     """Remove the app, and release what is reserved for it."""
     count_before: int = 0
-    """With `replace`: the `count` before the deployment."""
+    """In a deployment: the `count` before it."""
     lacks_room: bool = False
     """A reservation is still too small for `app`, so no running instance is replaced yet."""
 
@@ -77,14 +79,51 @@ class HealthView(NamedTuple):
     """Running, and has passed its health checks and readiness checks, if any."""
     heard: Callable[[Instance], bool]
     """All its health checks have been answered at least once, or it has none."""
+    serves: Callable[[Instance], bool]
+    """The ingress and VIPs may send it requests. Unlike `ready`, this starts no readiness check."""
+    may_serve: Callable[[Instance], bool]
+    """It served when it was last in sight."""
 
 
 def reconcile(desired: DesiredState, instances: Sequence[Instance], view: HealthView) -> ReconcileResult:
     """The next actions for one app; `instances` are all that it has."""
-    present = config_version(desired.app)
     if desired.remove:
         kill = tuple(i for i in instances if i.goal is not Goal.DECOMMISSIONED)
         return ReconcileResult(0, kill, not instances)
+    fallbacks = list(filter(is_fallback, instances))
+    if not fallbacks:
+        return _reach_state(desired, instances, view)
+
+    others = [instance for instance in instances if not is_fallback(instance)]
+    result = _reach_state(desired, others, view)
+    if desired.keep:
+        return result
+    expendable = _find_expendable(desired, fallbacks, others, view, is_done=result.done)
+    return result._replace(kill=(*result.kill, *expendable))
+
+
+def _find_expendable(
+    desired: DesiredState, fallbacks: list[Instance], others: list[Instance], view: HealthView, *, is_done: bool
+) -> list[Instance]:
+    """Return the fallbacks that the app no longer needs. It keeps one for each instance that it lacks."""
+    serving = sum(map(view.serves, others))
+    outdated: list[Instance] = []
+    if desired.replace:
+        # A release gives up an old fallback when it could stop an old instance that serves, and at the latest when it
+        # ends. Doing so at its start would cause an outage if no new instance can be launched.
+        present = config_version(desired.app)
+        old = [instance for instance in fallbacks if config_version(instance.app) != present]
+        least, _ = capacity(desired)
+        outdated = select_expendable(old, 0 if is_done else least - serving, view.may_serve)
+
+    going = {instance.id for instance in outdated}
+    rest = [instance for instance in fallbacks if instance.id not in going]
+    return outdated + select_expendable(rest, desired.count - serving, view.may_serve)
+
+
+def _reach_state(desired: DesiredState, instances: Sequence[Instance], view: HealthView) -> ReconcileResult:
+    """Return the next actions for the instances that are not fallbacks."""
+    present = config_version(desired.app)
     outdated = {i.id for i in instances if desired.replace and config_version(i.app) != present}
     # Inactive instances count if they are outdated: they must not serve again when their agents return.
     staying = [
@@ -106,7 +145,11 @@ def _scale(
     missing = desired.count - len(staying)
     if desired.keep:
         return ReconcileResult(max(0, missing), (), missing <= 0)
-    kill = select(desired.app, staying, -missing, desired.kills, view.healthy) if missing < 0 else ()
+    kill: tuple[Instance, ...] = ()
+    if missing < 0 and (desired.kills or desired.count < desired.count_before):
+        kill = select(desired.app, staying, -missing, desired.kills, view.healthy)
+    elif missing < 0:
+        kill = select_surplus(desired.app, staying, -missing, view.healthy)
     # Only this deployment's instances must be ready. One that was unhealthy before must not block scaling.
     done = not missing and not leaving and all(view.ready(i) for i in staying if _is_awaited(desired, i))
     return ReconcileResult(max(0, missing), kill, done)

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterator, Mapping
-from typing import NamedTuple, Protocol
+from typing import Literal, NamedTuple, Protocol
 
 import msgspec
 
-from mesosctl.runtime.marathon.core.structs import Condition, Instance
+from mesosctl.runtime.marathon.core.structs import Instance
 from mesosctl.shared.marathon_model import App, Group, PortMapping, RunSpec
 from mesosctl.shared.marathon_model.answers.serving import RouteRevision
 from mesosctl.shared.marathon_model.deployment_groups import members
 from mesosctl.shared.marathon_model.ingress import Exposure, IngressClaim, IngressRoute, Upstream, exposure, has_labels
 
+UpstreamState = Literal["ready", "unknown", "unreachable"]
 _replace = msgspec.structs.replace
 
 
@@ -27,9 +28,7 @@ class RouteSource(Protocol):
     @property
     def has_ingress(self) -> bool: ...
     def instances(self, app_id: str | None = None) -> list[Instance]: ...
-    def is_leaving(self, instance: Instance) -> bool: ...
-    def healthy(self, instance: Instance) -> bool | None: ...
-    def passes_readiness(self, instance: Instance) -> bool: ...
+    def upstream_state(self, instance: Instance) -> UpstreamState | None: ...
 
 
 class AppRoutes(NamedTuple):
@@ -101,16 +100,8 @@ class RouteTable:
         workloads = self._workloads
         for instance in workloads.instances(route.app):
             address = _address(instance, route.index)
-            if not address or workloads.is_leaving(instance):
-                continue
-            if instance.condition in (Condition.UNREACHABLE, Condition.UNREACHABLE_INACTIVE):
-                yield Upstream(instance.task_id, *address, "unreachable")
-            elif instance.condition is Condition.RUNNING:
-                healthy = workloads.healthy(instance) if instance.app.checked else True
-                if healthy and workloads.passes_readiness(instance):
-                    yield Upstream(instance.task_id, *address)
-                elif healthy is not False:
-                    yield Upstream(instance.task_id, *address, "unknown")
+            if address and (state := workloads.upstream_state(instance)):
+                yield Upstream(instance.task_id, *address, state)
 
 
 def _settle_deployment_groups(apps: Mapping[str, AppRoutes]) -> None:

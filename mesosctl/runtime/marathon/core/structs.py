@@ -56,6 +56,10 @@ class Condition(StrEnum):
     def terminal(self) -> bool:
         return self in _TERMINAL
 
+    @property
+    def unreachable(self) -> bool:
+        return self in (Condition.UNREACHABLE, Condition.UNREACHABLE_INACTIVE)
+
 
 _TERMINAL = frozenset(
     {
@@ -108,6 +112,8 @@ class InstanceTask(msgspec.Struct, frozen=True, gc=False):
     condition: Condition = Condition.PROVISIONED
     since: float = 0.0
     """Time of the last change of `condition`."""
+    agent_port: int | None = None
+    """The port at which its agent listens, from its first status on. Releases before 0.7 did not record it."""
 
     @property
     def host_ports(self) -> tuple[int, ...]:
@@ -253,6 +259,12 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
     def tasks(self) -> tuple[InstanceTask, ...]:
         """All tasks that it has."""
         return (self.task, *self.others) if self.task else ()
+
+    @property
+    def lost_at(self) -> float:
+        """When the agent of an unreachable instance was lost. That can be long before Marathon heard of it."""
+        status = self.task.status if self.task else None
+        return status.unreachable_time.nanoseconds / 1e9 if status and status.unreachable_time else self.since
 
     @property
     def suspended(self) -> bool:

@@ -168,6 +168,18 @@ class Symptom(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, ren
     fix: str = ""
 
 
+class ReplacedTask(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
+    """A task on an unreachable agent that the app no longer counts, and that may still be running."""
+
+    id: str
+    """For a pod, the id of the instance."""
+    host: str = ""
+    agent_id: str = ""
+    unreachable_since: str = ""
+    given_up: bool = False
+    """Whether it gets no more requests, and will be killed if its agent returns."""
+
+
 class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
     """Of several troubles, the first in `TROUBLED` gives the status. The details of the others are there as well."""
 
@@ -191,6 +203,8 @@ class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
     """Without an ingress, only those that labels ask for. Empty from releases before 0.4."""
     absent_hosts: tuple[str, ...] = msgspec.field(name="absentHosts", default=())
     """Agents that have not come back since the masters' failover. The state of their tasks is only the last known."""
+    replaced: tuple[ReplacedTask, ...] = ()
+    """Empty from releases before 0.7."""
 
     @property
     def hosts(self) -> tuple[str, ...]:

@@ -1,0 +1,77 @@
+"""Records the tasks that Marathon gave up while they were unreachable, and that may therefore still be running.
+
+They get no requests, and are killed if they return. The record only lets people see that an app may have more copies
+than it counts. It ends when the master reports the end of the task, or a day after the loss of its agent.
+
+A record is stored as an instance that is UnreachableInactive and Decommissioned, which earlier releases simply remove.
+It is never among the `Instances`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from msgspec.structs import replace
+
+from mesosctl.runtime.clock import Clock
+from mesosctl.runtime.marathon.core.effects import InstanceChanged, InstanceRemoved, MarathonEffects
+from mesosctl.runtime.marathon.core.fallbacks import REMEMBER_SECONDS
+from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
+
+
+def is_record(instance: Instance) -> bool:
+    """Whether a stored instance is only the record of a replaced task."""
+    is_given_up = instance.condition is Condition.UNREACHABLE_INACTIVE and instance.goal is Goal.DECOMMISSIONED
+    return is_given_up and instance.reservation is None
+
+
+class ReplacedTasks:
+    def __init__(self, clock: Clock, effects: MarathonEffects) -> None:
+        self._clock = clock
+        self._effects = effects
+        self._of_app: dict[str, dict[str, Instance]] = {}
+        self._of_task: dict[str, Instance] = {}
+
+    def load(self, records: Iterable[Instance]) -> None:
+        for record in records:
+            self._index(record)
+
+    def all(self) -> list[Instance]:
+        return [record for records in self._of_app.values() for record in records.values()]
+
+    def of_app(self, app_id: str) -> list[Instance]:
+        return list(self._of_app.get(app_id, {}).values())
+
+    def add(self, instance: Instance) -> None:
+        """Record an unreachable instance that has just been removed."""
+        if instance.reservation or self._has_expired(instance):
+            return
+        record = replace(instance, condition=Condition.UNREACHABLE_INACTIVE, goal=Goal.DECOMMISSIONED)
+        self._index(record)
+        self._effects.persist((InstanceChanged(record),), lambda: None)
+
+    def note_end(self, task_id: str) -> None:
+        """Drop the record of a task that has ended, if there is one."""
+        if record := self._of_task.get(task_id):
+            self.drop(record)
+
+    def drop_expired(self) -> None:
+        for record in filter(self._has_expired, self.all()):
+            self.drop(record)
+
+    def drop(self, record: Instance) -> None:
+        records = self._of_app[record.app_id]
+        del records[record.id]
+        if not records:
+            del self._of_app[record.app_id]
+        for task in record.tasks:
+            self._of_task.pop(task.id, None)
+        self._effects.persist((InstanceRemoved(record.id),), lambda: None)
+
+    def _index(self, record: Instance) -> None:
+        self._of_app.setdefault(record.app_id, {})[record.id] = record
+        # A pod keeps running after one of its containers has finished.
+        self._of_task.update((task.id, record) for task in record.tasks if not task.condition.terminal)
+
+    def _has_expired(self, instance: Instance) -> bool:
+        return self._clock.now() - instance.lost_at >= REMEMBER_SECONDS
