@@ -19,6 +19,7 @@ from mesosctl.cli.output.times import age_of, ago
 from mesosctl.cli.screen import render, yaml_text
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.details import AppDetails, details, stored_version, version_names
+from mesosctl.shared.marathon_model.single_instance import MAY_RUN_TWICE, NEVER_TWICE
 
 COLOURS = {
     "running": "green",
@@ -72,10 +73,11 @@ def _show(app: AppDetails) -> None:
         say(f"volume: {volume.path} on {volume.host} ({volume.size:g} MB)")
     for line in warning_lines(app.access):
         say(line, colour="yellow")
+    if app.may_run_twice:
+        say(f"warning: {MAY_RUN_TWICE}; {NEVER_TWICE}", colour="yellow")
     _show_deployments_and_problems(app)
-    if state.instances:
-        say()
-        _show_instances(app)
+    _show_instances(app)
+    _show_replaced_tasks(app)
     say()
     say(yaml_text({name: value for name, value in app.definition.items() if value not in ({}, [], None)}).rstrip())
 
@@ -99,11 +101,27 @@ def _show_deployments_and_problems(app: AppDetails) -> None:
 
 
 def _show_instances(app: AppDetails) -> None:
+    replaced = {task.id for task in app.replaced}
+    instances = [instance for instance in app.state.instances if instance.task not in replaced]
+    if not instances:
+        return
+
     rows = [("INSTANCE", "STATE", "HEALTH", "ADDRESS", "SINCE")]
-    for instance in app.state.instances:
+    for instance in instances:
         health = {True: "healthy", False: "unhealthy", None: "-"}[instance.healthy]
         task_state = instance.state.removeprefix("TASK_").lower() + (", old" if instance.outdated else "")
         age = age_of(instance.since)
         addresses = " ".join(app.addresses[instance.task]) or instance.host
         rows.append((instance.task, task_state, health, addresses, f"{age} ago" if age else ""))
+    say()
     table(rows, fold=1)
+
+
+def _show_replaced_tasks(app: AppDetails) -> None:
+    if not app.replaced:
+        return
+    say()
+    say("Replaced, but possibly still running:", colour="yellow")
+    for task in app.replaced:
+        fate = "it will be killed if its host returns" if task.given_up else "it may stay if its host returns"
+        say(f"  {task.id} on {task.host}, lost{ago(task.unreachable_since)}; {fate}")

@@ -12,6 +12,8 @@ from mesosctl.inspection.apps.access import AppAccess, access_of
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.logs import LogExcerpt
 from mesosctl.inspection.apps.lookup import absolute, find, suggesting
+from mesosctl.shared.marathon_model import SINGLE_INSTANCE
+from mesosctl.shared.marathon_model.answers.diagnosis import ReplacedTask
 from mesosctl.support.frozen import frozen
 
 
@@ -27,6 +29,17 @@ class AppDetails:
     definition: Spec
     document: Document
     queue_document: Document | None
+
+    @property
+    def replaced(self) -> tuple[ReplacedTask, ...]:
+        """The replaced tasks that may still be running on unreachable agents."""
+        return self.state.diagnosis.replaced if self.state.diagnosis else ()
+
+    @property
+    def may_run_twice(self) -> bool:
+        """Whether it is declared a single instance, but is replaced when its host is lost."""
+        is_single = self.kind == "app" and specs.labels_of(self.definition).get(SINGLE_INSTANCE) == "true"
+        return is_single and self.definition.get("unreachableStrategy") != "disabled"
 
 
 @frozen(kw_only=True)
