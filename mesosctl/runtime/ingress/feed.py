@@ -6,18 +6,22 @@ import asyncio
 import functools
 import ipaddress
 import logging
-import socket
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
+from types import MappingProxyType
 from typing import NamedTuple
 
 import aiohttp
 import msgspec
 
 from mesosctl.runtime.atomic_files import write_atomically
+from mesosctl.runtime.background import run_until_one_ends
 from mesosctl.runtime.balancing.backends import usable
 from mesosctl.runtime.balancing.follower import MarathonFollower
+from mesosctl.runtime.balancing.host_addresses import HostAddresses, look_up_host
 from mesosctl.runtime.balancing.state_files import read_stored
+from mesosctl.runtime.ingress import listeners
+from mesosctl.runtime.ingress.loopback_tasks import LocalTasks, find_loopback_only, redirect_upstreams
 from mesosctl.runtime.ingress.settings import IngressSettings
 from mesosctl.shared.marathon_model.answers.serving import RouteRevision, route_key
 from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
@@ -26,6 +30,8 @@ log = logging.getLogger(__name__)
 
 _RETRY_SECONDS = 0.3
 _LOOKUP_SECONDS = 2
+_LISTENERS_SECONDS = 0.5
+"""How soon it is noticed that a task on this host has opened its port at a loopback address."""
 _PARALLEL_LOOKUPS = 4
 """Fewer than asyncio has threads, so that no lookup spends its time in a queue."""
 _BLANK = "Marathon has no state at all, so the last routes are kept; deploying any app replaces them"
@@ -52,6 +58,9 @@ class FedRoutes(NamedTuple):
     """The upstreams whose agent has no address, by `route_key`."""
     revisions: dict[str, RouteRevision] | None = None
     """None unless they come from a Marathon that takes reports."""
+    local_tasks: LocalTasks = MappingProxyType({})
+    loopback_only: Mapping[str, Sequence[Upstream]] = MappingProxyType({})
+    """The upstreams that have a loopback address because they listen nowhere else, by `route_key`."""
 
 
 class RouteFeed(MarathonFollower):
@@ -60,23 +69,44 @@ class RouteFeed(MarathonFollower):
         self._settings = settings
         self._changed = changed
         self._file = Path(settings().work_dir) / "routes.json"
-        self._addresses: dict[str, str] = {}
+        self._addresses: dict[str, HostAddresses] = {}
         self._lookups = asyncio.Semaphore(_PARALLEL_LOOKUPS)
         self.latest = FedRoutes(read_stored(self._file, list[IngressRoute], "routes") or [], {}, {})
+        self._resolved = self.latest
+        """The last answer, in which all tasks still have the preferred address of their agent."""
+        self._stored = self.routes
 
     @property
     def routes(self) -> list[IngressRoute]:
         return self.latest.routes
 
+    async def follow(self) -> None:
+        await run_until_one_ends([super().follow(), self._follow_listeners()])
+
+    async def _follow_listeners(self) -> None:
+        """A task without a health check is routed before it opens its port, and no event tells when it does."""
+        while True:
+            await asyncio.sleep(_LISTENERS_SECONDS)
+            resolved = self._resolved
+            fed = await _with_loopback_tasks(resolved)
+            is_still_current = resolved is self._resolved
+            if is_still_current and fed.loopback_only != self.latest.loopback_only:
+                self.latest = fed
+                self._changed.set()
+
     async def _poll(self, session: aiohttp.ClientSession, url: str, digest: str) -> str:
         answer = await self._next_answer(session, url, "/v2/ingress", digest, _RoutesAnswer)
         if answer.routes is None:
+            if self.routes is not self._stored:  # a task has moved to or from a loopback address
+                await self._store()
             return answer.digest
         if answer.blank and self.routes:
             self.trouble = _BLANK
             return answer.digest
-        routes = list(_decoded(answer.routes))
-        self.latest, self.trouble = await self._with_addresses(routes, answer), ""
+
+        resolved = await self._with_addresses(list(_decoded(answer.routes)), answer)
+        self.latest = await _with_loopback_tasks(resolved)
+        self._resolved, self.trouble = resolved, ""
         self._changed.set()
         await self._store()
         if not self.latest.unresolved:
@@ -90,12 +120,18 @@ class RouteFeed(MarathonFollower):
         agents = {upstream.host for route in routes for upstream in route.upstreams}
         names = [agent for agent in agents if not _is_plain_address(agent)]
         addresses = dict(zip(names, await asyncio.gather(*map(self._resolve, names)), strict=True))
-        fed = FedRoutes([], answer.problems, {}, answer.revisions)
+
+        local_tasks: dict[str, frozenset[str]] = {}
+        fed = FedRoutes([], answer.problems, {}, answer.revisions, local_tasks)
         for route in routes:
             upstreams = []
             for upstream in usable(route.upstreams, in_use):
-                if address := addresses.get(upstream.host, upstream.host):
-                    upstreams.append(msgspec.structs.replace(upstream, host=address))
+                if upstream.host not in addresses:
+                    upstreams.append(upstream)
+                elif of_agent := addresses[upstream.host]:
+                    upstreams.append(msgspec.structs.replace(upstream, host=of_agent.preferred))
+                    if of_agent.loopback:
+                        local_tasks[upstream.task] = of_agent.loopback
                 else:
                     fed.problems.setdefault(route.app, []).append(f"cannot resolve the agent {upstream.host}")
                     fed.unresolved.setdefault(route_key(route.app, route.index), []).append(upstream)
@@ -104,21 +140,32 @@ class RouteFeed(MarathonFollower):
 
     async def _store(self) -> None:
         self._file = Path(self._settings().work_dir) / self._file.name
+        self._stored = self.routes
         try:
             await asyncio.to_thread(write_atomically, self._file, msgspec.json.encode(self.routes))
         except OSError as error:
             self.trouble = f"cannot write {self._file}: {error.strerror}"
 
-    async def _resolve(self, host: str) -> str:
-        """The IP address of an agent, or its last one while the resolver fails; "" if there is none."""
+    async def _resolve(self, host: str) -> HostAddresses | None:
+        """Return the IP addresses of an agent, or its last ones while the resolver fails. None if it never had any."""
+        own_address = self._settings().own_address
         try:
             async with self._lookups, asyncio.timeout(_LOOKUP_SECONDS):
-                answers = await asyncio.get_running_loop().getaddrinfo(host, None, type=socket.SOCK_STREAM)
-            _, address = min((family, str(destination[0])) for family, *_, destination in answers)
-            self._addresses[host] = str(ipaddress.ip_address(address.partition("%")[0]))
+                self._addresses[host] = await look_up_host(host, own_address if _is_plain_address(own_address) else "")
         except (OSError, ValueError) as error:
             log.warning("cannot resolve %r: %s", host, error)
-        return self._addresses.get(host, "")
+        return self._addresses.get(host)
+
+
+async def _with_loopback_tasks(resolved: FedRoutes) -> FedRoutes:
+    """Return the routes with a loopback address for each task on this host that listens only there."""
+    if not resolved.local_tasks:
+        return resolved
+
+    listening = await asyncio.to_thread(listeners.listening_addresses)
+    loopback_only = find_loopback_only(resolved.routes, resolved.local_tasks, listening)
+    routes = [redirect_upstreams(route, loopback_only) for route in resolved.routes]
+    return resolved._replace(routes=routes, loopback_only=loopback_only)
 
 
 def _decoded(raw_routes: list[msgspec.Raw]) -> Iterator[IngressRoute]:

@@ -70,6 +70,7 @@ class IngressFindings:
             has_proxies=bool(settings.policy.trusted_proxies),
             revisions=revisions,
             faults={key: tuple(of_route) for key, of_route in faults.items()},
+            loopback_only={key: tuple(task.task for task in tasks) for key, tasks in plan.fed.loopback_only.items()},
             uncertified=frozenset(_uncertified(plan)),
             certified=tuple(plan.certificates.by_name) if settings.has_https and not settings.acme else None,
             failed_orders=failed_orders,

@@ -73,6 +73,8 @@ class IngressSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, k
     timeout: int = 30
     """Seconds that a client or a task may be silent during an HTTP request."""
     policy: IngressPolicy = IngressPolicy()
+    own_address: str = ""
+    """At which the other hosts reach this one. `read_settings` takes it from the identity."""
 
     @property
     def facts(self) -> IngressFacts:
@@ -101,6 +103,8 @@ class IngressIdentity(msgspec.Struct, frozen=True, kw_only=True):
     """At which clients reach this host."""
     hosts: tuple[str, ...] = ()
     """The names of all ingress hosts."""
+    ip: str = ""
+    """The IP address behind `address`, if that is a name."""
 
 
 def read_settings(file: Path) -> IngressSettings:
@@ -111,7 +115,9 @@ def read_settings(file: Path) -> IngressSettings:
     except FileNotFoundError:
         policy = settings.policy
     addresses = tuple(filter(listeners.is_available, settings.addresses))
-    return msgspec.structs.replace(settings, addresses=addresses, policy=policy)
+    identity = read_identity(file, settings)
+    own_address = identity.ip or identity.address
+    return msgspec.structs.replace(settings, addresses=addresses, policy=policy, own_address=own_address)
 
 
 def read_identity(settings_file: Path, settings: IngressSettings) -> IngressIdentity:

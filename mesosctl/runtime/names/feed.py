@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 import functools
 import ipaddress
-import socket
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -18,6 +17,7 @@ import msgspec
 from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.balancing.backends import usable
 from mesosctl.runtime.balancing.follower import MarathonFollower
+from mesosctl.runtime.balancing.host_addresses import look_up_host
 from mesosctl.runtime.balancing.state_files import read_stored
 from mesosctl.runtime.names.settings import NamesSettings
 from mesosctl.shared.marathon_model.ingress import PortNumber
@@ -128,16 +128,8 @@ class NameFeed(MarathonFollower):
 
 
 async def _look_up(host: str) -> str:
-    """Prefers IPv4, which bridge containers have, and avoids the loopback address that Debian gives a host's name."""
+    """Return the IP address of a host, or "" if the lookup fails."""
     try:
-        answers = await asyncio.get_running_loop().getaddrinfo(host, None, type=socket.SOCK_STREAM)
+        return (await look_up_host(host)).preferred
     except (OSError, ValueError):
         return ""
-    addresses = (_as_address(str(destination[0])) for *_, destination in answers)
-    return min(addresses, key=_preference)
-
-
-def _preference(address: str) -> tuple[bool, bool, str]:
-    is_loopback = address.startswith("127.") or address == "::1"
-    is_ipv6 = ":" in address
-    return is_loopback, is_ipv6, address

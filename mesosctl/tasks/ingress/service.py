@@ -123,7 +123,10 @@ def _settings(cluster: Cluster, host: Host, chains: list[str]) -> str:
 def _identity(cluster: Cluster, host: Host) -> str:
     """What the host tells Marathon about itself and its peers."""
     hosts = [peer.name for peer in cluster.with_role(Role.INGRESS)]
-    return json.dumps({"name": host.name, "address": host.address, "hosts": hosts}, indent=2) + "\n"
+    document = {"name": host.name, "address": host.address, "hosts": hosts}
+    if host.ip != host.address:
+        document["ip"] = host.ip
+    return json.dumps(document, indent=2) + "\n"
 
 
 def _policy(cluster: Cluster) -> str:

@@ -123,6 +123,8 @@ class Serving:
                     share = f"{len(unreachable)} of {len(port.ready)} tasks"
                     message = f"the ingress on {report.host} cannot reach {share}: {unreachable[0].message}"
                     yield AppWarning(code=WarningCode.TASKS_UNREACHABLE, message=message)
+                if not port.ready.isdisjoint(report.loopback_only.get(port.key, ())):
+                    yield _loopback_warning(report.host)
 
     def failed_orders(self, app: RunSpec) -> Iterator[str]:
         """A message for each host name whose last ACME order has failed. A silent host's last report still counts."""
@@ -269,6 +271,14 @@ def _without_tasks(port: _Port) -> _Finding:
 
 def _unreachable(port: _Port, report: IngressReport) -> list[RouteFault]:
     return [fault for fault in report.faults.get(port.key, ()) if fault.task in port.ready]
+
+
+def _loopback_warning(host: str) -> AppWarning:
+    return AppWarning(
+        code=WarningCode.LOOPBACK_ONLY,
+        message=f"it listens only at a loopback address on {host}, so no other host can reach it there",
+        fix="let it listen on 0.0.0.0 instead of $HOST, which resolves to a loopback address on the host itself",
+    )
 
 
 def _is_asked_for(owned: AppRoutes, route: IngressRoute) -> bool:

@@ -137,6 +137,8 @@ class IngressReport(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     revisions: dict[str, RouteRevision] = {}
     """By `route_key`, like `faults`."""
     faults: dict[str, tuple[RouteFault, ...]] = {}
+    loopback_only: dict[str, tuple[_Text, ...]] = {}
+    """The tasks on this host that it reaches at a loopback address, because they listen at no other. By `route_key`."""
     uncertified: frozenset[_Text] = frozenset()
     """Host names for which it has no certificate, and will not order one."""
     certified: tuple[_Text, ...] | None = None

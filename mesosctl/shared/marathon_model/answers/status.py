@@ -138,6 +138,8 @@ class WarningCode(StrEnum):
     """An ingress host could not get or renew a certificate from the ACME server."""
     TASKS_UNREACHABLE = "tasks-unreachable"
     """An ingress host reaches only some of the tasks."""
+    LOOPBACK_ONLY = "loopback-only"
+    """A task listens only at a loopback address, so nothing but the ingress on its own host reaches it."""
     NAME = "name"
     """A DNS name or a VIP is not served."""
     OLD_SECRET = "old-secret"

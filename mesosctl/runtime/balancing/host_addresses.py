@@ -1,0 +1,45 @@
+"""Decides at which IP address the ingress and the names service reach a host that Marathon gives by name.
+
+Debian resolves a host's own name to 127.0.1.1, often in addition to its real address. Tasks are not reached there as
+they are from other hosts: Docker's proxy accepts every connection, even if nothing listens in the container, and a
+program that binds the real address refuses it. So the real address is preferred.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import ipaddress
+import socket
+from collections.abc import Iterable
+from typing import NamedTuple
+
+
+class HostAddresses(NamedTuple):
+    preferred: str
+    """A loopback address only if no other is known. IPv4 comes first, because bridge containers have only that."""
+    loopback: frozenset[str] = frozenset()
+    """The other addresses of the name that are loopback addresses. Only this host's own name has any."""
+
+
+async def look_up_host(name: str, own_address: str = "") -> HostAddresses:
+    """Resolve a host's name. Raises OSError and ValueError. For `own_address`, see `choose_address`."""
+    answers = await asyncio.get_running_loop().getaddrinfo(name, None, type=socket.SOCK_STREAM)
+    return choose_address((str(destination[0]) for *_, destination in answers), own_address)
+
+
+def choose_address(resolved: Iterable[str], own_address: str = "") -> HostAddresses:
+    """Choose among the addresses of one name. Raises ValueError if there is none, or if one is not an IP address.
+
+    `own_address` is this host's real address. It is used for a name that has only loopback addresses, as happens when
+    /etc/hosts hides the host's entry in DNS.
+    """
+    addresses = {ipaddress.ip_address(address.partition("%")[0]) for address in resolved}
+    loopback = {address for address in addresses if address.is_loopback}
+
+    if own_address and addresses and addresses == loopback:
+        own = ipaddress.ip_address(own_address)
+        if not own.is_loopback:
+            addresses.add(own)
+
+    preferred = min(addresses, key=lambda address: (address.is_loopback, address.version, str(address)))
+    return HostAddresses(str(preferred), frozenset(map(str, loopback - {preferred})))

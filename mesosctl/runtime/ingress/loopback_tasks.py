@@ -1,0 +1,51 @@
+"""Keeps serving the tasks on the ingress's own host that listen only at a loopback address of the host's name.
+
+A command that binds `$HOST` does that on Debian, which resolves the name to 127.0.1.1. It refuses connections at the
+host's real address, which the ingress otherwise uses. Such a task is recognised by its listening socket, because a
+connection would not tell: Docker's proxy accepts one at every loopback address, even for a wrong container port.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+
+import msgspec
+
+from mesosctl.shared.marathon_model.answers.serving import route_key
+from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
+
+LocalTasks = Mapping[str, Collection[str]]
+"""The tasks on this host by their ids, each with the loopback addresses that its agent's name resolves to."""
+
+_ALL_ADDRESSES = ("0.0.0.0", "::")
+
+
+def find_loopback_only(
+    routes: Sequence[IngressRoute], local_tasks: LocalTasks, listening: Collection[tuple[str, int]]
+) -> dict[str, list[Upstream]]:
+    """Return the upstreams that only a loopback address leads to, with that address, by `route_key`.
+
+    `listening` has the address and the port of each listening socket of this host.
+    """
+    redirected: dict[str, list[Upstream]] = {}
+    for route in routes:
+        for upstream in route.upstreams:
+            if upstream.task not in local_tasks:
+                continue
+            if any((address, upstream.port) in listening for address in (upstream.host, *_ALL_ADDRESSES)):
+                continue
+
+            bound = [address for address in local_tasks[upstream.task] if (address, upstream.port) in listening]
+            if bound:
+                at_loopback = msgspec.structs.replace(upstream, host=min(bound))
+                redirected.setdefault(route_key(route.app, route.index), []).append(at_loopback)
+    return redirected
+
+
+def redirect_upstreams(route: IngressRoute, loopback_only: Mapping[str, Sequence[Upstream]]) -> IngressRoute:
+    """Return the route with the addresses that `find_loopback_only` has found."""
+    by_task = {upstream.task: upstream for upstream in loopback_only.get(route_key(route.app, route.index), ())}
+    if not by_task:
+        return route
+    upstreams = tuple(by_task.get(upstream.task, upstream) for upstream in route.upstreams)
+    return msgspec.structs.replace(route, upstreams=upstreams)
