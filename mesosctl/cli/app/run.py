@@ -31,7 +31,8 @@ from mesosctl.operations.apps.tracking import WaitOptions
     "--port",
     type=click.IntRange(1, 65535),
     metavar="PORT",
-    help="The port on which --image listens; it is mapped to a free one of the host. Default: it listens on $PORT0.",
+    help="The port on which --image listens; it is mapped to a free one of the host. The command fails if nothing "
+    "listens there. Default: it listens on $PORT0.",
 )
 @accept_mistake_option
 @force_option
@@ -59,7 +60,7 @@ def run(
     `app apply` or `app update`.
     """
     definitions = definitions_to_run(files, id=id, instances=instances, cmd=cmd, image=image, port=port)
-    operation = RunApps(definitions=definitions, options=options, force=force, accepted=accepted)
+    operation = RunApps(definitions=definitions, options=options, force=force, accepted=accepted, container_port=port)
     view = RunView(quiet=quiet, port_hint="" if files or port else _port_hint(cmd, image))
     return perform(operation, view, connection, dry_run=dry_run, quiet=quiet)
 

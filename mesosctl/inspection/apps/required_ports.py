@@ -1,4 +1,6 @@
-"""The ports that must accept connections after a release: those that did before it, and those with a VIP.
+"""The ports that must accept connections after a release.
+
+They are those that did before it, those with a VIP, and the one that `app run --port` names.
 
 Marathon tries them, so a CI job needs no connection to the agents. The earlier state is kept here, where a change of
 Marathon's leader cannot lose it. Apache's Marathon and our releases before 0.5 report no ports, and require none.
@@ -25,6 +27,11 @@ class RequiredPorts:
         self._marathon = marathon
         self._before: dict[str, Sequence[AppPort]] = {}
         self._latest: dict[str, tuple[AppState, Sequence[AppPort]]] = {}
+        self._demanded: set[tuple[str, int]] = set()
+
+    def demand(self, id: str, container_port: int) -> None:
+        """Require a port at which the user says that an app's container listens."""
+        self._demanded.add((id, container_port))
 
     def note_open(self, ids: Collection[str]) -> None:
         """Remember which ports of these apps and pods are open. Call it before the release is sent."""
@@ -47,7 +54,8 @@ class RequiredPorts:
             return [_UNHEARD]
         before = self._before.get(app.id, ())
         kept = [_successor(port, before, ports) for port in before if port.state == PortState.OPEN]
-        required = (port for port in ports if port.has_vip or port in kept)
+        demanded = [port for port in ports if (app.id, port.container_port) in self._demanded]
+        required = (port for port in ports if port.has_vip or port in kept or port in demanded)
         return [port for port in required if port.state in (PortState.CLOSED, PortState.PENDING)]
 
     def has_only_unused(self, id: str) -> bool:

@@ -48,6 +48,8 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
     options: WaitOptions
     force: bool = False
     accepted: Sequence[str] = ()
+    container_port: int | None = None
+    """The value of `--port`. The release fails if nothing listens there."""
 
     def plan(self, connection: ClusterConnection) -> ReleasePlan:
         tree = DesiredTree(connection.marathon, self.definitions)
@@ -73,6 +75,8 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
         release = AppsRelease(
             plan, connection, emit, self.options, title=title, force=self.force, rolls_back=False, creates_only=True
         )
+        if self.container_port:
+            release.tracker.ports.demand(self.definitions[0].id, self.container_port)
         release.deploy()
         if self.options.wait:
             release.await_unchanged(Reached.RUNNING, reports_all=True)
