@@ -35,8 +35,8 @@ SIGNS: tuple[tuple[str, tuple[str, ...], str], ...] = (
     (
         "no-master",
         (),
-        "if the masters have just started, run this again; otherwise start them: "
-        "`mesosctl start-cluster --limit zookeeper,master`",
+        "start ZooKeeper and the masters: `mesosctl start-cluster --limit zookeeper,master`. If they are running, "
+        "`mesosctl doctor` says why none leads",
     ),
     (
         "not-installed",

@@ -29,9 +29,10 @@ from mesosctl.tasks.marathon.component import Marathons
 from mesosctl.tasks.marathon.service import READY_TIMEOUT
 from mesosctl.tasks.mesos import interpreter
 from mesosctl.tasks.mesos.agent import DOCKER_STOPPED, AgentState, start_docker
-from mesosctl.tasks.mesos.master import MasterState
+from mesosctl.tasks.mesos.master import Masters, MasterState
 from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.mesos.releases import FORMER_LINK
+from mesosctl.tasks.mesos.service import MASTER
 from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.status import Health, HostStatus, ServiceState
 from mesosctl.transport import certificate_ends
@@ -189,13 +190,33 @@ def with_disasters(run: Run, status: ClusterStatus) -> ClusterStatus:
 
 
 def once_settled(look: Callable[[], ClusterStatus]) -> ClusterStatus:
-    """The status after a start, once waiting cannot improve it. A new leader of Marathon subscribes a moment late."""
+    """Return the status after a start, once waiting cannot improve it.
+
+    A new leader of Marathon subscribes a moment late. Overloaded masters may hold another election, after which the
+    agents have to register again.
+    """
+    saw_election = False
 
     def status_if_settled() -> ClusterStatus | None:
+        nonlocal saw_election
         status = look()
-        return status if status.disasters or not status.trouble else None
+        saw_election = saw_election or _is_electing(status)
+        is_recovering = saw_election and _runs_a_master(status) and not status.is_working
+        return status if status.disasters or not (status.trouble or is_recovering) else None
 
     return wait_until(status_if_settled, timeout=READY_TIMEOUT, interval=1) or look()
+
+
+def _is_electing(status: ClusterStatus) -> bool:
+    """Whether the masters or the Marathons have no leader at the moment."""
+    healths = status.healths.values()
+    return any(isinstance(health, Masters | Marathons) and not health.leaders for health in healths)
+
+
+def _runs_a_master(status: ClusterStatus) -> bool:
+    """Whether any master is running, or is being restarted by systemd."""
+    services = (service for host in status.hosts for service in host.services)
+    return any(service.name == MASTER and service.state in ("active", "activating") for service in services)
 
 
 def read(answer: PrintedValues, host: Host, mask: Callable[[str], str] = str) -> HostStatus:

@@ -61,8 +61,9 @@ gets_ready() {
 	return 1
 }
 
-# wait_ready SECONDS COMMAND MANAGER NAME NEEDS PORT: asks until it is clear that the service keeps ending, or that what
-# it needs has been missing for 20 seconds. Sets late, which says why it was given up, and cause.
+# wait_ready SECONDS COMMAND MANAGER NAME NEEDS PORT: asks until the service is ready, or its time is up. Gives up early if
+# the service keeps exiting, or if what it needs has been absent for 20 seconds without a break. NEEDS exits with 75 while
+# that is on its way, as a leader is during an election. Sets late, which says why the wait was given up, and cause.
 wait_ready() {
 	[ -n "$2" ] || return 0
 	speak
@@ -70,17 +71,24 @@ wait_ready() {
 	! is_ready "$2" || return 0
 	_end=$((_began + $1))
 	_before=$(restarts "$3" "$4")
+	_absent_since=
 	until gets_ready "$2" "$6"; do
-		late="not ready within $1 seconds"
-		[ "$(date +%s)" -lt $_end ] || return 1
-		[ $(($(restarts "$3" "$4") - _before)) -lt 3 ] || { name_exits; return 1; }
-		if [ -n "$5" ] && [ $(($(date +%s) - _began)) -ge 20 ]; then
-			_missing=$( (eval "$5") 2>/dev/null)
-			if [ -n "$_missing" ]; then
-				late=${_missing#* } cause=${_missing%% *}
-				return 1
-			fi
+		_now=$(date +%s)
+		_missing=
+		# Most services are ready within ten seconds, and hundreds of them need not ask their servers meanwhile.
+		if [ -n "$5" ] && [ $((_now - _began)) -ge 10 ] && _missing=$( (eval "$5") 2>/dev/null) && [ -n "$_missing" ]; then
+			_absent_since=${_absent_since:-$_now}
+		else
+			_absent_since=
 		fi
+
+		if [ -n "$_missing" ] && { [ "$_now" -ge $_end ] || [ $((_now - ${_absent_since:-$_now})) -ge 20 ]; }; then
+			late=${_missing#* } cause=${_missing%% *}
+			return 1
+		fi
+		late="not ready within $1 seconds"
+		[ "$_now" -lt $_end ] || return 1
+		[ $(($(restarts "$3" "$4") - _before)) -lt 3 ] || { name_exits; return 1; }
 	done
 }
 

@@ -255,7 +255,9 @@ class Service(Resource):
     restart: bool = True
     """False: reload the unit files but leave a running process alone."""
     needs: str = ""
-    """A sh command that prints why the service cannot become ready before others are: `CAUSE MESSAGE`, or nothing."""
+    """A sh command that prints why the service cannot become ready before others are: `CAUSE MESSAGE`, or nothing.
+
+    It exits with 75 if the others are on their way. Then the wait continues until `ready_timeout`."""
     log: str = ""
     """Path of the service's log file. Its last lines are shown if the service does not become ready."""
     port: int = 0

@@ -228,15 +228,23 @@ def _listed(cluster: Cluster) -> str:
 
 @once_per_cluster
 def _no_master(cluster: Cluster) -> str:
-    """For `Service.needs`: why no agent can register. Asks each master which one leads."""
+    """Return the command for `Service.needs` that says why no agent can register.
+
+    It asks each master which one leads. If none does, it is still worth waiting while any master runs. An overloaded
+    one may not answer in time, so it is enough that its port accepts a connection.
+    """
     hosts = cluster.with_role(Role.MASTER)
-    asked = [f"_said=$({_get(master_flags(cluster, host), '/redirect')})\n{_LEADS}" for host in hosts]
+    masters = [master_flags(cluster, host) for host in hosts]
+    lines = [f"case $({_get(flags, '/redirect')}) in *[Ll]ocation:*) exit ;; esac" for flags in masters]
+
+    ports = " ".join(sh(f"/dev/tcp/{flags.get('ip', flags['hostname'])}/{flags['port']}") for flags in masters)
+    accepts = """timeout 10 bash -c 'exec 3<>"$0"' "$_port" 2>/dev/null"""
+    electing = "echo 'no-master not ready: the masters are running, but none leads'; exit 75"
+    lines.append(f"for _port in {ports}; do if {accepts}; then {electing}; fi; done")
+
     where = ", ".join(endpoint(host.address, cluster.mesos.master.port) for host in hosts)
-    silent = sh(f"no-master not ready: no master answers at {where}")
-    return "\n".join((f"_why={silent}", *asked, 'echo "$_why"'))
-
-
-_LEADS = """case $_said in *[Ll]ocation:*) exit ;; HTTP/*) _why='no-master not ready: no master leads' ;; esac"""
+    lines.append(f"echo {sh(f'no-master not ready: no master answers at {where}')}")
+    return "\n".join(lines)
 
 
 def log_file(cluster: Cluster, program: str) -> str:

@@ -46,15 +46,17 @@ def master() -> Iterator[tuple[type[Master], Cluster]]:
     server.server_close()
 
 
-def needs(cluster: Cluster) -> str:
+def needs(cluster: Cluster, *, is_worth_waiting: bool = False) -> str:
     """What the agent of a cluster says that it waits for."""
     service = mesos_service.agent(cluster, cluster.hosts[0], assumed("debian"))
-    return subprocess.run(["sh", "-c", service.needs], capture_output=True, text=True, check=True).stdout.strip()
+    result = subprocess.run(["sh", "-c", service.needs], capture_output=True, text=True, check=False)
+    assert result.returncode == (75 if is_worth_waiting else 0)
+    return result.stdout.strip()
 
 
 def test_an_agent_that_no_master_leads(master: tuple[type[Master], Cluster]) -> None:
     handler, cluster = master
-    assert needs(cluster) == "no-master not ready: no master leads"
+    assert needs(cluster, is_worth_waiting=True) == "no-master not ready: the masters are running, but none leads"
     handler.status, handler.head = 307, "//127.0.0.1:5050"
     assert needs(cluster) == ""
 
