@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from mesosctl.engine.scripts import script
 from mesosctl.facts import root_login
 from mesosctl.model import Cluster, Host, Role
@@ -24,6 +26,12 @@ def program(cluster: Cluster, host: Host, *, prerequisites: bool = True) -> str:
     }
     rest = _prerequisites(cluster, host) if prerequisites else "wait\n"
     return script("engine/deep_facts.sh", variables) + _root_login(cluster) + rest
+
+
+def knock_program(targets: Iterable[tuple[str, int]]) -> str:
+    """Return a program that tries to connect to these addresses and ports, and looks up no name."""
+    knocks = "\n".join(f"{address} {port}" for address, port in targets)
+    return script("engine/deep_facts.sh", {"names": "", "knocks": knocks}) + "wait\n"
 
 
 def _root_login(cluster: Cluster) -> str:

@@ -36,6 +36,8 @@ knock() {
 if [ -d /etc/cloud ] && grep -qsiE "^manage_etc_hosts: *[\"']?(true|yes|template)" /etc/cloud/cloud.cfg /etc/cloud/cloud.cfg.d/*.cfg \
 	/var/lib/cloud/instance/cloud-config.txt; then tell cloud_init_hosts 1; fi
 if [ -f /var/lib/dpkg/info/aventer-mesos.md5sums ] || rpm -q aventer-mesos >/dev/null 2>&1; then tell clusterd 1; fi
+# A container sees the load of its whole machine, so all of that machine's processors are counted.
+if read -r _load _ 2>/dev/null </proc/loadavg; then tell load "$_load $(grep -c '^cpu[0-9]' /proc/stat)"; fi
 for _name in $names; do beside look_up "$_name"; done
 # shellcheck disable=SC2086 # pairs of words
 set -- $knocks

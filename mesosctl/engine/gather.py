@@ -133,7 +133,9 @@ class FactsReader(PrintedValues):
     def __init__(self, nonce: str, awaited: Awaited = unheard) -> None:
         super().__init__(nonce)
         self._awaited = awaited
-        self._clock = 0.0
+        self._asked_at = time.time()
+        self.clock = self.clock_uncertainty = 0.0
+        """As in `Facts`. They are valid only if the reader was created before the program was sent."""
 
     @property
     def locked(self) -> str:
@@ -144,8 +146,10 @@ class FactsReader(PrintedValues):
         super().line(line)
         if line.startswith(f"{self._prefix}awaited "):
             self._awaited(self.first("awaited"))
-        if not self._clock and self.first("clock"):
-            self._clock = float(self.first("clock")) - time.time()
+        if line.startswith(f"{self._prefix}clock "):
+            answered_at = time.time()
+            self.clock = float(self.first("clock")) - answered_at
+            self.clock_uncertainty = max(0.0, answered_at - self._asked_at)
 
     def facts(self) -> Facts:
         """The facts, once the program has ended."""
@@ -173,7 +177,9 @@ class FactsReader(PrintedValues):
             disk_free_mb={path: int(free) // 1024 for free, path in self.pairs("disk")},
             mounts=dict(_mount(value) for value in self.all("mount")),
             sudo_logs_input=bool(self.first("sudo_logs_input")),
-            clock=self._clock,
+            clock=self.clock,
+            clock_uncertainty=self.clock_uncertainty,
+            load_per_cpu=_load_per_cpu(self.first("load")),
             time_synchronised={"yes": True, "no": False}.get(self.first("synchronised")),
             pythons=tuple(dict.fromkeys((path, text.removeprefix("Python ")) for path, text in self.pairs("python"))),
             missing_programs=frozenset(self.all("missing_program")),
@@ -187,10 +193,10 @@ class FactsReader(PrintedValues):
             clusterd=bool(self.first("clusterd")),
             homes=dict(self.pairs("home")),
             groups=dict(self.pairs("group")),
-            listeners=tuple(_listener(value) for value in self.all("listener"))
+            listeners=tuple(parse_listener(value) for value in self.all("listener"))
             + tuple(_socket(value) for value in self.all("socket")),
             names={name: tuple(addresses.split()) for name, addresses in self.pairs("name")},
-            port_probes=dict(_knock(value) for value in self.all("knock")),
+            port_probes=dict(parse_knock(value) for value in self.all("knock")),
             sources=dict(self.pairs("source")),
             unoffered_packages=tuple(self.all("unoffered")),
             time_service=self.first("time_service"),
@@ -247,7 +253,7 @@ def _installed(listing: str) -> frozenset[str]:
     return frozenset(sys.intern(name) for status, _, name in words if status == "installed")
 
 
-def _listener(value: str) -> ListeningPort:
+def parse_listener(value: str) -> ListeningPort:
     """A line of `ss -ltnp`: the local address and, for root, users:(("name",pid=1,fd=3))."""
     local, _, users = value.partition(" ")
     address, _, port = local.rpartition(":")
@@ -256,13 +262,19 @@ def _listener(value: str) -> ListeningPort:
     return ListeningPort(int(port), address.strip("[]"), name, pid)
 
 
+def _load_per_cpu(value: str) -> float:
+    """Read `LOAD PROCESSORS` of deep_facts.sh. It is 0 if the host did not report both."""
+    load, _, processors = value.partition(" ")
+    return float(load) / int(processors) if processors.isdigit() and int(processors) else 0.0
+
+
 def _mount(value: str) -> tuple[str, Mount]:
     """`OPTIONS POINT DIRECTORY` of prerequisites.sh."""
     options, point, directory = value.split(" ", 2)
     return directory, Mount(point, frozenset(options.split(",")))
 
 
-def _knock(value: str) -> tuple[tuple[str, int], str]:
+def parse_knock(value: str) -> tuple[tuple[str, int], str]:
     """`ADDRESS PORT HOW` of deep_facts.sh."""
     address, port, how = value.split()
     return (address, int(port)), how

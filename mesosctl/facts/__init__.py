@@ -84,7 +84,11 @@ class Facts:
     sudo_logs_input: bool = False
     """sudo records what the login sends to root's programs."""
     clock: float = 0.0
-    """Seconds that the host's clock is ahead of the control machine's, within half a round trip."""
+    """Seconds that the host's clock is ahead of the control machine's, at least."""
+    clock_uncertainty: float = 0.0
+    """By how many seconds it may be further ahead: the time between the question and the host's answer."""
+    load_per_cpu: float = 0.0
+    """The load average of the last minute, divided by the number of processors. Only the preflight check asks."""
     time_synchronised: bool | None = None
     """None if unknown."""
     pythons: tuple[tuple[str, str], ...] = ()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from mesosctl.engine.run import Run
+from mesosctl.inspection.second_look import confirm_findings
 from mesosctl.model import Cluster
 from mesosctl.support.addresses import is_address
 from mesosctl.tasks.settle import located
@@ -19,6 +20,8 @@ def gather_deeply(run: Run, *, prerequisites: bool = True) -> None:
     run.continue_with(located(run.cluster, run.facts))
     if _targets(tried) != _targets(run.cluster):
         run.gather(deep=True, prerequisites=prerequisites)
+
+    confirm_findings(run)
 
 
 def _targets(cluster: Cluster) -> list[tuple[str, int]]:

@@ -18,6 +18,7 @@ from mesosctl.inspection.check.all_checks import faults
 from mesosctl.inspection.client_ways import ClientWays
 from mesosctl.inspection.deep_survey import gather_deeply
 from mesosctl.inspection.doctor import ENDS_SOON, diagnose, faulty_hosts, installed_certificates
+from mesosctl.inspection.overload import OverloadedHost, find_overloaded
 from mesosctl.inspection.proxy import proxy_causes, proxy_processes
 from mesosctl.inspection.proxy.proxy_processes import OutdatedTask
 from mesosctl.inspection.status import ClusterStatus, gather, with_disasters
@@ -38,6 +39,8 @@ class Examination:
     """They are no fault of the cluster, and may not use the proxy at all."""
     warnings: Sequence[Problem] = ()
     """What will become a cause if nothing is done. The cluster is still healthy."""
+    overloaded: Sequence[OverloadedHost] = ()
+    """Neither a cause nor a warning, because a load may pass in a minute. It can explain answers that came too late."""
 
     @property
     def healthy(self) -> bool:
@@ -89,6 +92,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
         ways,
         proxy_processes.tasks_with_old_proxy(cluster, agents),
         [*warnings, *orphans.warnings()],
+        find_overloaded(run.facts),
     )
 
 

@@ -1,8 +1,8 @@
 """`mesosctl doctor`: why the cluster is not healthy.
 
 The JSON document: {"cluster": name, "healthy": bool, "causes": [cause], "effects": [text], "apps": [diagnosis],
-"probes": [AgentProbe], "clients": ClientWays, "old_proxy_tasks": [OutdatedTask], "warnings": [cause]} with the fields
-of those classes, and of `as_cause`.
+"probes": [AgentProbe], "clients": ClientWays, "old_proxy_tasks": [OutdatedTask], "warnings": [cause],
+"overloaded": [OverloadedHost]} with the fields of those classes, and of `as_cause`.
 """
 
 from __future__ import annotations
@@ -47,8 +47,8 @@ def doctor(inventory: Path, no_probe: bool, options: RunOptions) -> ExitCode:
     inventory, a lost quorum, a drained agent that apps wait for. Launches a short-lived task on each agent, reads its
     log and connects to its port; tries each URL on each ingress host, and a name and a VIP on each agent; changes
     nothing else. Exits with 0 if there is nothing to fix, otherwise with 1. Apps that fail through their own fault,
-    apps whose instances share one host, disks that are filling up, and tasks that still have an old proxy are listed,
-    but do not affect the exit code.
+    apps whose instances share one host, disks that are filling up, overloaded hosts, and tasks that still have an old
+    proxy are listed, but do not affect the exit code.
     """
     session = Session(inventory, options)
     session.catch_up()
@@ -70,6 +70,7 @@ def _document(cluster: Cluster, result: Examination) -> Fields:
         "clients": asdict(result.ways),
         "old_proxy_tasks": [asdict(task) for task in result.old_proxy_tasks],
         "warnings": [as_cause(warning) for warning in result.warnings],
+        "overloaded": [asdict(host) for host in result.overloaded],
     }
 
 
@@ -84,6 +85,7 @@ def _show_examination(cluster: Cluster, result: Examination) -> None:
 
 def _summary(cluster: Cluster, result: Examination) -> Iterator[str]:
     yield from effects(result.status)
+    yield from _overload_lines(result)
     yield from app_lines(result.status)
     yield from _old_proxy_lines(result.old_proxy_tasks)
     if not any(cause.id in ("certificate", "authority") for cause in result.causes):
@@ -111,6 +113,16 @@ def verdict(result: Examination) -> str:
         return f"{trouble}, but no fault in the cluster; see mesosctl app show {apps[0].id}"
     healthy = click.style("healthy", fg="green", bold=True)
     return f"{healthy}, with {plural(len(result.warnings), 'warning')}" if result.warnings else healthy
+
+
+def _overload_lines(result: Examination) -> Iterator[str]:
+    if not result.overloaded:
+        return
+    hosts = host_list(sorted(host.host for host in result.overloaded), 60)
+    highest = max(host.load_per_cpu for host in result.overloaded)
+    yield f"{click.style('Overloaded', fg='yellow')}: {hosts}, with a load of up to {highest:g} per processor"
+    if result.causes:
+        yield "  → a service that answers too late looks broken, so run this again once the load has fallen"
 
 
 def _old_proxy_lines(tasks: Sequence[OutdatedTask]) -> Iterator[str]:

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from mesosctl.facts import Facts
+from mesosctl.inspection.check.clock import ClockOffset
 from mesosctl.model import Cluster, Host
 from mesosctl.problems import Problem, Severity
 from mesosctl.problems.ids import preflight
@@ -33,7 +34,7 @@ class HostView:
     host: Host
     everyone: Mapping[str, Facts]
     """The facts of all hosts that answered, by name."""
-    median_clock: float
+    median_clock: ClockOffset
 
     @property
     def facts(self) -> Facts:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
-from statistics import median
 from types import MappingProxyType
 
 from mesosctl.facts import Facts
@@ -14,6 +13,7 @@ from mesosctl.inspection.check import (
     HostView,
     addresses,
     check_of,
+    clock,
     defaults,
     firewall,
     mounts,
@@ -30,13 +30,10 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.model.report import HostFailure
 from mesosctl.problems import Problem, Severity
-from mesosctl.support.text import duration, either
+from mesosctl.support.text import either
 from mesosctl.tasks.components import open_ports
 from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.settle import settled
-
-OWN_CLOCK_SECONDS = 60
-"""How far the control machine's clock may be from the hosts'. The cluster itself does not depend on it."""
 
 
 def findings(
@@ -54,7 +51,7 @@ def findings(
     cluster = edition_choice.chosen(settled(cluster, all_facts), all_facts)
     results = list(_of_hosts(cluster, facts, failures, _host_findings))
     results.append(_authentication(cluster))
-    results += _own_clock(facts)
+    results += clock.judge_control_machine(facts)
     results += _volume_trash(cluster)
     results += proxy.notes(cluster)
     results += defaults.findings(cluster, all_facts)
@@ -78,31 +75,12 @@ def _of_hosts(
     failures: Mapping[str, HostFailure],
     check: Callable[[HostView], Iterator[Problem]],
 ) -> Iterator[Problem]:
-    clock = _median_clock(facts)
+    median_clock = clock.median_offset(facts)
     for host in cluster.hosts:
         if host.name in failures:
             yield from _unreached(host, failures[host.name])
         elif host.name in facts:
-            yield from check(HostView(cluster, host, facts, clock))
-
-
-def _median_clock(facts: Mapping[str, Facts]) -> float:
-    return median(host_facts.clock for host_facts in facts.values()) if facts else 0.0
-
-
-def _own_clock(facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """The hosts may agree with each other, and not with the control machine."""
-    hosts_ahead = _median_clock(facts)
-    if abs(hosts_ahead) <= OWN_CLOCK_SECONDS:
-        return
-    yield Problem(
-        "clock-skew",
-        (),
-        f"this machine's clock is {duration(abs(hosts_ahead))} {'behind' if hosts_ahead > 0 else 'ahead of'} the "
-        "hosts'; it dates certificates, backups and the audit log",
-        "set the clock that is wrong, and run a time service there",
-        severity=Severity.WARNING,
-    )
+            yield from check(HostView(cluster, host, facts, median_clock))
 
 
 def _authentication(cluster: Cluster) -> Problem:

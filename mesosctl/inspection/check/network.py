@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from mesosctl.facts import Facts, ListeningPort
-from mesosctl.inspection.check import HostView, start_scripts
+from mesosctl.inspection.check import HostView, clock, start_scripts
 from mesosctl.model import Host, Role
 from mesosctl.problems import Problem
 from mesosctl.support.addresses import is_address, is_loopback
@@ -20,7 +20,8 @@ CLOUD_INIT = "set `manage_etc_hosts: false` in cloud-init's configuration and us
 
 def findings(view: HostView) -> Iterator[Problem]:
     """The results for one host's clock, names and ports."""
-    for look in (_clock, _names, _ports, _node_ports):
+    yield clock.judge_host(view.cluster, view.host.name, view.everyone, view.median_clock)
+    for look in (_names, _ports, _node_ports):
         yield from look(view)
 
 
@@ -28,19 +29,6 @@ def prerequisites(view: HostView) -> Iterator[Problem]:
     """The results for one host's time service and package sources."""
     yield from _time_sync(view)
     yield from _sources(view)
-
-
-def _clock(view: HostView) -> Iterator[Problem]:
-    away = view.facts.clock - view.median_clock
-    text = f"{abs(away):.1f} s {'ahead of' if away > 0 else 'behind'} the median of {len(view.everyone)} hosts"
-    if abs(away) > view.cluster.time.max_skew:
-        yield view.error(
-            "clock-skew",
-            f"{text}; the limit is {view.cluster.time.max_skew:g} s (time.max_skew)",
-            "set the clock, and run a time service",
-        )
-    else:
-        yield view.ok("clock-skew", text)
 
 
 def _time_sync(view: HostView) -> Iterator[Problem]:
@@ -166,7 +154,7 @@ def _node_ports(view: HostView) -> Iterator[Problem]:
             continue  # only the start scripts would connect, and they cannot log in anyway
         if how in ("silent", "unreachable"):
             lost.append((other, port))
-        elif how == "refused" and _listens(view.everyone[other.name], port.number):
+        elif how == "refused" and listens_for_others(view.everyone[other.name], port.number):
             refused.append((other, port))
     unopened = _opened_by_bootstrap(view, [*lost, *refused])
     lost, refused = ([call for call in blocked if call not in unopened] for blocked in (lost, refused))
@@ -205,7 +193,8 @@ def _all(blocked: list[tuple[Host, Port]]) -> str:
     return "; ".join(filter(None, [", ".join(single), *shared]))
 
 
-def _listens(facts: Facts, port: int) -> bool:
+def listens_for_others(facts: Facts, port: int) -> bool:
+    """Whether a program listens at this port of a host, and not only at a loopback address."""
     addresses = (listener.address.partition("%")[0] for listener in facts.listeners if listener.port == port)
     return not all(map(is_loopback, addresses))
 

@@ -59,7 +59,9 @@ IDS = (
         IdKind.PREFLIGHT,
         "clock-skew",
         meaning="The clock is within `time.max_skew` seconds of the median of all hosts.",
-        method="Compares each host's clock with the median of all hosts that answered, accurate to half a round trip. "
+        method="Compares each host's clock with the median of all hosts that answered. A host reads its clock between "
+        "the question and the answer, so only an offset beyond the limit and that time is an error. A clock that looks "
+        "wrong within that uncertainty is read again. "
         "Warns if the control machine's clock is more than a minute from that median.",
     ),
     declare(
@@ -100,7 +102,8 @@ IDS = (
         meaning="The host can connect to the services on the other hosts; no firewall blocks them.",
         method="Each host connects to the ports that it will need on the others, and Marathon's hosts to the first "
         "port of each agent's range. A port that `bootstrap` will [open](../networks.md#firewalls) is not an error. A "
-        "refused connection is an error only if something listens on that port. A timeout is always an error.",
+        "refused connection is an error only if it is refused again, while the same process listens on that port. A "
+        "timeout is an error; if either host is overloaded, it is tried a second time.",
     ),
     declare(
         IdKind.PREFLIGHT,

@@ -9,6 +9,7 @@ import pytest
 from mesosctl.facts import assumed
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.inspection.check import HostView, host
+from mesosctl.inspection.check.clock import ClockOffset
 from mesosctl.inventory.load import read_bytes
 from mesosctl.tasks.docker import registries
 from tests import recorded
@@ -47,5 +48,5 @@ def test_only_a_mirrors_authority_is_trusted_for_docker_hub(declare):
 def test_check_names_the_registries_whose_tokens_docker_cannot_fetch(declare, version, more, named):
     cluster = declare(more)
     facts = replace(assumed("debian"), docker_engine=DockerFacts(path="/usr/bin/dockerd", version=version))
-    told = "\n".join(map(str, host.findings(HostView(cluster, cluster.host("a1"), {"a1": facts}, 0.0))))
+    told = "\n".join(map(str, host.findings(HostView(cluster, cluster.host("a1"), {"a1": facts}, ClockOffset()))))
     assert told.partition("so pulls from ")[2].partition(" may fail")[0] == named

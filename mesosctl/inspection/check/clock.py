@@ -1,0 +1,89 @@
+"""Compares the clocks of the hosts with each other, and with the control machine's.
+
+A host reads its clock at some moment between the question and the answer, and on an overloaded host those are seconds
+apart. So each offset is a range, and a clock is wrong only if the whole range is beyond the limit.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from statistics import median
+from typing import NamedTuple
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster
+from mesosctl.problems import Problem, Severity
+from mesosctl.support.text import duration
+
+CLOCK_SKEW = "clock-skew"
+OWN_CLOCK_SECONDS = 60
+"""How far the control machine's clock may be from the hosts'. The cluster itself does not depend on it."""
+
+
+class ClockOffset(NamedTuple):
+    """By how many seconds one clock is ahead of another: at least, and at most."""
+
+    least: float = 0.0
+    most: float = 0.0
+
+    @property
+    def certain(self) -> float:
+        """The part of the offset that slow answers cannot explain. It is negative for a clock that is behind."""
+        return max(self.least, 0.0) + min(self.most, 0.0)
+
+
+def median_offset(facts: Mapping[str, Facts]) -> ClockOffset:
+    """Return how far the median of the hosts' clocks is ahead of the control machine's."""
+    if not facts:
+        return ClockOffset()
+    return ClockOffset(
+        median(host.clock for host in facts.values()),
+        median(host.clock + host.clock_uncertainty for host in facts.values()),
+    )
+
+
+def needs_measuring_again(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
+    """Whether a clock looks wrong, but was read too slowly to be sure."""
+    of_all = median_offset(facts)
+    return any(
+        abs(host.clock - of_all.least) > cluster.time.max_skew >= abs(_from_median(host, of_all).certain)
+        for host in facts.values()
+    )
+
+
+def judge_host(cluster: Cluster, name: str, everyone: Mapping[str, Facts], of_all: ClockOffset) -> Problem:
+    """Return the result for one host's clock. `of_all` is the `median_offset` of `everyone`."""
+    limit, offset = cluster.time.max_skew, _from_median(everyone[name], of_all)
+    reference = f"the median of {len(everyone)} hosts"
+
+    if abs(offset.certain) > limit:
+        text = f"{_describe(offset.certain)} {reference}; the limit is {limit:g} s (time.max_skew)"
+        return Problem(CLOCK_SKEW, (name,), text, "set the clock, and run a time service")
+
+    text = f"{_describe((offset.least + offset.most) / 2)} {reference}"
+    if (uncertainty := (offset.most - offset.least) / 2) > limit / 2:
+        text += f", give or take {uncertainty:.1f} s, because the hosts answered slowly"
+    return Problem(CLOCK_SKEW, (name,), text, severity=Severity.OK)
+
+
+def judge_control_machine(facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Warn if the hosts agree with each other, but not with the control machine."""
+    hosts_ahead = median_offset(facts).certain
+    if abs(hosts_ahead) <= OWN_CLOCK_SECONDS:
+        return
+    yield Problem(
+        CLOCK_SKEW,
+        (),
+        f"this machine's clock is {duration(abs(hosts_ahead))} {'behind' if hosts_ahead > 0 else 'ahead of'} the "
+        "hosts'; it dates certificates, backups and the audit log",
+        "set the clock that is wrong, and run a time service there",
+        severity=Severity.WARNING,
+    )
+
+
+def _from_median(host: Facts, of_all: ClockOffset) -> ClockOffset:
+    return ClockOffset(host.clock - of_all.most, host.clock + host.clock_uncertainty - of_all.least)
+
+
+def _describe(seconds_ahead: float) -> str:
+    return f"{abs(seconds_ahead):.1f} s {'ahead of' if seconds_ahead > 0 else 'behind'}"

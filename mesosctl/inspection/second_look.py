@@ -1,0 +1,106 @@
+"""Measures again what looked wrong in the facts, before `check` or `doctor` blames a clock or a firewall.
+
+The facts of all hosts are gathered at once, with a long program. A slow answer then looks like a wrong clock, and a
+server that is restarting like a blocked port. These programs are short, and run on connections that are already open.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from mesosctl.engine import deep_facts
+from mesosctl.engine.gather import FactsReader, parse_knock, parse_listener
+from mesosctl.engine.probe import ask_one
+from mesosctl.engine.run import FACTS_STAGE, Run
+from mesosctl.facts import Facts, ListeningPort
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.inspection.check import clock
+from mesosctl.inspection.check.network import listens_for_others
+from mesosctl.inspection.overload import is_overloaded
+from mesosctl.model import Cluster, Host
+from mesosctl.tasks.ports import calls
+
+_Target = tuple[Host, int]
+"""A host, and one of its ports."""
+
+_READ_CLOCK = 'tell clock "$(date +%s.%N)"\n'
+_LIST_LISTENERS = 'ss -Hltnp | while read -r _ _ _ _local _ _process; do tell listener "$_local $_process"; done\n'
+
+
+def confirm_findings(run: Run) -> None:
+    """Correct the run's deep facts with a second measurement. No host is asked if nothing looks wrong."""
+    if clock.needs_measuring_again(run.cluster, run.facts):
+        _read_clocks_again(run)
+
+    targets = {host.name: list(_doubtful_targets(run.cluster, host, run.facts)) for host in run.alive}
+    _connect_again(run, targets)
+    _forget_refusals_of_restarted_servers(run, targets)
+
+
+def _read_clocks_again(run: Run) -> None:
+    """All hosts are asked, because a slow answer of any of them blurs the median."""
+
+    def read_clock(host: Host) -> None:
+        reading = ask_one(run, host, _READ_CLOCK, FactsReader, timeout=run.options.host_timeout)
+        facts = run.facts[host.name]
+        if reading.clock_uncertainty < facts.clock_uncertainty:
+            run.facts[host.name] = replace(facts, clock=reading.clock, clock_uncertainty=reading.clock_uncertainty)
+
+    run.on_hosts(FACTS_STAGE, run.alive, read_clock, told=False)
+
+
+def _doubtful_targets(cluster: Cluster, host: Host, everyone: Mapping[str, Facts]) -> Iterator[_Target]:
+    """Yield the ports that a host could not connect to, for which a firewall would be blamed."""
+    facts = everyone[host.name]
+    for other, port in calls(cluster, host):
+        if other.name not in everyone:
+            continue
+        match facts.port_probes.get((other.address, port.number)):
+            case "refused" if listens_for_others(everyone[other.name], port.number):
+                yield other, port.number
+            case "unreachable":
+                yield other, port.number
+            # Another timeout takes ten seconds, so it is waited for only if the load may explain the first.
+            case "silent" if is_overloaded(facts) or is_overloaded(everyone[other.name]):
+                yield other, port.number
+
+
+def _connect_again(run: Run, targets: Mapping[str, Sequence[_Target]]) -> None:
+    def connect(host: Host) -> None:
+        program = deep_facts.knock_program((other.address, port) for other, port in targets[host.name])
+        answer = ask_one(run, host, program, PrintedValues, timeout=run.options.host_timeout)
+        facts = run.facts[host.name]
+        outcomes = dict(map(parse_knock, answer.all("knock")))
+        run.facts[host.name] = replace(facts, port_probes={**facts.port_probes, **outcomes})
+
+    run.on_hosts(FACTS_STAGE, [host for host in run.alive if targets[host.name]], connect, told=False)
+
+
+def _forget_refusals_of_restarted_servers(run: Run, targets: Mapping[str, Sequence[_Target]]) -> None:
+    """Keep a refusal only if the same process listened at the port before and after it."""
+    refusals = [
+        (name, other, port)
+        for name, of_host in targets.items()
+        for other, port in of_host
+        if run.facts[name].port_probes.get((other.address, port)) == "refused"
+    ]
+    refusing = {other.name for _, other, _ in refusals}
+    listeners_now: dict[str, list[ListeningPort]] = {}
+
+    def list_listeners(host: Host) -> None:
+        answer = ask_one(run, host, _LIST_LISTENERS, PrintedValues, timeout=run.options.host_timeout)
+        listeners_now[host.name] = list(map(parse_listener, answer.all("listener")))
+
+    run.on_hosts(FACTS_STAGE, [host for host in run.alive if host.name in refusing], list_listeners, told=False)
+
+    for name, other, port in refusals:
+        # Without `ss`, the processes are unknown, and the refusal stands.
+        before = _process_ids(run.facts[other.name].listeners, port)
+        if before and before.isdisjoint(_process_ids(listeners_now.get(other.name, ()), port)):
+            probes = {key: how for key, how in run.facts[name].port_probes.items() if key != (other.address, port)}
+            run.facts[name] = replace(run.facts[name], port_probes=probes)
+
+
+def _process_ids(listeners: Sequence[ListeningPort], port: int) -> set[int]:
+    return {listener.pid for listener in listeners if listener.port == port and listener.pid}
