@@ -53,11 +53,22 @@ def warnings(cluster: Cluster, hosts: Iterable[HostStatus]) -> list[Problem]:
     problems = []
     for status in hosts:
         host = cluster.host(status.host)
-        headroom = max(agent_headroom(cluster, host), DEFAULT_HEADROOM)
-        for mount_point, space in status.disks.items():
-            if space.pressure(headroom) in (Pressure.FILLING, Pressure.SHORT):
-                problems.append(_filling(host, mount_point, space, agent_headroom(cluster, host)))
+        for mount_point, problem_id in problem_ids(cluster, status).items():
+            if problem_id == FILLING:
+                problems.append(_filling(host, mount_point, status.disks[mount_point], agent_headroom(cluster, host)))
     return merged(problems)
+
+
+def problem_ids(cluster: Cluster, status: HostStatus) -> dict[str, str]:
+    """Return the id of the problem of each disk of a host that is filling up or full, by its mount point."""
+    headroom = max(agent_headroom(cluster, cluster.host(status.host)), DEFAULT_HEADROOM)
+    ids = {}
+    for mount_point, space in status.disks.items():
+        if space.is_full:
+            ids[mount_point] = NO_SPACE
+        elif space.pressure(headroom) in (Pressure.FILLING, Pressure.SHORT):
+            ids[mount_point] = FILLING
+    return ids
 
 
 def _filling(host: Host, mount_point: str, space: DiskSpace, headroom: float) -> Problem:

@@ -11,7 +11,15 @@ from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.placement import is_crowded_out
 from mesosctl.engine.run import Run
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection import client_ways, control_machine, disks, orphaned_volumes, spread, work_causes
+from mesosctl.inspection import (
+    client_ways,
+    control_machine,
+    disks,
+    largest_volumes,
+    orphaned_volumes,
+    spread,
+    work_causes,
+)
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_agents
 from mesosctl.inspection.check import proxy
 from mesosctl.inspection.check.all_checks import faults
@@ -80,9 +88,12 @@ def examine(run: Run, *, probe: bool) -> Examination:
     causes += orphans.causes()
     if all(cause.title == ENDS_SOON for cause in causes):  # otherwise these may be mere symptoms
         causes += work_causes.of_stuck_apps(cluster, status, _crowded_out(cluster, status))
+    causes += work_causes.of_standstills(status)
     causes += state_folder.twins(cluster)
 
-    warnings = list(disks.warnings(cluster, status.hosts))
+    volume_lines = largest_volumes.find(run, status.hosts)
+    causes = largest_volumes.add_to(causes, volume_lines)
+    warnings = largest_volumes.add_to(disks.warnings(cluster, status.hosts), volume_lines)
     if status.green:  # otherwise a server may not answer, and agents may be missing
         warnings += spread.warnings(cluster)
     return Examination(

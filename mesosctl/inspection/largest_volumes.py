@@ -1,0 +1,90 @@
+"""Adds the largest persistent volumes to what `doctor` reports about a disk that is filling up or full."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import closing, suppress
+from dataclasses import replace
+
+from mesosctl.clients.apis import ClusterApis
+from mesosctl.clients.trash import StoredVolume
+from mesosctl.engine.probe import ask
+from mesosctl.engine.run import Run
+from mesosctl.errors import MesosctlError
+from mesosctl.inspection.disks import problem_ids
+from mesosctl.model import Host, Role
+from mesosctl.problems import Problem
+from mesosctl.support.text import SHOWN, printable_line
+from mesosctl.tasks.status import HostStatus
+
+VolumeLines = Mapping[tuple[str, str], Sequence[str]]
+"""A line of evidence for each disk, by the id of the disk's problem and the name of its host."""
+
+MOST_VOLUMES = 3
+
+
+def find(run: Run, hosts: Sequence[HostStatus]) -> VolumeLines:
+    """Describe the largest volumes on each disk that has a problem.
+
+    Measuring reads every directory of a volume, so only the agents with such a disk are asked.
+    """
+    troubled = {status.host: ids for status in hosts if (ids := problem_ids(run.cluster, status))}
+    volumes = _measure_volumes(run, [host for host in run.alive if host.name in troubled and host.has(Role.AGENT)])
+    if not volumes:
+        return {}
+
+    # Only the host knows the file system of a volume, because its path may lead through links and mounts.
+    holders = [run.cluster.host(name) for name in volumes]
+    answers = ask(run, "volumes", lambda host: _ask_for_mount_points(volumes[host.name]), hosts=holders)
+
+    lines: dict[tuple[str, str], list[str]] = {}
+    for name, answer in answers.items():
+        mount_points = {int(index): mount_point for index, mount_point in answer.pairs("mount_point")}
+        for mount_point, problem_id in troubled[name].items():
+            on_disk = [volume for index, volume in enumerate(volumes[name]) if mount_points.get(index) == mount_point]
+            if on_disk:
+                line = f"the largest volumes in {mount_point} on {name}: {describe_largest(on_disk)}"
+                lines.setdefault((problem_id, name), []).append(line)
+    return lines
+
+
+def add_to(problems: Iterable[Problem], lines: VolumeLines) -> list[Problem]:
+    """Return the problems, with the lines about their disks appended to the evidence."""
+    extended = []
+    for problem in problems:
+        about_disks = [line for host in problem.hosts for line in lines.get((problem.id, host), ())]
+        extended.append(replace(problem, text="\n".join([problem.text, *about_disks[:SHOWN]])))
+    return extended
+
+
+def describe_largest(volumes: Iterable[StoredVolume]) -> str:
+    """List the few volumes that hold most, as in `data of /db, 412 MB (200 MB are reserved)`."""
+    descriptions = []
+    for volume in sorted(volumes, key=lambda volume: volume.used_bytes or 0, reverse=True)[:MOST_VOLUMES]:
+        name = f"{volume.container_path} of {volume.app}" if volume.app else volume.id
+        description = f"{printable_line(name)}, {(volume.used_bytes or 0) // 2**20} MB"
+        if volume.is_over_size:
+            description += f" ({volume.megabytes:.0f} MB are reserved)"
+        descriptions.append(description)
+    return "; ".join(descriptions)
+
+
+def _measure_volumes(run: Run, agents: Sequence[Host]) -> dict[str, list[StoredVolume]]:
+    """Return the volumes of at least a megabyte, by host. An agent that does not answer is a cause of its own."""
+    volumes: dict[str, list[StoredVolume]] = {}
+    if not agents:
+        return volumes
+
+    with suppress(MesosctlError), closing(ClusterApis(run.cluster, via_ssh=True)) as apis:
+        for agent in apis.trash().holdings(agents, measure=True):
+            if sizeable := [volume for volume in agent.volumes if (volume.used_bytes or 0) >= 2**20]:
+                volumes[agent.host] = sizeable
+    return volumes
+
+
+def _ask_for_mount_points(volumes: Sequence[StoredVolume]) -> str:
+    return "".join(
+        f'tell mount_point "{index} $(timeout 10 df --output=target -- {shlex.quote(volume.path)} 2>&1 | sed 1d)"\n'
+        for index, volume in enumerate(volumes)
+    )
