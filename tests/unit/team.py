@@ -27,6 +27,7 @@ from mesosctl.resources.types import Block, Command, File, Service, is_shared
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.identity import PATH as IDENTITY
 from mesosctl.tasks.mesos import logins
+from mesosctl.tasks.network import lost_hosts
 from mesosctl.tasks.record.revision import PASSWORDS, RECORD
 from tests.unit.fake_hosts import FakeHosts
 
@@ -105,6 +106,7 @@ def _told(files):
     for key, path in (
         ("record", RECORD),
         ("passwords", PASSWORDS),
+        ("lost_hosts", lost_hosts.UNIT),
         ("seeds", f"{CONF}/seeds.json"),
         ("keystore", KEYSTORE),
         ("pem_mesos", f"{CONF}/certificate.pem"),

@@ -67,8 +67,10 @@ IDS = (
     declare(
         IdKind.REFUSAL,
         "lost-hosts",
-        meaning="A playbook would lift the block of a lost host, because `mesosctl_cluster.lost_hosts` lacks it.",
-        advice="Add the address there. Accept it once the machine has been reinstalled or reset.",
+        meaning="The block of a lost host would be lifted by an outdated inventory, or by a playbook whose "
+        "`mesosctl_cluster.lost_hosts` lacks it.",
+        advice="Get the current inventory, or add the address to the variable. Accept it once the machine has been "
+        "reinstalled or reset.",
     ),
     declare(
         IdKind.REFUSAL,
