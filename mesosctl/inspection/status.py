@@ -22,6 +22,7 @@ from mesosctl.problems import Problem
 from mesosctl.problems.documents import as_cause, as_failure
 from mesosctl.resources.program import unindented, without_comments
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
+from mesosctl.shared.marathon_model.answers.troubles import BlockedJob, HeldApp
 from mesosctl.support.polling import wait_until
 from mesosctl.tasks import components
 from mesosctl.tasks.components import COMPONENTS
@@ -56,8 +57,8 @@ class ClusterStatus:
 
     @property
     def green(self) -> bool:
-        """Whether the cluster works, and no certificate is in its last days."""
-        return self.is_working and not self.in_last_days
+        """Whether the cluster works, no certificate is in its last days, and no restore holds an app stopped."""
+        return self.is_working and not self.in_last_days and not self.held_apps
 
     @property
     def in_last_days(self) -> set[str]:
@@ -81,6 +82,18 @@ class ClusterStatus:
         """The apps and pods that are failing, waiting or unhealthy."""
         marathons = self.healths.get("marathon")
         return marathons.troubled if isinstance(marathons, Marathons) else ()
+
+    @property
+    def held_apps(self) -> tuple[HeldApp, ...] | None:
+        """The apps and pods that a restore holds stopped. None if Marathon does not say."""
+        marathons = self.healths.get("marathon")
+        return marathons.held_apps if isinstance(marathons, Marathons) else None
+
+    @property
+    def blocked_jobs(self) -> tuple[BlockedJob, ...]:
+        """The jobs that miss their runs, because the previous run is on an unreachable agent."""
+        marathons = self.healths.get("marathon")
+        return marathons.blocked_jobs if isinstance(marathons, Marathons) else ()
 
     def expiry_notices(self, cluster: Cluster) -> list[Problem]:
         return certificate_expiry.notices(cluster, {host.host: host.certificates for host in self.hosts})

@@ -25,6 +25,8 @@ from mesosctl.tasks.mesos.agent import DOCKER_STOPPED, start_docker
 from mesosctl.tasks.mesos.master import Masters, MasterState
 from mesosctl.tasks.ports import calls
 
+JOB_BLOCKED = "job-blocked"
+
 _LACKS_AGENTS = ("resources", "ports", "constraint", "no-offers")
 """Causes of waiting that one more agent may remove."""
 _OWN_FAULTS = (
@@ -95,6 +97,8 @@ def of_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collecti
     """
     by_cause: dict[str, list[Diagnosis]] = {}
     for app in status.troubled:
+        if app.cause == "held" and status.held_apps is not None:
+            continue  # `of_standstills` reports a restore's hold, and any other ends by itself
         lacks_secrets = app.cause == "secret" and not secret_keys.are_used(cluster)
         is_blameless = app.status in (AppStatus.WAITING, AppStatus.UNSERVED) and app.cause not in _OWN_FAULTS
         if lacks_secrets or is_blameless or app.id in crowded_out:
@@ -123,6 +127,23 @@ def of_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collecti
             case _:
                 fix = f"mesosctl app show {apps[0].id}"
                 yield _of_apps("apps-stuck", "correct apps cannot work", hosts, apps, fix)
+
+
+def of_standstills(status: ClusterStatus) -> Iterator[Problem]:
+    """Yield the apps and jobs that will not run again until somebody acts. `status` shows these too."""
+    if apps := status.held_apps:
+        evidence = _first_lines([f"{app.id}: {app.message}" for app in apps])
+        fix = "wait for the restore; if it was interrupted, run the same command again"
+        ids = tuple(app.id for app in apps)
+        yield Problem("held", (), evidence, fix, title="a restore holds apps stopped", apps=ids)
+
+    if jobs := status.blocked_jobs:
+        lines = [f"{job.id} starts no run while {job.run_id} is active on the unreachable {job.host}" for job in jobs]
+        stop = f"/v1/jobs/{jobs[0].id}/runs/{jobs[0].run_id}/actions/stop"
+        fix = f"bring the host back; or, if the run cannot still be working there, stop it: mesosctl api -X POST {stop}"
+        hosts = tuple(dict.fromkeys(job.host for job in jobs))
+        ids = tuple(job.id for job in jobs)
+        yield Problem(JOB_BLOCKED, hosts, _first_lines(lines), fix, title="jobs miss their runs", apps=ids)
 
 
 def _give_up(app: Diagnosis) -> str:
@@ -204,6 +225,11 @@ def of_set_aside(status: ClusterStatus) -> Iterator[Problem]:
 
 def _of_apps(id: str, title: str, hosts: tuple[str, ...], apps: Sequence[Diagnosis], fix: str) -> Problem:
     """A cause whose evidence is what Marathon says of some apps."""
-    more = [f"and {len(apps) - SHOWN} more"] if len(apps) > SHOWN else []
-    evidence = "\n".join([*(f"{app.id} is {app.status}: {app.message}" for app in apps[:SHOWN]), *more])
+    evidence = _first_lines([f"{app.id} is {app.status}: {app.message}" for app in apps])
     return Problem(id, hosts, evidence, fix, title=title, apps=tuple(app.id for app in apps))
+
+
+def _first_lines(lines: Sequence[str]) -> str:
+    """Join the first few lines, and say how many more there are."""
+    more = [f"and {len(lines) - SHOWN} more"] if len(lines) > SHOWN else []
+    return "\n".join([*lines[:SHOWN], *more])

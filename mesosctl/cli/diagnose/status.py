@@ -33,10 +33,11 @@ def status(inventory: Path, watch: float | None, options: RunOptions) -> ExitCod
 
     Exits with 0 if the cluster is healthy: every service runs and is enabled, ZooKeeper has a leader that all others
     follow, all agents are registered with the leading master, and the leading Marathon is connected to it. Exits with 1
-    otherwise, also if a host cannot be reached and its state is unknown, or if a certificate has at most 14 days left.
-    Names full disks, stopped processes, a replaced Python, certificates that expire within 90 days, and why a service
-    keeps exiting. Lists apps that are failing, waiting or unhealthy; they do not change the exit code. With --limit,
-    ZooKeeper's quorum, the masters and Marathon are reported only if all of their hosts are selected.
+    otherwise, also if a host cannot be reached and its state is unknown, if a certificate has at most 14 days left, or
+    if an unfinished restore holds an app stopped. Names full disks, stopped processes, a replaced Python, certificates
+    that expire within 90 days, why a service keeps exiting, and jobs that miss their runs because of a lost host. Lists
+    apps that are failing, waiting or unhealthy; they do not change the exit code. With --limit, ZooKeeper's quorum, the
+    masters and Marathon are reported only if all of their hosts are selected.
     """
     session = Session(inventory, options, uses_proxy=False)
     while True:

@@ -13,7 +13,7 @@ from mesosctl.cli.layout import wrapped
 from mesosctl.cli.output import versions
 from mesosctl.cli.output.health_lines import app_lines, certificate_lines
 from mesosctl.cli.screen import echo
-from mesosctl.inspection import control_machine
+from mesosctl.inspection import control_machine, work_causes
 from mesosctl.inspection.pages import ForwardedPage, forwarded_pages
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.inventory import find
@@ -106,8 +106,10 @@ def _verdict(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
             if members and members <= unknown:
                 description = Description("unknown", level="warning")
             yield f"{component.probe.title}: {_description(description, unasked)}"
-    for problem in (*status.disasters, *status.unlisted):
-        yield f"{click.style(problem.title, fg='red', bold=True)}: {problem.text}"
+    for problem in (*status.disasters, *status.unlisted, *work_causes.of_standstills(status)):
+        first_line, *more_lines = problem.text.split("\n")
+        yield f"{click.style(problem.title, fg='red', bold=True)}: {first_line}"
+        yield from (f"  {line}" for line in more_lines)
         yield f"  → {problem.fix}"
     yield from app_lines(status)
     yield from certificate_lines(cluster, status)

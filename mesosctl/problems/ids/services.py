@@ -71,6 +71,12 @@ IDS = (
     ),
     declare(
         IdKind.CAUSE,
+        "job-blocked",
+        meaning="A job with `concurrencyPolicy: FORBID` misses its runs, because its active run is on an unreachable "
+        "agent. That lasts until the agent returns or is removed, or until you stop the run.",
+    ),
+    declare(
+        IdKind.CAUSE,
         "zookeeper-unhealthy",
         "master-unhealthy",
         "marathon-unhealthy",

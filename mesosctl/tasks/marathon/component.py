@@ -13,6 +13,7 @@ from mesosctl.problems import Problem
 from mesosctl.resources.types import Resource
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.shared.marathon_model.answers.set_aside import SetAside
+from mesosctl.shared.marathon_model.answers.troubles import BlockedJob, HeldApp
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural
 from mesosctl.tasks.common import runtime_programs, set_aside
@@ -45,6 +46,9 @@ class MarathonState:
     """Apps and pods that are failing, waiting or unhealthy."""
     set_aside: tuple[Problem, ...] = ()
     """Stored items that it cannot act on."""
+    held_apps: tuple[HeldApp, ...] | None = None
+    """Apps and pods that a restore keeps stopped. None if Marathon does not tell them from those of a backup."""
+    blocked_jobs: tuple[BlockedJob, ...] = ()
 
     @property
     def state(self) -> RoleState:
@@ -69,6 +73,9 @@ class Marathons:
     unknown."""
     troubled: tuple[Diagnosis, ...] = ()
     """Apps and pods that are failing, waiting or unhealthy. They do not make Marathon unhealthy."""
+    held_apps: tuple[HeldApp, ...] | None = None
+    """As the leader reports them, like `blocked_jobs`."""
+    blocked_jobs: tuple[BlockedJob, ...] = ()
 
     @property
     def healthy(self) -> bool:
@@ -110,6 +117,8 @@ def read(answer: PrintedValues) -> MarathonState:
         tasks=tasks,
         troubled=diagnoses.read(answer.first("diagnoses")),
         set_aside=tuple(set_aside.problems(set_aside.read(answer.first("marathon_set_aside")), _repair)),
+        held_apps=diagnoses.read_held_apps(answer.first("diagnoses")),
+        blocked_jobs=diagnoses.read_blocked_jobs(answer.first("diagnoses")),
     )
 
 
@@ -141,7 +150,18 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Marathons | None:
         tasks=leader.tasks,
         subscribed=None if frameworks is None or not election.leaders else service.framework(cluster) in frameworks,
         troubled=leader.troubled,
+        held_apps=leader.held_apps,
+        blocked_jobs=leader.blocked_jobs,
     )
+
+
+def _document_workloads(state: MarathonState | Marathons) -> dict[str, object]:
+    """Return the fields about apps and jobs in the JSON document of `status`."""
+    return {
+        "troubled": diagnoses.documents(state.troubled),
+        "held_apps": [app.id for app in state.held_apps or ()],
+        "blocked_jobs": [{"id": job.id, "run": job.run_id, "host": job.host} for job in state.blocked_jobs],
+    }
 
 
 def _frameworks(hosts: Sequence[HostStatus]) -> tuple[str, ...] | None:
@@ -189,7 +209,7 @@ COMPONENT = Component(
         read=read,
         judge=judge,
         problems=lambda state: state.set_aside,
-        document=lambda state: set_aside.document(state) | {"troubled": diagnoses.documents(state.troubled)},
-        summary_document=lambda health: asdict(health) | {"troubled": diagnoses.documents(health.troubled)},
+        document=lambda state: set_aside.document(state) | _document_workloads(state),
+        summary_document=lambda health: asdict(health) | _document_workloads(health),
     ),
 )

@@ -8,6 +8,7 @@ from typing import Any
 import msgspec
 
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, InstanceCounts
+from mesosctl.shared.marathon_model.answers.troubles import BlockedJob, HeldApp
 from mesosctl.support.text import without_unprintable
 from mesosctl.tasks.common.local_http import unpacked
 
@@ -16,6 +17,22 @@ def read(word: str) -> tuple[Diagnosis, ...]:
     """The diagnoses in a `packed` answer."""
     listed = unpacked(word).get("diagnoses") or ()
     return tuple(_decoded(entry) for entry in listed if isinstance(entry, dict) and entry.get("status"))
+
+
+def read_held_apps(word: str) -> tuple[HeldApp, ...] | None:
+    """Return the apps that a restore holds stopped, from the same answer. None before 0.7, which does not list them."""
+    try:
+        return msgspec.convert(unpacked(word).get("heldApps"), tuple[HeldApp, ...])
+    except msgspec.ValidationError:
+        return None
+
+
+def read_blocked_jobs(word: str) -> tuple[BlockedJob, ...]:
+    """Return the jobs that miss their runs because of an unreachable agent, from the same answer."""
+    try:
+        return msgspec.convert(unpacked(word).get("blockedJobs", ()), tuple[BlockedJob, ...])
+    except msgspec.ValidationError:
+        return ()
 
 
 def documents(diagnoses: Iterable[Diagnosis]) -> list[dict[str, Any]]:

@@ -1,7 +1,7 @@
 """`/v2/diagnoses`: the status of each app and pod, and its cause.
 
 `?status=failing&status=waiting` and `?id=` select. `?troubled=true` adds every status that has a cause, also those that
-the client does not know yet.
+the client does not know yet, and it lists the apps and jobs that stand still until somebody acts.
 """
 
 from __future__ import annotations
@@ -9,8 +9,10 @@ from __future__ import annotations
 from aiohttp import web
 
 from mesosctl.runtime.marathon.api.context import Context, answer, flag
+from mesosctl.runtime.marathon.core.standstills import find_blocked_jobs, find_held_apps
 from mesosctl.shared.marathon_model import ValidationError, Violation, absolute
 from mesosctl.shared.marathon_model.answers.diagnosis import TROUBLED, AppStatus, DiagnosesAnswer
+from mesosctl.shared.marathon_model.answers.troubles import TroublesAnswer
 
 
 class Diagnoses:
@@ -31,4 +33,9 @@ class Diagnoses:
         ids = set(map(absolute, request.query.getall("id", ()))) or marathon.specs.keys()
         diagnoses = [marathon.diagnosis(marathon.specs[id]) for id in sorted(ids) if id in marathon.specs]
         chosen = tuple(diagnosis for diagnosis in diagnoses if diagnosis.status in selected)
-        return answer(request, DiagnosesAnswer(chosen, marathon.has_master))
+        if not flag(request, "troubled"):
+            return answer(request, DiagnosesAnswer(chosen, marathon.has_master))
+
+        held_apps = tuple(find_held_apps(chosen, marathon.instances))
+        blocked_jobs = tuple(find_blocked_jobs(marathon.jobs))
+        return answer(request, TroublesAnswer(chosen, marathon.has_master, held_apps, blocked_jobs))

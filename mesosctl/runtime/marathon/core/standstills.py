@@ -1,0 +1,35 @@
+"""Finds the apps and jobs that stand still until an operator acts, for `status` and `doctor`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+
+from mesosctl.runtime.marathon.core.job_runner import JobRunner
+from mesosctl.runtime.marathon.core.job_runs import is_unreachable
+from mesosctl.runtime.marathon.core.structs import Instance
+from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
+from mesosctl.shared.marathon_model.answers.troubles import BlockedJob, HeldApp
+
+
+def find_held_apps(diagnoses: Iterable[Diagnosis], instances_of: Callable[[str], list[Instance]]) -> Iterator[HeldApp]:
+    """Yield the apps that are held stopped, except those whose holds all expire.
+
+    A backup or a move keeps renewing a short hold, so the instance starts again by itself if that command dies.
+    """
+    for diagnosis in diagnoses:
+        if diagnosis.cause != "held":
+            continue
+        holds = [instance.hold for instance in instances_of(diagnosis.id) if instance.hold]
+        # An app that a restore has created, but not yet scaled up, is held by a label instead.
+        if not holds or any(hold.seconds is None for hold in holds):
+            yield HeldApp(diagnosis.id, diagnosis.message)
+
+
+def find_blocked_jobs(runner: JobRunner) -> Iterator[BlockedJob]:
+    """Yield the jobs whose schedule starts no run, because the previous one is on an unreachable agent."""
+    for id, job in sorted(runner.jobs.items()):
+        if not any(schedule.enabled and schedule.concurrencyPolicy == "FORBID" for schedule in job.schedules):
+            continue
+        for run in runner.state(id).active:
+            if run.task and is_unreachable(run.task):
+                yield BlockedJob(id, run.id, run.task.host)
