@@ -15,7 +15,14 @@ from mesosctl.runtime.marathon.core.fallbacks import is_fallback
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
-from mesosctl.runtime.marathon.core.obstacles import STOP_OLD_FIRST, DeclinedOffer, Obstacle, no_room, obstacle
+from mesosctl.runtime.marathon.core.obstacles import (
+    STOP_OLD_FIRST,
+    DeclinedOffer,
+    Obstacle,
+    no_room,
+    obstacle,
+    stopped_docker,
+)
 from mesosctl.runtime.marathon.core.port_checks import PortChecks
 from mesosctl.runtime.marathon.core.replaced_tasks import ReplacedTasks
 from mesosctl.runtime.marathon.core.room import RoomForApp
@@ -295,7 +302,7 @@ class Diagnoser:
             message = f"its volume was on {_names(emptied)}, which came back as a new agent without it"
             blocked, hosts = Obstacle("volume", message), emptied
         elif bound:
-            blocked = _absent_agents(bound[0], hosts)
+            blocked = stopped_docker(declined) or _absent_agents(bound[0], hosts)
         else:
             blocked = self._obstacle_in_offers(app, queued[0], declined)
             if counts.old and self._fits_in_place_of_old(app, active, declined):
@@ -306,7 +313,7 @@ class Diagnoser:
             instances=len(waiting),
             seconds=self._seconds_since(min(instance.since for instance in waiting)),
             agents=len(declined),
-            hosts=hosts,
+            hosts=blocked.hosts or hosts,
             constraints=blocked.constraints,
             shortages=blocked.shortages,
         )
