@@ -197,6 +197,7 @@ class InstanceLifecycle:
         condition = _condition_of_all(instance)
         if status.state is TaskState.TASK_GONE_BY_OPERATOR and instance.reservation:
             # Its agent will never make another offer, so the instance would wait for its volumes forever.
+            self._history.note_lost_volumes(instance)
             self._remove(_replace(instance, reservation=None), condition, acknowledge)
         elif condition.terminal:
             self._ended(instance, condition, acknowledge)

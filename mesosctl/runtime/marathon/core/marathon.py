@@ -186,6 +186,7 @@ class Marathon:
             self.history,
             self._health.healthy,
             self.reconcile_soon,
+            self._readiness.ready,
         )
         self._view = HealthView(
             healthy=self._health_for_kills,
