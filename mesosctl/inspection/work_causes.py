@@ -65,9 +65,10 @@ def of_apps(cluster: Cluster, status: ClusterStatus) -> Iterator[Problem]:
 def of_docker(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatus) -> Iterator[Problem]:
     """Agents that accept containers without an engine to run them. The probe does not notice that.
 
-    An engine that mesosctl does not manage may be stopped on purpose, so it counts only once a launch has failed there.
+    An engine that mesosctl does not manage may be stopped on purpose, so it counts only once an app fails or waits
+    because of it.
     """
-    failing = {host for app in status.troubled if app.cause == "launch" for host in app.hosts}
+    failing = {host for app in status.troubled if app.cause in ("launch", "docker") for host in app.hosts}
     hosts = []
     for host in cluster.with_role(Role.AGENT):
         if host.name not in facts or "docker" not in cluster.agent(host).containerizers:
