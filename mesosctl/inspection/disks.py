@@ -74,7 +74,7 @@ def problem_ids(cluster: Cluster, status: HostStatus) -> dict[str, str]:
 def _filling(host: Host, mount_point: str, space: DiskSpace, headroom: float) -> Problem:
     text = f"{mount_point}: {space}"
     if headroom:
-        text += f"; above {1 - headroom:.0%}, the agent deletes old sandboxes there, and then any trash"
+        text += f"; above {1 - headroom:.0%}, the agent deletes old sandboxes there, and then trash that is a day old"
         text += " (`mesosctl volume list` shows what it has deleted early)"
 
     unit = "--inodes" if space.is_fuller_in_inodes else "-h"
