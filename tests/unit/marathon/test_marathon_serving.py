@@ -7,6 +7,7 @@ import pytest
 from mesosctl.inspection.apps.access import AppAccess
 from mesosctl.runtime.marathon.core.serving import STALE_SECONDS
 from mesosctl.runtime.marathon.core.symptoms import LISTEN_SECONDS
+from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model.answers.release import PATIENCE
 from mesosctl.shared.marathon_model.answers.serving import RouteFault
 from mesosctl.shared.marathon_model.answers.task_output import own_lines
@@ -118,6 +119,13 @@ def test_an_app_that_answers_at_no_url_gets_no_tick_even_if_it_requires_none() -
     (doubt,) = AppAccess(urls=cluster.diagnosis.urls).doubts
     assert doubt.startswith("tcp://h1.example:10001 does not answer: ")
     assert not cluster.diagnosis.symptoms
+
+
+def test_a_url_that_falls_back_on_an_unreachable_task_may_still_be_served() -> None:
+    cluster = Cluster()
+    cluster.deploy(SHOP)
+    cluster.status(cluster.running("/web")[0].task_id, TaskState.TASK_UNREACHABLE)
+    assert {(url.state, url.reason) for url in cluster.diagnosis.urls} == {("unknown", "no-tasks")}
 
 
 def test_one_unreachable_task_of_two_and_a_missing_certificate_are_warnings() -> None:

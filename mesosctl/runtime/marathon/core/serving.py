@@ -266,6 +266,9 @@ def _without_tasks(port: _Port) -> _Finding:
         return _Finding(UrlState.PENDING, UrlReason.OLD_TASKS, "only old instances are ready")
     if "unknown" in states:
         return _Finding(UrlState.PENDING, UrlReason.CATCHING_UP, "waiting for health checks")
+    if "unreachable" in states:
+        message = "no instance is ready, so requests go to tasks that the servers cannot reach"
+        return _Finding(UrlState.UNKNOWN, UrlReason.NO_TASKS, message)
     return _Finding(UrlState.NOT_SERVED, UrlReason.NO_TASKS, "no instance is ready")
 
 
