@@ -15,6 +15,7 @@ from mesosctl.inspection import (
     client_ways,
     control_machine,
     disks,
+    empty_volumes,
     largest_volumes,
     orphaned_volumes,
     spread,
@@ -94,6 +95,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     volume_lines = largest_volumes.find(run, status.hosts)
     causes = largest_volumes.add_to(causes, volume_lines)
     warnings = largest_volumes.add_to(disks.warnings(cluster, status.hosts), volume_lines)
+    warnings += empty_volumes.find_warnings(cluster, status)
     if status.green:  # otherwise a server may not answer, and agents may be missing
         warnings += spread.warnings(cluster)
     return Examination(
