@@ -68,6 +68,9 @@ class Residents:
         except ResidentsUnsupported:
             return False
 
+    def list_unreachable(self) -> Sequence[Resident]:
+        return [resident for resident in self._despite_elections(self.list) if resident.unreachable]
+
     def can_start_over(self) -> bool:
         return self._listing().starts_over
 

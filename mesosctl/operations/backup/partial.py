@@ -22,7 +22,7 @@ class Gap(StrEnum):
     NOT_STOPPED = "not-stopped"
     """Another instance was unavailable, and this one might have been a second member of the same database."""
     CUT_SHORT = "cut-short"
-    """An instance that was stopped earlier did not come back."""
+    """An instance that was stopped earlier did not come back, or a host failed during the backup."""
     BEING_RESTORED = "being-restored"
     """A restore had filled them only in part."""
 
@@ -30,7 +30,7 @@ class Gap(StrEnum):
 _EXPLANATIONS: dict[str, str] = {
     Gap.UNAVAILABLE: "no agent reports the volume",
     Gap.NOT_STOPPED: "no instance is stopped while another with a volume is unavailable",
-    Gap.CUT_SHORT: "no instance is stopped after one has not come back",
+    Gap.CUT_SHORT: "no instance is stopped after another has failed",
     Gap.BEING_RESTORED: f"held for {UNFINISHED_RESTORE}",
 }
 
@@ -82,8 +82,8 @@ def _advise(unsaved: Sequence[UnsavedInstance]) -> Iterator[str]:
     if unavailable := having(Gap.UNAVAILABLE):
         hosts = host_list(sorted({instance.host for instance in unavailable}), 60)
         yield f"`mesosctl doctor` says what is wrong with {hosts}; then run this again"
-    if spared := having(Gap.NOT_STOPPED):
-        yield f"to stop and save an app that does not depend on the missing ones, name it: --volume {spared[0].app}"
+    if having(Gap.NOT_STOPPED):
+        yield "to stop and save an app that is no member of the same database as a missing one, add --volume APP"
     if having(Gap.CUT_SHORT):
         yield "once it works, run this again"
     if held := having(Gap.BEING_RESTORED):

@@ -79,6 +79,8 @@ class BackupPlan(SavePlan):
     unowned: Sequence[StoredVolume]
     """Volumes that no instance of Marathon has, so that a restore could not put them anywhere."""
     copies_locally: bool
+    available: Collection[str] = ()
+    """The ids of all instances, selected or not, whose volumes their agents have reported."""
 
     @property
     def interrupted(self) -> list[str]:
@@ -160,6 +162,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
             instances=to_save,
             unowned=[volume for volume in on_agents.values() if volume.id not in owned_ids],
             copies_locally=self.copies_locally,
+            available={volume.instance for volume in owned if volume.id in on_agents},
         )
 
     def _being_restored(self, selected: Sequence[OwnedVolume], users: VolumeUsers) -> list[UnsavedInstance]:
@@ -201,6 +204,9 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
             count = 0
             for instance in plan.instances:
                 try:
+                    if instance.stopped and not instance.stopped.suspended:
+                        reader.await_return()
+                        _require_reachable(plan.available, context)
                     self._add_instance(instance, reader, writer, context)
                 except InstanceNotBack as error:
                     not_back = error
@@ -248,6 +254,16 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
                 writer.add_stream(streams.read(number))
 
         return _CutShort(contents, previous.write_over(self.file, contents, passphrase, copy_volumes))
+
+
+def _require_reachable(instance_ids: Collection[str], context: Context) -> None:
+    """Raise InstanceNotBack if the host of one of these instances has failed since the plan was made."""
+    with context.apis() as apis:
+        unreachable = Residents(apis.marathon).list_unreachable()
+    for resident in unreachable:
+        if resident.id in instance_ids:
+            what = f"an instance of {resident.app} has become unreachable during the backup"
+            raise InstanceNotBack(what, fix="`mesosctl doctor` says what is wrong with its host")
 
 
 def _by_instance(volumes: Sequence[OwnedVolume]) -> list[list[OwnedVolume]]:

@@ -117,7 +117,7 @@ class VolumeUsers:
 
 
 class InstanceNotBack(MesosctlError):
-    """An instance that was ready before it was stopped has not become ready again."""
+    """An instance that was in service has not returned from its pause, or has failed, so no other may be stopped."""
 
 
 class Pauses:

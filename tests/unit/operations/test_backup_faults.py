@@ -57,7 +57,7 @@ class BackedUpCluster(MovingCluster):
         self.marathon.queue = list
         monkeypatch.setattr(volume_users, "await_volume", self._await_volume)
         monkeypatch.setattr(refill, "await_volume", self._await_volume)
-        monkeypatch.setattr(volume_reading, "read_volume", self._read)
+        monkeypatch.setattr(volume_reading, "read_volume", self.read_volume)
         monkeypatch.setattr(refill, "fill_volume", self._fill)
 
     def is_task_healthy(self, task_id):
@@ -96,7 +96,7 @@ class BackedUpCluster(MovingCluster):
         data = SavedData(archive.volumes, sealed.Streams(FILE, PASSPHRASE, len(archive.volumes)), "")
         refill.Refill(self.context, plan, data, renames=True).run()
 
-    def _read(self, context, volume, is_live):
+    def read_volume(self, context, volume, is_live):
         yield json.dumps(self.rows[volume.id]).encode()
 
     def _fill(self, context, volume, chunks, **options):
@@ -157,6 +157,18 @@ def test_after_an_instance_that_does_not_come_back_no_other_stops_and_what_was_r
     (kept,) = previous.kept_beside(FILE)
     assert (str(kept) in failure.value.what, list(saved_rows(kept))) == (True, list(MEMBERS))
     assert not list(Path().glob(f".{FILE}*"))
+
+
+def test_no_further_instance_stops_once_a_host_fails_during_the_backup(world, monkeypatch):
+    def lose_host_and_read(context, volume, is_live):
+        world.lose("a3")
+        return world.read_volume(context, volume, is_live)
+
+    (second,) = world.site.running("/etcd/e2")
+    monkeypatch.setattr(volume_reading, "read_volume", lose_host_and_read)
+    with pytest.raises(MesosctlError, match="/etcd/e3 has become unreachable"):
+        world.back_up("/")
+    assert (list(saved_rows(FILE)), second.task_id in world.tasks) == (["/etcd/e1"], True)
 
 
 def test_the_file_is_complete_if_only_the_last_instance_does_not_come_back(world):
