@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 import pytest
 
+from mesosctl.runtime.marathon.core.effects import ProbeResult
 from mesosctl.runtime.marathon.core.residents import ResidentConflict
 from mesosctl.runtime.marathon.core.structs import Condition, Hold, Instance
 from mesosctl.runtime.marathon.store.archive import Archive
@@ -307,6 +308,22 @@ def test_only_the_start_after_a_hold_is_checked_during_the_default_delay(delay, 
     site.status(only(site).task_id, TaskState.TASK_KILLED)
     settle(site)
     assert [label_value(task.labels, CHECK_STARTS_EARLY) for task in site.effects.tasks()] == expected
+
+
+def test_after_a_hold_an_instance_has_to_pass_its_readiness_checks_again() -> None:
+    site = Site()
+    site.put(database(portDefinitions=[{"port": 0, "name": "http-api"}], readinessChecks=[{}]))
+    settle(site)
+    site.marathon.residents.hold(only(site), EXPORT)
+    settle(site)
+    site.marathon.residents.release(only(site))
+    site.effects.probes.clear()
+    settle(site)
+    assert (view(site).ready, view(site).awaits_readiness) == (True, True)
+
+    site.clock.advance(0)
+    site.marathon.probed(site.effects.probes[-1], ProbeResult(connected=True, status=200))
+    assert not view(site).awaits_readiness
 
 
 def test_destroying_an_app_releases_both_ends_of_its_move() -> None:

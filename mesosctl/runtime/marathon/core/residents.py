@@ -69,7 +69,7 @@ class ResidentInstances:
         history: Histories,
         is_healthy: Callable[[Instance], bool | None],
         reconcile_soon: Callable[[], None],
-        passes_readiness: Callable[[Instance], bool] = lambda instance: True,
+        passes_readiness: Callable[[Instance], bool],
     ) -> None:
         self._clock = clock
         self._instances = instances
