@@ -19,7 +19,7 @@ from mesosctl.runtime.background import keep_running
 from mesosctl.runtime.marathon.api.context import Context, answer
 from mesosctl.runtime.marathon.api.rights import limited_login
 from mesosctl.runtime.marathon.core.marathon import Marathon
-from mesosctl.runtime.marathon.core.structs import Condition, Instance
+from mesosctl.runtime.marathon.core.structs import Instance
 from mesosctl.shared.marathon_model import App, Group, RunSpec, absolute
 from mesosctl.shared.marathon_model.ingress import Upstream
 from mesosctl.shared.marathon_model.names import (
@@ -48,7 +48,6 @@ _EVENTS = frozenset(
     {"instance_changed_event", "instance_health_changed_event", "health_status_changed_event", "deployment_info"}
     | {"scheduler_registered_event", "scheduler_reregistered_event"}
 )
-_UNREACHABLE = (Condition.UNREACHABLE, Condition.UNREACHABLE_INACTIVE)
 _encode = msgspec.json.encode
 
 
@@ -163,8 +162,6 @@ def _named(marathon: Marathon, spec: RunSpec, lost: dict[str, str]) -> NamedApp:
     staying = [
         instance for instance in marathon.instances(spec.id) if instance.task and not marathon.is_leaving(instance)
     ]
-    running = [instance for instance in staying if instance.condition is Condition.RUNNING]
-    unreachable = [instance for instance in staying if instance.condition in _UNREACHABLE]
     labels, problems = vip_labels(spec)
     vips = {
         (vip.name, vip.port): VipRoute(
@@ -172,14 +169,14 @@ def _named(marathon: Marathon, spec: RunSpec, lost: dict[str, str]) -> NamedApp:
             vip.port,
             _is_checked(spec, vip.port_index),
             spec.instances,
-            tuple(_upstreams(marathon, running + unreachable, vip.name, vip.port)),
+            tuple(_upstreams(marathon, staying, vip.name, vip.port)),
         )
         for vip in labels
         if f"{vip.name}.{VIP_DOMAIN}" not in lost
     }
     return NamedApp(
         tuple(name for name in names_of(spec) if f"{name}.{DOMAIN}" not in lost),
-        tuple(map(_task, running or unreachable)),
+        tuple(map(_task, marathon.instances_in_dns(spec.id))),
         tuple(vips.values()),
         (*problems, *(f"{name} is not served: it belongs to {holder}" for name, holder in lost.items())),
     )
@@ -218,13 +215,8 @@ def _upstreams(marathon: Marathon, instances: list[Instance], name: str, port: i
         for vip in vip_labels(instance.app)[0]:
             if (vip.name, vip.port) != (name, port) or not (address := _address(instance, vip.port_index)):
                 continue
-            healthy = marathon.healthy(instance) if instance.app.checked else True
-            if instance.condition in _UNREACHABLE:
-                yield Upstream(instance.task_id, *address, "unreachable")
-            elif healthy and marathon.passes_readiness(instance):
-                yield Upstream(instance.task_id, *address)
-            elif healthy is not False:
-                yield Upstream(instance.task_id, *address, "unknown")
+            if state := marathon.upstream_state(instance):
+                yield Upstream(instance.task_id, *address, state)
 
 
 def _address(instance: Instance, index: int) -> tuple[str, int] | None:
