@@ -165,6 +165,27 @@ def test_an_unfinished_restore_costs_neither_the_other_apps_their_backup_nor_its
     assert cluster.last_starts("/night/db") == ["saved"]
 
 
+def test_a_backup_ends_with_the_instance_that_does_not_come_back_and_can_be_restored(cluster: Site) -> None:
+    fragile = database("/cut/a", cmd="[ ! -e data/rows ] || exit 1; exec sleep 1000", backoffFactor=1)
+    cluster.apply(fragile, database("/cut/b"))
+    cluster.write("/cut/a", "saved")
+    spared = cluster.tasks("/cut/b")
+
+    contents = json.loads(cluster.run("backup cut.backup --volumes -o json", ExitCode.FAILED))["contents"]
+    assert [volume["app"] for volume in contents["volumes"]] == ["/cut/a"]
+    assert [(item["app"], item["reason"]) for item in contents["unsaved_instances"]] == [("/cut/b", "cut-short")]
+    assert cluster.tasks("/cut/b") == spared
+
+    cluster.run("app update /cut/a instances=0 --stable 0")
+    cluster.write("/cut/a", "damaged")
+    cluster.run("restore cut.backup --app /cut/a --replace-volume")
+    assert cluster.rows("/cut/a") == ["saved"]
+
+    cluster.destroy("/cut")
+    assert "--accept empty-volumes" in cluster.run("restore cut.backup", ExitCode.REFUSED)
+    assert "scaled to 0" in cluster.run("restore cut.backup --app /cut/b")
+
+
 def test_an_app_for_which_no_agent_is_left_waits_until_its_constraints_are_changed(cluster: Site) -> None:
     cluster.apply(database("/pinned/db"))
     cluster.write("/pinned/db", "saved")
