@@ -25,6 +25,7 @@ from mesosctl.runtime.authorization import Acls, parse_acls
 from mesosctl.runtime.protocol.resources import Resource, Value, Volume
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.disk_space import DiskSpace
+from tests.unit.agent.deep_trees import DEPTH, nest
 from tests.unit.agent.logins import GUEST, OPS, TOKENS, asked
 from tests.unit.agent.web import Web, running
 from tests.unit.agent_bench import task
@@ -366,6 +367,24 @@ def test_an_entry_that_is_claimed_or_restored_meanwhile_is_not_collected(tmp_pat
 
     assert host.trash() == [DATA]
     assert files_in(host.path("b")) == DATA
+
+
+def test_a_deep_entry_of_the_trash_expires_although_an_older_one_cannot_be_deleted(tmp_path, monkeypatch):
+    host = Host(tmp_path)
+    stuck, deep = host.destroyed("a"), host.destroyed("b")
+    nest(deep.path)
+    assert deep.used().inodes > DEPTH
+    condemn = host.keeper.trash.condemn
+
+    def fail_for_one(entry):
+        if entry is stuck:
+            raise ValueError("unforeseen")
+        condemn(entry)
+
+    monkeypatch.setattr(host.keeper.trash, "condemn", fail_for_one)
+    host.now += WEEK
+    asyncio.run(host.keeper.sweep())
+    assert (stuck.path.exists(), deep.path.exists()) == (True, False)
 
 
 def test_the_trash_of_a_mount_disk_is_not_collected(tmp_path: Path) -> None:

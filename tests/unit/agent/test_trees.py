@@ -11,24 +11,10 @@ import mesosctl.runtime.agent
 from mesosctl.runtime.agent.garbage import Kind
 from mesosctl.runtime.agent.sandbox_gc import SandboxGc
 from mesosctl.runtime.agent.trees import delete_tree, measure_tree, walk_tree
+from tests.unit.agent.deep_trees import DEPTH, nest
 from tests.unit.agent.restarts import Disk, first_agent
-from tests.unit.agent.test_agent_trash import WEEK, Host
 
-DEPTH = 1100
-"""More than Python's limit on recursion, and than the usual limit on open files."""
-
-
-def nest(root, depth=DEPTH):
-    """Create nested directories whose path is longer than the kernel accepts, with a file at the bottom."""
-    root.mkdir(parents=True, exist_ok=True)
-    folder = os.open(root, os.O_RDONLY)
-    for _ in range(depth):
-        os.mkdir("nested", dir_fd=folder)
-        parent, folder = folder, os.open("nested", os.O_RDONLY, dir_fd=folder)
-        os.close(parent)
-    with open(os.open("file", os.O_WRONLY | os.O_CREAT, dir_fd=folder), "wb") as file:
-        file.write(os.urandom(8192))
-    os.close(folder)
+WEEK = 7 * 86400.0
 
 
 def count_descriptors():
@@ -104,24 +90,6 @@ def test_a_deep_sandbox_is_deleted_like_any_other(tmp_path, is_starting):
     else:
         asyncio.run(sandboxes.expire())
     assert not sandbox.joinpath("nested").exists()
-
-
-def test_a_deep_entry_of_the_trash_expires_although_an_older_one_cannot_be_deleted(tmp_path, monkeypatch):
-    host = Host(tmp_path)
-    stuck, deep = host.destroyed("a"), host.destroyed("b")
-    nest(deep.path)
-    assert deep.used().inodes > DEPTH
-    condemn = host.keeper.trash.condemn
-
-    def fail_for_one(entry):
-        if entry is stuck:
-            raise ValueError("unforeseen")
-        condemn(entry)
-
-    monkeypatch.setattr(host.keeper.trash, "condemn", fail_for_one)
-    host.now += WEEK
-    asyncio.run(host.keeper.sweep())
-    assert (stuck.path.exists(), deep.path.exists()) == (True, False)
 
 
 def test_the_agent_has_no_other_way_to_walk_a_tree():
