@@ -157,6 +157,7 @@ def check_fault(cluster: Cluster, fault: str) -> bool:
 
 def _measure(cluster: Cluster, fault: Callable[[Cluster], None]) -> dict[str, Outcome]:
     marathon, ingress = connect(inventory=str(cluster.inventory)).marathon, cluster.lab.host(INGRESS).address
+    until("earlier deployments have ended", lambda: not insist(marathon.deployments))
     for app in APPS.values():
         create(marathon, app)
     until("the apps are served", lambda: all(_is_settled(marathon, name) and _get(ingress, name) for name in APPS))
