@@ -42,33 +42,32 @@ def read(answer: PrintedValues) -> dict[str, DiskSpace]:
 
 
 def full(disks: Mapping[str, DiskSpace]) -> Iterator[Problem]:
-    for mount_point, space in disks.items():
-        if space.is_full:
-            free = f"{space.free_inodes} inodes" if space.is_fuller_in_inodes else f"{space.free_bytes // 2**20} MB"
-            yield Problem(NO_SPACE, (), f"{free} free in {mount_point}", MAKE_ROOM, title="full disk")
+    return (_full(mount_point, space) for mount_point, space in disks.items() if space.is_full)
 
 
 def warnings(cluster: Cluster, hosts: Iterable[HostStatus]) -> list[Problem]:
     """The disks that are not full yet. An agent removes cheap things at this point, so those were not enough."""
-    problems = []
-    for status in hosts:
-        host = cluster.host(status.host)
-        for mount_point, problem_id in problem_ids(cluster, status).items():
-            if problem_id == FILLING:
-                problems.append(_filling(host, mount_point, status.disks[mount_point], agent_headroom(cluster, host)))
-    return merged(problems)
+    problems = (problem for status in hosts for problem in find_problems(cluster, status).values())
+    return merged(problem for problem in problems if problem.id == FILLING)
 
 
-def problem_ids(cluster: Cluster, status: HostStatus) -> dict[str, str]:
-    """Return the id of the problem of each disk of a host that is filling up or full, by its mount point."""
-    headroom = max(agent_headroom(cluster, cluster.host(status.host)), DEFAULT_HEADROOM)
-    ids = {}
+def find_problems(cluster: Cluster, status: HostStatus) -> dict[str, Problem]:
+    """Return the problem of each disk of a host that is filling up or full, by its mount point."""
+    host = cluster.host(status.host)
+    headroom = agent_headroom(cluster, host)
+
+    problems = {}
     for mount_point, space in status.disks.items():
         if space.is_full:
-            ids[mount_point] = NO_SPACE
-        elif space.pressure(headroom) in (Pressure.FILLING, Pressure.SHORT):
-            ids[mount_point] = FILLING
-    return ids
+            problems[mount_point] = _full(mount_point, space)
+        elif space.pressure(max(headroom, DEFAULT_HEADROOM)) in (Pressure.FILLING, Pressure.SHORT):
+            problems[mount_point] = _filling(host, mount_point, space, headroom)
+    return problems
+
+
+def _full(mount_point: str, space: DiskSpace) -> Problem:
+    free = f"{space.free_inodes} inodes" if space.is_fuller_in_inodes else f"{space.free_bytes // 2**20} MB"
+    return Problem(NO_SPACE, (), f"{free} free in {mount_point}", MAKE_ROOM, title="full disk")
 
 
 def _filling(host: Host, mount_point: str, space: DiskSpace, headroom: float) -> Problem:

@@ -12,14 +12,14 @@ from mesosctl.clients.trash import StoredVolume
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection.disks import problem_ids
+from mesosctl.inspection.disks import find_problems
 from mesosctl.model import Host, Role
 from mesosctl.problems import Problem
 from mesosctl.support.text import SHOWN, printable_line
 from mesosctl.tasks.status import HostStatus
 
-VolumeLines = Mapping[tuple[str, str], Sequence[str]]
-"""A line of evidence for each disk, by the id of the disk's problem and the name of its host."""
+VolumeLines = Mapping[tuple[str, str], str]
+"""A line of evidence for each disk, by the name of its host and the text of its problem."""
 
 MOST_VOLUMES = 3
 
@@ -29,7 +29,7 @@ def find(run: Run, hosts: Sequence[HostStatus]) -> VolumeLines:
 
     Measuring reads every directory of a volume, so only the agents with such a disk are asked.
     """
-    troubled = {status.host: ids for status in hosts if (ids := problem_ids(run.cluster, status))}
+    troubled = {status.host: disks for status in hosts if (disks := find_problems(run.cluster, status))}
     volumes = _measure_volumes(run, [host for host in run.alive if host.name in troubled and host.has(Role.AGENT)])
     if not volumes:
         return {}
@@ -38,14 +38,13 @@ def find(run: Run, hosts: Sequence[HostStatus]) -> VolumeLines:
     holders = [run.cluster.host(name) for name in volumes]
     answers = ask(run, "volumes", lambda host: _ask_for_mount_points(volumes[host.name]), hosts=holders)
 
-    lines: dict[tuple[str, str], list[str]] = {}
+    lines: dict[tuple[str, str], str] = {}
     for name, answer in answers.items():
         mount_points = {int(index): mount_point for index, mount_point in answer.pairs("mount_point")}
-        for mount_point, problem_id in troubled[name].items():
+        for mount_point, problem in troubled[name].items():
             on_disk = [volume for index, volume in enumerate(volumes[name]) if mount_points.get(index) == mount_point]
             if on_disk:
-                line = f"the largest volumes in {mount_point} on {name}: {describe_largest(on_disk)}"
-                lines.setdefault((problem_id, name), []).append(line)
+                lines[name, problem.text] = f"its largest volumes on {name}: {describe_largest(on_disk)}"
     return lines
 
 
@@ -53,7 +52,7 @@ def add_to(problems: Iterable[Problem], lines: VolumeLines) -> list[Problem]:
     """Return the problems, with the lines about their disks appended to the evidence."""
     extended = []
     for problem in problems:
-        about_disks = [line for host in problem.hosts for line in lines.get((problem.id, host), ())]
+        about_disks = [lines[host, problem.text] for host in problem.hosts if (host, problem.text) in lines]
         extended.append(replace(problem, text="\n".join([problem.text, *about_disks[:SHOWN]])))
     return extended
 

@@ -1,6 +1,7 @@
 """`doctor` lists the largest volumes on a disk that is filling up or full."""
 
 import subprocess
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import Mock
@@ -10,9 +11,8 @@ import pytest
 from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.engine.scripts import TELL
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection import largest_volumes
+from mesosctl.inspection import disks, largest_volumes
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.problems import Problem
 from mesosctl.shared.disk_space import DiskSpace
 from mesosctl.tasks.status import HostStatus
 
@@ -47,19 +47,18 @@ def agent(monkeypatch, tmp_path):
 
 
 def with_free(free_bytes):
-    return [HostStatus(host="a1", disks={"/proc": DiskSpace(free_bytes, 100 * GB, 0, 0)})]
+    space = DiskSpace(free_bytes, 100 * GB, 0, 0)
+    return [HostStatus(host="a1", disks={"/proc": space, "/var/lib/docker": space})]
 
 
-@pytest.mark.parametrize(("free_bytes", "id"), [(15 * GB, "disk-filling"), (0, "no-space")])
-def test_the_three_largest_volumes_on_that_disk_are_listed(agent, free_bytes, id):
-    lines = largest_volumes.find(RUN, with_free(free_bytes))
-    of_disk, other = largest_volumes.add_to([Problem(id, ("a1",), "little"), Problem("ssh", ("a1",), "down")], lines)
-    assert of_disk.text.splitlines() == [
-        "little",
-        "the largest volumes in /proc on a1: data of /db, 412 MB (200 MB are reserved); data of /b, 30 MB; "
-        "data of /c, 20 MB",
-    ]
-    assert other.text == "down"
+@pytest.mark.parametrize("free_bytes", [15 * GB, 0], ids=["filling", "full"])
+def test_the_three_largest_volumes_are_listed_with_their_own_disk(agent, free_bytes):
+    hosts = with_free(free_bytes)
+    full = [replace(problem, hosts=("a1",)) for problem in disks.full(hosts[0].disks)]
+    problems = largest_volumes.add_to([*full, *disks.warnings(CLUSTER, hosts)], largest_volumes.find(RUN, hosts))
+
+    volumes = "data of /db, 412 MB (200 MB are reserved); data of /b, 30 MB; data of /c, 20 MB"
+    assert [problem.text.splitlines()[1:] for problem in problems] == [[f"its largest volumes on a1: {volumes}"], []]
 
 
 def test_an_agent_with_enough_room_measures_nothing(agent):
