@@ -8,11 +8,14 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import ssl
+from functools import cache
 
 import aiohttp
 
 from mesosctl.runtime.background import keep_running
 from mesosctl.runtime.marathon.event_bus import Bus
+from mesosctl.shared import client_tls
 
 log = logging.getLogger(__name__)
 
@@ -61,9 +64,16 @@ class Callbacks:
                 self._bus.leave(subscription)
 
     async def _send(self, url: str, event: bytes) -> None:
+        headers = {"Content-Type": "application/json"}
         try:
-            async with self._session.post(url, data=event, headers={"Content-Type": "application/json"}) as answer:
+            async with self._session.post(url, data=event, headers=headers, ssl=_tls_context()) as answer:
                 if answer.status >= 400:
                     log.warning("%s responded to an event with status %d", url, answer.status)
         except (aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
             log.warning("Cannot post an event to %s: %s", url, str(error) or type(error).__name__)
+
+
+@cache
+def _tls_context() -> ssl.SSLContext:
+    """Return the context for HTTPS URLs. It is built at the first event, because loading the system's CAs is slow."""
+    return client_tls.create_context()
