@@ -149,6 +149,7 @@ chaos: system $(VENV)/.ready  ## What faults do to a cluster that works meanwhil
 	sh tests/install-system-packages.sh libfaketime
 	$(BIN)/python -m tests.chaos --json chaos.json $(FAULTS)
 	$(if $(FAULTS),,$(BIN)/python -m tests.chaos.outages)
+	$(if $(FAULTS),,$(BIN)/python -m tests.chaos.cuts)
 
 system:
 	@sh tests/install-system-packages.sh

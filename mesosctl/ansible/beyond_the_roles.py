@@ -19,9 +19,9 @@ from mesosctl.tasks.marathon import principal
 from mesosctl.tasks.mesos.service import MASTER
 from mesosctl.tasks.safety_checks import zookeeper_members
 from mesosctl.tasks.safety_checks.check import SurveyedRun
+from mesosctl.tasks.safety_checks.lost_hosts import LOST_HOSTS
 
 NEEDS_BOOTSTRAP = "needs-bootstrap"
-LOST_HOSTS = "lost-hosts"
 _WITH_BOOTSTRAP = (
     "make this change with `mesosctl bootstrap`. The playbook mesosctl.cluster.inventory writes an inventory for it"
 )
