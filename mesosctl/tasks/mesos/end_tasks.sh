@@ -34,6 +34,14 @@ agent_has_work() {
 	[ -n "$active$(task_processes)$(task_containers)" ]
 }
 
+# stop_tasks_unit: stops mesos-tasks.service, which would otherwise stay active after its file is deleted.
+# It refuses `systemctl stop`, but gives way to a unit that conflicts with it.
+stop_tasks_unit() {
+	systemctl is-active --quiet mesos-tasks.service || return 0
+	systemd-run --quiet --service-type=oneshot --property=Conflicts=mesos-tasks.service \
+		--property=After=mesos-tasks.service /bin/true 2>/dev/null || :
+}
+
 # end_agent: on SIGUSR1 a running agent ends its tasks in good order. What is left then is killed.
 end_agent() {
 	if [ "$manager" = systemd ]; then
@@ -46,7 +54,7 @@ end_agent() {
 	fi
 	unit mesos-agent "$manager"
 	[ -z "$loaded" ] || control "$manager" stop mesos-agent || return
-	[ "$manager" != systemd ] || systemctl stop mesos-tasks.service 2>/dev/null || :
+	[ "$manager" != systemd ] || stop_tasks_unit
 	for _container in $(task_containers); do docker rm --force "$_container" >/dev/null || return; done
 	for _ in 1 2 3 4 5 6 7 8 9 10; do
 		_left=$(task_processes)
