@@ -295,3 +295,4 @@ def test_reset_leaves_nothing(cluster: Cluster, before: str) -> None:
     left = cluster.sh("h1", "ls -d /usr/bin/docker /usr/bin/java /opt/* /etc/systemd/system/*mesos* 2>/dev/null || :")
     assert [path for path in left.split() if "bystander" not in path] == []
     assert cluster.sh("h1", "pgrep -f '[d]ockerd|[m]esosctl.runtime' || :") == ""
+    assert cluster.sh("h1", "systemctl list-units --state=active --no-legend mesos-tasks.service") == ""

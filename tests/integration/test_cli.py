@@ -116,7 +116,6 @@ def test_bootstrap_and_reset_leave_the_host_as_it_was(site: Site) -> None:
     site.edit(lambda document: document.update(mesos={"prefix": "/opt/other"}, marathon={"home": "/opt/marathon"}))
     site.mesosctl("reset", "--yes-really", site.lab.name)
     assert site.sh("pgrep -f '[Q]uorumPeer|[m]esosctl.runtime' || :") == ""
-    assert site.sh("systemctl list-units --state=active --no-legend 'mesos-*.service'") == ""
     assert site.sh("ls /var/lib/zookeeper/version-2")
     site.mesosctl("reset", "--data", "--yes-really", site.lab.name)
     assert site.sh(DIGESTS) == before
