@@ -83,7 +83,7 @@ def _advise(unsaved: Sequence[UnsavedInstance]) -> Iterator[str]:
         hosts = host_list(sorted({instance.host for instance in unavailable}), 60)
         yield f"`mesosctl doctor` says what is wrong with {hosts}; then run this again"
     if having(Gap.NOT_STOPPED):
-        yield "to stop and save an app that is no member of the same database as a missing one, add --volume APP"
+        yield "if an app does not belong to the same database as a missing one, add --volume APP to stop and save it"
     if having(Gap.CUT_SHORT):
         yield "once it works, run this again"
     if held := having(Gap.BEING_RESTORED):

@@ -20,6 +20,7 @@ from mesosctl.operations.access import secure
 from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.hosts import replace
+from mesosctl.operations.storage import kept_volumes
 from tests.unit import fake_hosts
 from tests.unit.marathon.residents import database
 from tests.unit.moving_cluster import WORK_DIR, Fault, Killed, MovingCluster
@@ -70,7 +71,8 @@ class Trial:
         apply = fake_hosts._apply
 
         def noting(host, resource, mode):
-            if mode.write and mode.revert:
+            only_keeps_a_volume = kept_volumes.FOLDER in resource.id
+            if mode.write and mode.revert and not only_keeps_a_volume:
                 self.undone |= {(name, resource.id) for name, fake in self.hosts.items() if fake is host}
             return apply(host, resource, mode)
 
