@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from mesosctl.clients import specs
+from mesosctl.clients.answers import Spec
 from mesosctl.clients.state import Instance
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.lookup import find
@@ -13,6 +14,7 @@ from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
+from mesosctl.shared.marathon_model.single_instance import warn_of_second_copy
 from mesosctl.support.frozen import frozen
 
 
@@ -29,8 +31,14 @@ class KillInstance(MarathonOperation[KillPlan, AppEvent, AppsOutcome]):
     options: WaitOptions
 
     def plan(self, connection: ClusterConnection) -> KillPlan:
-        app = specs.state_of(connection.marathon, find(connection, self.name))
-        return KillPlan(changes=(SpecChange(id=app.id, kind=ChangeKind.KILL),), instance=app.instance(self.instance))
+        shown = find(connection, self.name)
+        app = specs.state_of(connection.marathon, shown)
+        instance = app.instance(self.instance)
+        return KillPlan(
+            changes=(SpecChange(id=app.id, kind=ChangeKind.KILL),),
+            instance=instance,
+            warnings=_warn_of_kill(shown.spec, instance),
+        )
 
     def apply(self, plan: KillPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         (change,), instance = plan.changes, plan.instance
@@ -39,6 +47,14 @@ class KillInstance(MarathonOperation[KillPlan, AppEvent, AppsOutcome]):
         title = f"kill {instance.task} on {instance.host}"
         tracker.follow([change.id], None, title, Reached.READY, without=instance.tasks)
         return tracker.outcome
+
+
+def _warn_of_kill(spec: Spec, instance: Instance) -> tuple[str, ...]:
+    """Return a warning if the kill cannot reach the task, and its replacement may start on another host."""
+    if instance.state != "TASK_UNREACHABLE" or specs.has_volumes(spec):
+        return ()
+    warning = warn_of_second_copy(spec["id"], [instance.host])
+    return (f"{warning.id}: {warning.message}; {warning.fix}",)
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -6,7 +6,7 @@ it states a strategy. An existing app keeps the one that it has, and is warned a
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from msgspec.structs import replace
 
@@ -40,5 +40,14 @@ def warn_of_lost_host(before: RunSpec | None, after: RunSpec) -> Iterator[Findin
         yield Finding(Code.MAY_RUN_TWICE, after.id, "/", MAY_RUN_TWICE, NEVER_TWICE)
     elif before is None:
         message = "as a single instance, it will not be replaced while its host is lost"
-        fix = "it waits until the host returns or is removed"
+        fix = "it waits for that host, unless you remove the host, or restart, release or kill the app"
         yield Finding(Code.NOT_REPLACED, after.id, "/", message, fix)
+
+
+def warn_of_second_copy(app_id: str, hosts: Collection[str]) -> Finding:
+    """Return the warning for a command that replaces the tasks on these unreachable hosts, despite `disabled`."""
+    names = ", ".join(sorted(hosts))
+    are = "is" if len(hosts) == 1 else "are"
+    message = f"{names} {are} unreachable, and its task there may still be running, so this may start a second copy"
+    fix = f"if it must never run twice, make sure that {names} {are} switched off"
+    return Finding(Code.MAY_RUN_TWICE, app_id, "/", message, fix)

@@ -8,9 +8,12 @@ from typing import Any
 import msgspec
 import pytest
 
+from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model import SINGLE_INSTANCE, UnreachableStrategy, app_json, parse_app, update_app
 from mesosctl.shared.marathon_model.answers.verdict import PATH, Verdict
+from tests.unit.marathon.diagnoses import launch, told
 from tests.unit.marathon_api import Api, serving
+from tests.unit.marathon_core import World
 
 PLAIN = {"id": "/single", "cmd": "serve", "upgradeStrategy": {"minimumHealthCapacity": 0, "maximumOverCapacity": 0}}
 SINGLE = PLAIN | {"labels": {SINGLE_INSTANCE: "true"}}
@@ -52,3 +55,39 @@ def test_a_release_says_what_the_loss_of_the_host_does() -> None:
             assert await warn(api, SINGLE | {"unreachableStrategy": "disabled"}) == []
 
     asyncio.run(check())
+
+
+def test_a_change_that_replaces_an_unreachable_task_warns_of_a_second_copy() -> None:
+    async def warn(api: Api, change: dict[str, Any]) -> list[tuple[str, str]]:
+        verdict = msgspec.json.decode((await api("POST", PATH, change)).body, type=Verdict)
+        assert not verdict.refusals
+        return [(finding.code, finding.message) for finding in verdict.warnings]
+
+    async def check() -> None:
+        async with serving() as api:
+            await api("POST", "/v2/apps", SINGLE)
+            await api.settle()
+            restart, release = {"restarts": ["/single"]}, {"apps": [SINGLE | {"cmd": "serve better"}]}
+            assert await warn(api, restart) == []
+
+            (task,) = (await api("GET", "/v2/apps/single/tasks")).json["tasks"]
+            api.status(task["id"], TaskState.TASK_UNREACHABLE)
+            for change in (restart, release):
+                ((code, message),) = await warn(api, change)
+                assert code == "may-run-twice"
+                assert message.startswith(f"{task['host']} is unreachable, and its task there may still be running")
+
+            assert await warn(api, {"apps": [SINGLE]}) == []
+            assert await warn(api, {"apps": [SINGLE | {"cmd": "serve better", "instances": 0}]}) == []
+
+    asyncio.run(check())
+
+
+def test_the_diagnosis_says_what_would_start_a_second_copy() -> None:
+    world = World()
+    world.put(SINGLE)
+    world.status(launch(world, host="a3"), TaskState.TASK_UNREACHABLE)
+    assert told(world)[2] == (
+        "it ran on a3, which is unreachable; its task may still be running there, "
+        "and a restart, release or kill would then start a second copy"
+    )

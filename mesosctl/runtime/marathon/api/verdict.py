@@ -21,7 +21,7 @@ from mesosctl.shared.marathon_model.edits import Presence, id_of, requests_of
 from mesosctl.shared.marathon_model.group import find_spec, touched
 from mesosctl.shared.marathon_model.ingress import IngressFacts
 from mesosctl.shared.marathon_model.review import ChangeReview
-from mesosctl.shared.marathon_model.single_instance import warn_of_lost_host
+from mesosctl.shared.marathon_model.single_instance import warn_of_lost_host, warn_of_second_copy
 
 MOST_REQUESTS = 5000
 """Groups, pods and jobs in one dry run. Each is as much work as a real request."""
@@ -70,6 +70,22 @@ class VerdictRoutes:
         for id in sorted({*touched(old, new), *restarted, *map(id_of, change.apps)}):
             if spec := find_spec(new, id):
                 review.warnings += warn_of_lost_host(find_spec(old, id), spec)
+        for id in sorted(restarted):
+            if (spec := find_spec(new, id)) and spec.instances and (hosts := self._awaited_hosts(id)):
+                review.warnings.append(warn_of_second_copy(id, hosts))
+
+    def _awaited_hosts(self, app_id: str) -> set[str]:
+        """Return the unreachable hosts whose tasks Marathon would never replace by itself.
+
+        An instance with a volume is left out, because its next task starts on the same agent.
+        """
+        marathon, hosts = self._context.marathon, set()
+        for instance in marathon.instances(app_id):
+            is_lost = instance.condition.unreachable or marathon.agents.is_absent(instance)
+            is_awaited = is_lost and instance.app.unreachableStrategy == "disabled"
+            if is_awaited and instance.agent and instance.reservation is None:
+                hosts.add(instance.agent.host)
+        return hosts
 
     def _instances_with_volumes(self, spec: RunSpec) -> int:
         return sum(instance.reservation is not None for instance in self._context.marathon.instances(spec.id))

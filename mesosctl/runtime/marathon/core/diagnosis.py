@@ -407,7 +407,8 @@ def _absent_agents(instance: Instance, hosts: Sequence[str]) -> Obstacle:
     """The obstacle for instances like this one, which are bound to their agents."""
     does, is_ = ("does", "is") if len(hosts) == 1 else ("do", "are")
     if not instance.reservation:
-        return Obstacle("unreachable", f"it ran on {_names(hosts)}, which {is_} unreachable")
+        risk = "its task may still be running there, and a restart, release or kill would then start a second copy"
+        return Obstacle("unreachable", f"it ran on {_names(hosts)}, which {is_} unreachable; {risk}")
     why = f"{does} not offer it" if instance.task is None else f"{is_} unreachable"
     return Obstacle("volume", f"its volume is on {_names(hosts)}, which {why}")
 

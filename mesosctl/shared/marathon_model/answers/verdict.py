@@ -98,7 +98,8 @@ class Code(StrEnum):
     NOT_REPLACED = "not-replaced"
     """A new single-instance app, which stays down while its host is lost."""
     MAY_RUN_TWICE = "may-run-twice"
-    """A single-instance app whose `unreachableStrategy` replaces a task that may still be running."""
+    """A single-instance app whose `unreachableStrategy` replaces a task that may still be running. Or a change that
+    replaces an unreachable task, although the strategy is `disabled`."""
 
 
 class Finding(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
