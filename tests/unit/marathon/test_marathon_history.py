@@ -84,6 +84,28 @@ def test_unhealthy_lost_and_drained_instances_are_events() -> None:
     ]
 
 
+def test_each_outage_of_each_host_is_an_event() -> None:
+    world = World()
+    world.put(APP | {"cpus": 0.1, "instances": 2, "unreachableStrategy": "disabled"})
+    on_a1 = [task.task_id.value for task in world.offer()]
+    for task in on_a1:
+        world.status(task)
+    world.put({"id": "a", "instances": 3}, force=True)
+    on_a2 = launch(world, host="a2")
+
+    for task in (*on_a1, on_a2):
+        world.status(task, TaskState.TASK_UNREACHABLE)
+    for task in (*on_a1, on_a2):
+        world.status(task)
+    world.status(on_a2, TaskState.TASK_UNREACHABLE)
+    world.clock.advance(60)
+    for task in on_a1:
+        world.status(task, TaskState.TASK_UNREACHABLE)
+
+    outages = [(message.split()[2], count) for _, message, count in incidents(world)]
+    assert outages == [("a1", 2), ("a2", 1), ("a2", 1), ("a1", 2)]
+
+
 def test_a_crash_loop_of_many_instances_is_one_event_and_few_small_writes() -> None:
     world = World()
     world.put(APP | {"instances": 100, "cpus": 0.01, "backoffSeconds": 0, "portDefinitions": []})

@@ -26,6 +26,8 @@ MAX_REMOVED_APPS = 100
 WRITE_SECONDS = 5.0
 _REPEAT_SECONDS = 3600.0
 """After such a pause, the same incident is a new event."""
+_OUTAGE_SECONDS = 10.0
+"""The master reports all tasks of a lost agent together, so a loss after such a pause belongs to another outage."""
 _MAX_CHARACTERS = 400
 _replace = msgspec.structs.replace
 
@@ -190,12 +192,21 @@ def task_places(instance: Instance) -> list[TaskPlace]:
 
 def _repeats(event: HistoryEvent, earlier: HistoryEvent) -> bool:
     """Whether the same has happened again. Errors often contain ids, so their wording does not count."""
+    if event.kind == EventKind.LOST and not _is_same_outage(event, earlier):
+        return False
     return (event.kind, event.version, event.by, event.exit_status) == (
         earlier.kind,
         earlier.version,
         earlier.by,
         earlier.exit_status,
     )
+
+
+def _is_same_outage(event: HistoryEvent, earlier: HistoryEvent) -> bool:
+    """Whether two different tasks were lost on the same host at about the same time."""
+    if event.task is None or earlier.task is None or event.task.task_id == earlier.task.task_id:
+        return False
+    return event.task.host == earlier.task.host and event.at - earlier.at <= _OUTAGE_SECONDS
 
 
 def _last_change(history: AppHistory) -> float:
