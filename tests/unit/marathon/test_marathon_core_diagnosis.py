@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from mesosctl.runtime.marathon.core.diagnosis import OFFER_SECONDS
-from mesosctl.runtime.marathon.core.effects import ProbeResult
+from mesosctl.runtime.marathon.core.effects import LastFailureChanged, ProbeResult
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.basics import URL, Address, Label, Labels
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
@@ -434,8 +434,39 @@ def test_an_instance_with_a_volume_names_its_agent() -> None:
     assert told(site) == ("waiting", "volume", "its volume is on a4, which is unreachable")
     site.status(task, TaskState.TASK_KILLED)
     site.offer("a1")
-    assert told(site) == ("waiting", "volume", "its volume is on a4, which does not offer it")
+    assert told(site) == ("waiting", "volume", "its volume is on a4, which is unreachable or does not offer it")
     assert diagnosis(site).hosts == ("a4",)
+
+
+def test_a_pinned_app_names_its_unreachable_host_instead_of_the_constraint() -> None:
+    world = World()
+    world.put(APP | {"constraints": [["hostname", "LIKE", "a2"]]})
+    world.status(launch(world, host="a2"), TaskState.TASK_UNREACHABLE)
+    world.clock.advance(1)
+    world.clock.advance(OFFER_SECONDS)
+    lost = "it ran on a2, which is unreachable; its task may still be running there, and is still used"
+    assert told(world)[2].startswith(f"{lost}; it cannot be replaced yet: no agent offers resources")
+
+    world.offer(host="a1")
+    assert told(world) == (
+        "waiting",
+        "constraint",
+        f"{lost}; it cannot be replaced yet: no other agent meets its constraints",
+    )
+
+    world.put({"id": "a", "constraints": [["hostname", "LIKE", "a9"]]}, force=True)
+    world.offer(host="a1")
+    assert told(world)[2].startswith("the constraint hostname:LIKE:a9 matches 0 of 1 agent")
+
+
+@pytest.mark.parametrize("has_started", [False, True])
+def test_a_launch_that_never_reached_a_lost_agent_is_no_failure(has_started: bool) -> None:
+    world = World()
+    world.put(APP)
+    task = launch(world) if has_started else world.offer()[0].task_id.value
+    world.status(task, TaskState.TASK_UNREACHABLE)
+    world.status(task, TaskState.TASK_GONE, reason=TaskStatus.Reason.REASON_RECONCILIATION)
+    assert any(isinstance(change, LastFailureChanged) for change in world.effects.changes) is has_started
 
 
 def test_a_reinstalled_host_is_not_called_unreachable() -> None:

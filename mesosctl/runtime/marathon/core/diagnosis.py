@@ -73,7 +73,8 @@ class _NextStep(NamedTuple):
 
 
 class Diagnoser:
-    """`definition` gives what a waiting instance will run, `ready` whether a deployment counts an instance."""
+    """`definition` gives what a waiting instance will run, `ready` whether a deployment counts an instance, and
+    `may_serve` whether clients may still use an unreachable one."""
 
     def __init__(
         self,
@@ -88,6 +89,7 @@ class Diagnoser:
         replaced: ReplacedTasks,
         definition: Callable[[Instance], RunSpec],
         ready: Callable[[Instance], bool],
+        may_serve: Callable[[Instance], bool],
     ) -> None:
         self._clock = clock
         self._instances = instances
@@ -100,6 +102,7 @@ class Diagnoser:
         self._replaced = replaced
         self._definition = definition
         self._ready = ready
+        self._may_serve = may_serve
         self._symptoms = Symptoms(clock, instances, health, ports, definition, ready)
 
     def of(self, app: RunSpec, *, turn: AppTurn | None, connected: bool, urls: tuple[AppUrl, ...] = ()) -> Diagnosis:
@@ -302,12 +305,13 @@ class Diagnoser:
             message = f"its volume was on {_names(emptied)}, which came back as a new agent without it"
             blocked, hosts = Obstacle("volume", message), emptied
         elif bound:
-            blocked = stopped_docker(declined) or _absent_agents(bound[0], hosts)
+            blocked = stopped_docker(declined) or _absent_agents(bound[0], hosts, declined)
         else:
             blocked = self._obstacle_in_offers(app, queued[0], declined)
             if counts.old and self._fits_in_place_of_old(app, active, declined):
                 message = f"{blocked.message}; the old instances still hold their resources"
                 blocked = blocked._replace(message=message, fix=STOP_OLD_FIRST)
+            blocked = self._explain_lost_hosts(app, active, blocked)
 
         details = WaitingInstances(
             instances=len(waiting),
@@ -318,6 +322,26 @@ class Diagnoser:
             shortages=blocked.shortages,
         )
         return _Unplaced(blocked, details)
+
+    def _explain_lost_hosts(self, app: RunSpec, active: Sequence[Instance], blocked: Obstacle) -> Obstacle:
+        """Return the obstacle, reworded if the waiting instances only replace tasks on unreachable hosts."""
+        fallbacks = filter(is_fallback, self._instances.of_app(app.id))
+        # The obstacle of a release may lie in its new definition, so the tasks of an earlier one do not explain it.
+        lost = [instance for instance in fallbacks if config_version(instance.app) == config_version(app)]
+        if not (hosts := _hosts(lost)):
+            return blocked
+
+        is_ = "is" if len(hosts) == 1 else "are"
+        message = f"it ran on {_names(hosts)}, which {is_} unreachable"
+        if not any(instance.task and instance.task.started_at for instance in lost):
+            message = f"it was sent to {_names(hosts)}, which {is_} unreachable"
+        else:
+            message += "; its task may still be running there"
+        if any(map(self._may_serve, lost)) and not any(map(self._ready, filter(self._is_running, active))):
+            message += ", and is still used"
+
+        reason = "no other agent meets its constraints" if blocked.cause == "constraint" else blocked.message
+        return blocked._replace(message=f"{message}; it cannot be replaced yet: {reason}")
 
     def _without_room(self, active: Sequence[Instance], turn: AppTurn | None) -> _Unplaced | None:
         """The resident instances that cannot start or be replaced, because their reservations cannot grow."""
@@ -403,13 +427,20 @@ def _describe_crashes(last: CrashSeries, crashes: int, elapsed: int, *, is_mixed
     return f"{verb(last)} {often}, last on {last.task.host}: {ending(last)}"
 
 
-def _absent_agents(instance: Instance, hosts: Sequence[str]) -> Obstacle:
+def _absent_agents(instance: Instance, hosts: Sequence[str], declined: Sequence[DeclinedOffer]) -> Obstacle:
     """The obstacle for instances like this one, which are bound to their agents."""
     does, is_ = ("does", "is") if len(hosts) == 1 else ("do", "are")
     if not instance.reservation:
         risk = "its task may still be running there, and a restart, release or kill would then start a second copy"
         return Obstacle("unreachable", f"it ran on {_names(hosts)}, which {is_} unreachable; {risk}")
-    why = f"{does} not offer it" if instance.task is None else f"{is_} unreachable"
+
+    if instance.task:
+        why = f"{is_} unreachable"
+    elif any(refusal.offer.agent.host in hosts for refusal in declined):
+        why = f"{does} not offer it"
+    else:
+        # Without a task there, Marathon gets no news of the agent other than its offers.
+        why = f"{is_} unreachable or {does} not offer it"
     return Obstacle("volume", f"its volume is on {_names(hosts)}, which {why}")
 
 

@@ -209,7 +209,7 @@ class InstanceLifecycle:
     def _announce_state(self, instance: Instance, status: TaskStatus) -> None:
         """Publish a task's new state. If it is a failure, store it as the app's last one."""
         event = self._publish(events.status_update(instance, status.task_id.value, status))
-        if is_host_stopping(status):
+        if is_host_stopping(status) or _has_never_arrived(instance, status):
             return
         if status.state in _SHOWN_FAILURES:
             self._store_failure(event, status.state, status.message or "")
@@ -735,6 +735,12 @@ def _never_started(task: InstanceTask) -> bool:
     if task.status is None or task.started_at is not None:
         return False
     return task.status.state is TaskState.TASK_ERROR or task.status.reason in _ENDED_IN_LAUNCH
+
+
+def _has_never_arrived(instance: Instance, status: TaskStatus) -> bool:
+    """Whether an agent that was unreachable has returned without a task that was never seen running."""
+    is_unknown = status.state is TaskState.TASK_GONE and status.reason is TaskStatus.Reason.REASON_RECONCILIATION
+    return is_unknown and instance.condition.unreachable and all(task.started_at is None for task in instance.tasks)
 
 
 def _is_same(last: TaskStatus, status: TaskStatus) -> bool:

@@ -162,6 +162,7 @@ class Marathon:
             self._replaced,
             self._definition,
             self._ready,
+            self._may_serve,
         )
         self._lifecycle = InstanceLifecycle(
             options,
