@@ -72,17 +72,15 @@ def _why_needed(path: Path, new: Contents, passphrase: Secret) -> str:
     if old.cluster != new.cluster:
         return f"it belongs to the cluster {old.cluster}"
 
-    reasons = []
+    # Names are compared, because an app that was started to try the new hosts is no substitute for the lost ones.
+    before, after = _valuables(old), _valuables(new)
+    missing = [kind for kind, names in before.items() if names and names.isdisjoint(after[kind])]
+
     # Each volume counts, and by its id: an app that was created again has the same name and an empty volume.
     saved = {volume.id for volume in new.volumes}
     if apps := sorted({volume.app for volume in old.volumes if volume.id not in saved}):
-        reasons.append(f"it has the data of a volume of {some(apps, 'in all')} that the new one lacks")
-
-    # Names are compared, because an app that was started to try the new hosts is no substitute for the lost ones.
-    before, after = _valuables(old), _valuables(new)
-    if lost := [kind for kind, names in before.items() if names and names.isdisjoint(after[kind])]:
-        reasons.append(f"the new one lacks its {' and its '.join(lost)}")
-    return ", and ".join(reasons)
+        missing.append(f"volume data for {some(apps, 'in all')}")
+    return f"the new one lacks its {' and its '.join(missing)}" if missing else ""
 
 
 def _valuables(backup: Contents) -> dict[str, set[str]]:

@@ -187,7 +187,7 @@ VOLUME = SavedVolume(app="/db", instance="db.1", path="data", id="db#data#1", ho
         (
             msgspec.structs.replace(CONTENTS, volumes=(VOLUME,)),
             PASSPHRASE,
-            "it has the data of a volume of /db that the new one lacks",
+            "the new one lacks its volume data for /db",
         ),
         (msgspec.structs.replace(CONTENTS, cluster="c2"), PASSPHRASE, "it belongs to the cluster c2"),
         (CONTENTS, Secret("test", "another one"), "it cannot be opened: the passphrase is wrong"),
@@ -214,7 +214,7 @@ def test_all_reasons_to_keep_a_file_are_given(tmp_path: Path) -> None:
     )
     kept = previous.write_over(tmp_path / "file", CONTENTS, PASSPHRASE)
     assert kept
-    assert kept.reason == "it has the data of a volume of /db that the new one lacks, and the new one lacks its jobs"
+    assert kept.reason == "the new one lacks its jobs and its volume data for /db"
 
 
 @pytest.mark.parametrize(
@@ -228,4 +228,4 @@ def test_the_last_copy_of_each_volume_is_kept(ids: list[str], is_kept: bool, tmp
     volumes = (other, *(msgspec.structs.replace(VOLUME, id=id) for id in ids))
     kept = previous.write_over(path, msgspec.structs.replace(CONTENTS, volumes=volumes), PASSPHRASE)
     assert bool(kept) == is_kept
-    assert not kept or kept.reason.startswith("it has the data of a volume of /db")
+    assert not kept or "its volume data for /db" in kept.reason
