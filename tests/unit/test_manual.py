@@ -118,3 +118,9 @@ def test_commands_are_found_in_sentences_tables_and_pipes() -> None:
 def test_a_wrong_inventory_is_noticed(line: str, tmp_path: Path) -> None:
     [example] = inventories(f"Add this:\n\n    {line}\n")
     assert errors_in(example, tmp_path)
+
+
+def test_no_example_needs_a_login_as_root() -> None:
+    """Many readers can only log in with an account that has sudo."""
+    as_root = re.compile(r"\b(ssh|scp) .*\broot@")
+    assert [page.name for page in PAGES if any(map(as_root.search, code_blocks(page.read_text())))] == []
