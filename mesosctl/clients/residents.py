@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any, TypeVar
 from urllib.parse import quote
@@ -242,6 +242,17 @@ class Residents:
     def _despite_elections(self, request: Callable[[], Answer]) -> Answer:
         """All steps can be repeated, so it does not matter whether an earlier attempt has arrived."""
         return retry(request, on=(TransportError, Unavailable), timeout=self._patience, interval=POLL_SECONDS)
+
+
+def select_bound_to(residents: Sequence[Resident], hostnames: Collection[str]) -> list[Resident]:
+    """Return the instances whose only valid volumes are on the agent that has these hostnames."""
+    on_host = [resident for resident in residents if resident.site and resident.site.host in hostnames]
+    return [resident for resident in on_host if not _can_return(resident)]
+
+
+def _can_return(resident: Resident) -> bool:
+    """Whether it has switched to a copy, and its original is still up to date."""
+    return resident.awaits_first_start and resident.stopped
 
 
 def _is_stopped(resident: Resident) -> bool:

@@ -17,6 +17,7 @@ from mesosctl.inspection import (
     disks,
     empty_volumes,
     largest_volumes,
+    lost_agents,
     orphaned_volumes,
     spread,
     work_causes,
@@ -70,6 +71,8 @@ def examine(run: Run, *, probe: bool) -> Examination:
         return Examination(ClusterStatus(hosts=()), tuple(map(_cause, own_faults)), ())
     failures = {name: host.failure for name, host in run.report.hosts.items() if host.failure}
     causes = diagnose(cluster, run.facts, faults(cluster, run.facts, failures), status, certificates=certificates)
+    if not own_faults:  # otherwise the master may be that of another cluster
+        causes = lost_agents.explain(cluster, status, causes)
     may_probe = probe and not own_faults and not status.disasters
     probes = _probes(run, status, causes) if may_probe else []
     ways = client_ways.go(run, faulty_hosts(causes)) if may_probe else ClientWays()

@@ -8,6 +8,7 @@ from dataclasses import replace
 import click
 
 from mesosctl.cli.output.tasks_and_volumes import deletion_lines, described, volume_line
+from mesosctl.inspection.lost_agents import format_restore_command
 from mesosctl.operations.apps.volume_plan import LossCause, VolumeLoss, VolumeMove
 from mesosctl.operations.hosts.remove import Departure
 from mesosctl.support.text import printable
@@ -36,10 +37,9 @@ def volume_lines(plan: Departure) -> Iterator[str]:
 
 
 def _restore_first_lines(apps: Sequence[str]) -> Iterator[str]:
-    options = " ".join(f"--app {printable(app)}" for app in apps)
     advice = "If you have a backup, restore it first. The data then go to another host, and no empty instance serves:"
     yield f"  {click.style(advice, fg='yellow')}"
-    yield f"    mesosctl restore FILE {options} --replace-volume --accept lost-volumes"
+    yield f"    {format_restore_command(apps)}"
 
 
 def kept_lines(plan: Departure) -> Iterator[str]:

@@ -14,6 +14,7 @@ from enum import StrEnum
 from mesosctl.clients import requirements
 from mesosctl.clients.master import Agent
 from mesosctl.clients.placement import allowed_agents, allowed_hostnames, lacking
+from mesosctl.clients.residents import select_bound_to
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.marathon_model.answers.residents import MoveStage, Resident, VolumeSite
@@ -106,17 +107,11 @@ def is_usable(agent: Agent) -> bool:
     return agent.connected and not agent.deactivated
 
 
-def can_return(resident: Resident) -> bool:
-    """Whether it has switched to a copy, and its original is still up to date."""
-    return resident.awaits_first_start and resident.stopped
-
-
 def giving_up(residents: Sequence[Resident], hostnames: Collection[str]) -> VolumePlan:
     """The plan that moves nothing."""
     losses = (
         VolumeLoss(app=resident.app, instance=resident.id, cause=LossCause.REQUESTED)
-        for resident in residents
-        if is_on(resident.site, hostnames) and not can_return(resident)
+        for resident in select_bound_to(residents, hostnames)
     )
     return VolumePlan(losses=tuple(losses))
 

@@ -1,0 +1,111 @@
+"""What `doctor` advises for an agent that neither this machine nor the master can reach.
+
+A failed SSH connection alone may be the fault of the route from this machine. If the master has lost the agent too,
+the host itself is down or cut off, and the operator needs to know how to continue without it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from contextlib import closing, suppress
+from dataclasses import replace
+
+from mesosctl.clients.apis import ClusterApis
+from mesosctl.clients.master import Agent, AgentRoster, is_of
+from mesosctl.clients.residents import Residents, select_bound_to
+from mesosctl.errors import MesosctlError
+from mesosctl.inspection.status import ClusterStatus
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.problems import Problem
+from mesosctl.shared.marathon_model.answers.residents import Resident
+from mesosctl.support.text import printable, some
+from mesosctl.tasks.common import agent_hostname
+from mesosctl.tasks.marathon.component import Marathons
+from mesosctl.tasks.mesos.master import Masters
+
+_NO_ANSWER = ("unreachable", "timeout")
+"""The failures of SSH that a host without power causes. With a refusal or a failed login, something has answered."""
+
+
+def format_restore_command(apps: Iterable[str]) -> str:
+    """Return the command that restores apps from a backup on other hosts, in place of their lost volumes."""
+    options = " ".join(f"--app {printable(app)}" for app in apps)
+    return f"mesosctl restore FILE {options} --replace-volume --accept lost-volumes"
+
+
+def explain(cluster: Cluster, status: ClusterStatus, causes: Sequence[Problem]) -> list[Problem]:
+    """Return the causes, with other evidence and advice for each unreachable host that the master has lost too."""
+    silent = {host.host for host in status.hosts if host.failure and host.failure.cause in _NO_ANSWER}
+    agents = [host for host in cluster.with_role(Role.AGENT) if host.name in silent]
+    masters = status.healths.get("masters")
+    if not agents or status.disasters or not (isinstance(masters, Masters) and masters.leaders):
+        return list(causes)
+
+    try:
+        with closing(ClusterApis(cluster, via_ssh=True)) as apis:
+            roster = apis.master().roster()
+            residents = _list_residents(cluster, status, apis)
+    except MesosctlError:
+        return list(causes)  # nothing is known about the master's view
+
+    fixes = {}
+    for host in agents:
+        hostnames = {*host.aliases, agent_hostname(cluster, host)}
+        apps = None if residents is None else sorted({item.app for item in select_bound_to(residents, hostnames)})
+        if _is_lost(host, hostnames, roster, has_volumes=bool(apps)):
+            fixes[host.name] = _advise(host.name, apps)
+
+    explained = []
+    for cause in causes:
+        lost = [name for name in cause.hosts if cause.id == "ssh" and name in fixes]
+        for name in lost:
+            evidence = f"{cause.text}\nthe master has lost its agent too, so the host is probably down or cut off"
+            explained.append(replace(cause, hosts=(name,), text=evidence, fix=fixes[name]))
+
+        # Hosts behind one bastion can share a cause, although the master has lost only some of them.
+        others = tuple(name for name in cause.hosts if name not in lost)
+        if others or not lost:
+            explained.append(replace(cause, hosts=others))
+    return explained
+
+
+def _list_residents(cluster: Cluster, status: ClusterStatus, apis: ClusterApis) -> Sequence[Resident] | None:
+    """Return the instances that have volumes, or None if Marathon does not say."""
+    if not cluster.with_role(Role.MARATHON):
+        return ()
+
+    marathons = status.healths.get("marathon")
+    if isinstance(marathons, Marathons) and marathons.leaders:
+        with suppress(MesosctlError):
+            return Residents(apis.marathon).list()
+    return None
+
+
+def _is_lost(host: Host, hostnames: Collection[str], roster: AgentRoster, *, has_volumes: bool) -> bool:
+    """Whether the host's agent was once connected to the master, and is not now.
+
+    A host that has never joined is not lost. Its address in the inventory may simply be wrong.
+    """
+
+    def select_own(agents: Iterable[Agent]) -> list[Agent]:
+        return [agent for agent in agents if is_of(agent, host) or agent.hostname in hostnames]
+
+    # A drained agent is reported as inactive even while it is connected.
+    if any(agent.connected or agent.deactivated for agent in select_own(roster.registered)):
+        return False
+    return has_volumes or bool(select_own([*roster.registered, *roster.recovering, *roster.unreachable]))
+
+
+def _advise(host: str, apps: Sequence[str] | None) -> str:
+    """Return the way out. `apps` have volumes on the host; None if that is unknown."""
+    opening = "start the host, or repair its network. If it is permanently lost"
+    remove = f"mesosctl remove {host} --force"
+    if apps is None:
+        return f"{opening}, first restore from a backup any app that has a volume on it. Then run `{remove}`"
+    if not apps:
+        return f"{opening}, run `{remove}`"
+    return (
+        f"{opening}, first restore the apps that have volumes on it ({some(apps, 'in all')}) from a backup: "
+        f"`{format_restore_command(apps)}`. Then run `{remove}`, which gives empty volumes to apps that were not "
+        "restored"
+    )
