@@ -112,12 +112,11 @@ def test_checks_find_out_who_is_well_and_kill_who_is_not(world: World) -> None:
     second = {"portDefinitions": [{"port": 0}, {"port": 0}], "healthChecks": [check("HTTP", "/302", portIndex=1)]}
     port = FIRST_PORT + PORTS_OF_AN_AGENT * 2 - 1
     fixed = {"portDefinitions": [{"port": port}], "requirePorts": True}
-    world.deploy(
-        "well",
-        *well,
-        world.server("second-port", **second),
-        world.server("fixed-port", **fixed, healthChecks=[check("HTTP", "/200", port=port)]),
-    )
+    on_fixed_port = world.server("fixed-port", **fixed, healthChecks=[check("HTTP", "/200", port=port)])
+    # It starts alone, because any of the other apps may be given its port by chance.
+    world.deploy("well", on_fixed_port)
+    world.marathon.until_deployed()
+    world.deploy("well", *well, world.server("second-port", **second), on_fixed_port)
     kills = {"gracePeriodSeconds": 1, "maxConsecutiveFailures": 2}
     ill = []
     for protocol in CHECKS:
