@@ -134,6 +134,12 @@ def test_an_agent_removes_the_memory_protection_of_an_earlier_release_and_keeps_
     assert not protected()
     assert host.running() == tasks
 
+    # A recovering agent sets the weights again, which would disturb the next test. A new task shows that it is done.
+    groups = host.sh(f"ls {SLICE}")
+    host.run(shares.command("afterwards", 0.1))
+    host.destroy("afterwards")
+    eventually(lambda: host.sh(f"ls {SLICE}") == groups, PATIENCE)
+
 
 def test_systemd_leaves_the_weights_and_limits_alone(host: SharedHost) -> None:
     before = settings(host, SLICE, COMMANDS, CONTAINERS)
