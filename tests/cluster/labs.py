@@ -68,7 +68,7 @@ def code_of(revision: str, folder: Path) -> Path:
 
 
 def assert_finds_its_own_state(previous: Cluster) -> None:
-    """A rollback restores everything but the block with which earlier releases hid root's own SSH keys."""
+    """A rollback restores everything but the block with which releases up to 0.5.0 hid root's own SSH keys."""
     plan = previous.report("plan", expect=ExitCode.CHANGES_PENDING)
     pending = {change.partition(" ")[2] for change in with_status(plan, "pending")}
     assert pending == {"block nodes in /root/.ssh/config"}

@@ -17,7 +17,7 @@ from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model.state import ClusterState
 from tests.cluster.conftest import Cluster
-from tests.cluster.labs import assert_finds_its_own_state, initialize, released
+from tests.cluster.labs import initialize, released
 from tests.cluster.sites import site_of
 from tests.cluster.workload import DATABASE, VOLUMES, WEB, Workload
 from tests.site_table import GATE
@@ -84,7 +84,7 @@ def test_a_failed_canary_is_rolled_back_and_the_others_are_left_alone(cluster, p
         assert failures == {"h1": "keeps-ending"}
     assert installed(cluster) == before
     assert cluster.sh("h2", "systemctl show -p MainPID mesos-agent") == agent
-    assert_finds_its_own_state(previous)
+    assert previous.report("plan")["counts"]["pending"] == 0
 
 
 def test_the_last_release_takes_over_again_after_a_rollback(cluster, previous, workload):
@@ -107,7 +107,7 @@ def test_the_last_release_takes_over_again_after_a_rollback(cluster, previous, w
         cluster.mesosctl("rollback", "--yes", expect=ExitCode.REFUSED)
     assert installed(cluster) == before
     assert workload.tasks("/later") == later, "the last release reads what this one has stored"
-    assert_finds_its_own_state(previous)
+    assert previous.report("plan")["counts"]["pending"] == 0
 
 
 def test_bootstrap_upgrades_with_a_canary_and_can_be_finalized(cluster, workload):
