@@ -162,7 +162,7 @@ class Collector:
         self._sizes = await asyncio.to_thread(self._measure, candidates)
         candidates = self._without_negligible_sandboxes(round, candidates)
 
-        # What could still be freed of each disk. Young trash is no help to one that is merely short.
+        # The space that could still be freed on each disk. Young trash counts only if the disk is full.
         on_full_disk: dict[int, Amount] = {}
         on_short_disk: dict[int, Amount] = {}
 

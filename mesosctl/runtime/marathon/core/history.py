@@ -136,7 +136,7 @@ class Histories:
         self._add_volume_event(instance, EventKind.VOLUME_FILLED, f"its volume{place} was filled with saved data")
 
     def last_volume_loss(self, app_id: str) -> HistoryEvent | None:
-        """Return the last loss of an app's volumes, unless the app has been filled or created anew since."""
+        """Return the last loss of an app's volumes, unless the app has since been filled or created again."""
         for event in reversed(self.of(app_id).changes):
             if event.kind == EventKind.VOLUME_LOST:
                 return event
