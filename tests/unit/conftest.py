@@ -1,6 +1,7 @@
 """Unit tests reach nothing but this machine, whatever their inventories say, and avoid what is slow by design."""
 
 import errno
+import logging
 import os
 import socket
 from ipaddress import ip_address
@@ -36,6 +37,16 @@ def only_loopback():
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(socket.socket, "connect", guarded)
         yield
+
+
+@pytest.fixture(autouse=True)
+def unchanged_log_level():
+    """Restore the root logger's level after each test, because it decides what `caplog` holds in later tests."""
+    root = logging.getLogger()
+    level = root.level
+    yield
+    if root.level != level:
+        root.setLevel(level)
 
 
 @pytest.fixture(autouse=True, scope="package")
