@@ -1,9 +1,12 @@
-"""The life of one task in its executor: which signals and statuses follow from what happens to its command.
+"""The state machine of one task inside its executor, and the delivery of the task's status updates to the agent.
 
-As in Apache Mesos' executors (src/launcher/executor.cpp, default_executor.cpp), it is STARTING when the task arrives
-and RUNNING when its command runs. A kill is SIGTERM, then SIGKILL after a grace period, and counts as killed even if
-the command exits with 0. `Reports` keeps the statuses until the agent acknowledges them, and repeats the others with
-each subscription. Synchronous and without I/O.
+The executor tells `TaskLife` what happens to the task's command, and `TaskLife` decides which signals to send and which
+statuses to report. It follows Apache Mesos' executors (src/launcher/executor.cpp, default_executor.cpp): a task is
+STARTING when it arrives, and RUNNING once its command runs. A kill sends SIGTERM, and SIGKILL after a grace period. The
+task then counts as killed even if its command exits with 0.
+
+`Reports` keeps each status until the agent acknowledges it, and sends the unacknowledged ones again whenever the
+executor subscribes. Both classes are synchronous and do no I/O.
 """
 
 from __future__ import annotations
@@ -41,10 +44,12 @@ class TaskCommand(Protocol):
         """Send a signal to its processes."""
 
     def prober(self) -> CheckProber:
-        """Return the prober for the task's checks."""
+        """Return the object that runs the task's checks and health checks."""
 
 
 class TaskLife:
+    """Tracks one task from its arrival to its final status, including its checks and the steps of a kill."""
+
     def __init__(
         self,
         task: TaskInfo,
@@ -54,56 +59,69 @@ class TaskLife:
         *,
         has_killing_state: bool,
     ) -> None:
-        """Begin with a task that has arrived. It is STARTING; the caller starts its command and then calls `started` or
-        `failed`.
+        """Report TASK_STARTING for a task that has just arrived.
 
-        `report` is called with every status. `has_killing_state` says whether the framework supports TASK_KILLING.
+        The caller then starts the command, and calls `on_started` or `on_start_failed`. `report` is called with every
+        status of the task. `has_killing_state` says whether the framework supports TASK_KILLING.
         """
         self.info = task
         self.is_alive = True
-        """The command is being started or runs."""
+        """Whether the command is being started or is running."""
         self.state = TaskState.TASK_STARTING
+
         self._clock = clock
         self._command = command
         self._report = report
         self._has_killing_state = has_killing_state
+
         self._running = False
         self._container_status: ContainerStatus | None = None
+
         self._killed_at: float | None = None
         self._kill_grace = 0.0
         """The grace period of the latest kill, in seconds."""
         self._is_signal_pending = False
         self._escalation: Timer | None = None
+        """The timer that sends SIGKILL at the end of the grace period."""
         self._completion: Timer | None = None
+        """The timer that kills the task when its `max_completion_time` is over."""
         self._overdue = False
+        """Whether the task is being killed because it exceeded its `max_completion_time`."""
+
         self._checks: TaskChecks | None = None
         self._last: TaskStatus
+        """The status that was reported last."""
         self._fatal_result: str | None = None
-        """The last result of its health check, if it is being killed because that failed too often."""
+        """The last failure of the health check, if the task is being killed because that check failed too often."""
         self._exceeded_grace: float | None = None
-        """The grace period in seconds, once it has run out."""
+        """The grace period in seconds, if the command was still running when it ran out."""
+
         self._update(TaskState.TASK_STARTING)
 
     @property
     def is_killed(self) -> bool:
-        """Whether it was asked to end."""
+        """Whether the task was asked to stop. Its command may still be running."""
         return self._killed_at is not None
 
     @property
     def grace_seconds(self) -> float:
-        """Seconds from SIGTERM to SIGKILL, as the task requests it."""
+        """The seconds between SIGTERM and SIGKILL, according to the task's own kill policy."""
         return grace_seconds(self.info.kill_policy)
 
     def started(
         self, container_status: ContainerStatus | None = None, data: bytes | None = None, labels: Labels | None = None
     ) -> None:
-        """The command runs. `container_status` is added to all statuses from now on, the other arguments only to
-        this one."""
+        """Report TASK_RUNNING now that the command runs, and start the task's time limit and checks.
+
+        If the task was killed while it was starting, send SIGTERM instead. `container_status` is added to all statuses
+        from now on. `data` and `labels` are added only to this one.
+        """
         self._running = True
         self._container_status = container_status
         if self.is_killed:
             self._command.signal(signal.SIGTERM)  # the command could not be signalled before
             return
+
         self._update(TaskState.TASK_RUNNING, data=data, labels=labels)
         if self.info.max_completion_time:
             seconds = self.info.max_completion_time.nanoseconds / 1e9
@@ -112,24 +130,32 @@ class TaskLife:
             self._checks = self._start_checks()
 
     def failed(self, problem: str, reason: TaskStatus.Reason = Reason.REASON_COMMAND_EXECUTOR_FAILED) -> None:
-        """The command could not be started."""
+        """Report the task's final status after its command could not be started."""
         self.lost(f"Failed to run the command: {problem}", reason)
 
     def lost(self, message: str, reason: TaskStatus.Reason | None = None) -> None:
-        """The command does not run, and its exit status is unknown."""
+        """Report the task's final status when its command is not running and there is no exit status."""
         self._ended()
         self._update(TaskState.TASK_KILLED if self.is_killed else TaskState.TASK_FAILED, message, reason)
 
     def crashed(self, message: str) -> None:
-        """The executor cannot continue: kill the command, if there is one, without waiting for its end."""
+        """Send SIGKILL and report a final status at once, because the executor cannot continue.
+
+        This does not wait for the command to exit. It does nothing if the task has ended already.
+        """
         if self.is_alive:
             with suppress(Exception):  # signalling may be what has failed
                 self._command.signal(signal.SIGKILL)
             self.lost(message, Reason.REASON_EXECUTOR_TERMINATED)
 
     def exited(self, status: int, message: str | None = None, limitation: TaskStatus.Reason | None = None) -> None:
-        """The command has ended. `status` is that of waitpid(2); `limitation` is the limit that it exceeded, if any."""
+        """Report the task's final status after its command has exited.
+
+        `status` is the wait status from waitpid(2). `limitation` names the resource limit that the command exceeded, if
+        any.
+        """
         self._ended()
+
         if self._overdue:
             state, reason = TaskState.TASK_FAILED, Reason.REASON_MAX_COMPLETION_TIME_REACHED
         elif limitation:
@@ -138,17 +164,23 @@ class TaskLife:
             state, reason = TaskState.TASK_KILLED, None
         else:
             state, reason = TaskState.TASK_FAILED if status else TaskState.TASK_FINISHED, None
+
         message = self._fatal_result or message or f"Command {describe(status)}"
         labels = None
         if self._exceeded_grace:
             message += f"; killed after its grace period of {self._exceeded_grace:g} s"
             labels = Labels((Label(KILLED_AFTER, f"{self._exceeded_grace:g}"),))
+
         self._update(state, message, reason, healthy=False if self._fatal_result else None, labels=labels)
 
     def kill(self, grace_seconds: float) -> None:
-        """Send SIGTERM once. Every further kill only changes the time of the SIGKILL."""
+        """Stop the task with SIGTERM, and with SIGKILL `grace_seconds` later.
+
+        SIGTERM is sent only once. A repeated call only replaces the grace period, and so moves the time of the SIGKILL.
+        """
         if not self.is_alive:
             return
+
         if self._killed_at is None:
             self._killed_at = self._clock.monotonic()
             self._stop_checks()
@@ -156,21 +188,26 @@ class TaskLife:
                 self._update(TaskState.TASK_KILLING)
             if self._running:
                 self._command.signal(signal.SIGTERM)
+
         self._kill_grace = grace_seconds
         self._schedule_escalation()
 
     def stop_signal_pending(self) -> None:
-        """The SIGTERM goes through the agent or Docker's engine, which may be away. The grace period waits for it."""
+        """Suspend the grace period until `stop_signal_delivered` is called.
+
+        Some executors send SIGTERM through the agent or the Docker engine, which may be unavailable for a while.
+        """
         self._is_signal_pending = True
         self._schedule_escalation()
 
     def stop_signal_delivered(self) -> None:
-        """The grace period begins."""
+        """Start the grace period, now that SIGTERM has reached the command."""
         self._is_signal_pending = False
         self._killed_at = self._clock.monotonic()
         self._schedule_escalation()
 
     def _schedule_escalation(self) -> None:
+        """Set the timer for SIGKILL anew, or only cancel it while the SIGTERM has not been delivered."""
         if self._escalation:
             self._escalation.cancel()
         if self.is_alive and self._killed_at is not None and not self._is_signal_pending:
@@ -178,19 +215,25 @@ class TaskLife:
             self._escalation = self._clock.after(max(0.0, left), self._escalate)
 
     def _escalate(self) -> None:
+        """Send SIGKILL, because the grace period is over."""
         if self._running:
             self._exceeded_grace = self._kill_grace
         self._command.signal(signal.SIGKILL)
 
     def agent_lost(self) -> None:
-        """Pause the checks: nobody receives their results, and some need the agent."""
+        """Pause the checks while the agent is unreachable.
+
+        Nobody would receive their results, and some checks need the agent.
+        """
         self._stop_checks()
 
     def agent_found(self) -> None:
+        """Resume the checks after the executor has reconnected to the agent."""
         if self._checks and self._running and not self.is_killed:
             self._checks.resume()
 
     def health_changed(self, healthy: bool | None, cause: str | None, *, must_kill: bool) -> None:
+        """Report a result of the health check, and kill the task if the check has failed too often."""
         self._observe(Reason.REASON_TASK_HEALTH_CHECK_STATUS_UPDATED, healthy=healthy, message=cause)
         if must_kill:
             self._fatal_result = cause
@@ -200,6 +243,7 @@ class TaskLife:
         self._observe(Reason.REASON_TASK_CHECK_STATUS_UPDATED, check_status=status)
 
     def _ended(self) -> None:
+        """Record that the command is gone, and stop the checks and timers."""
         self.is_alive = self._running = False
         self._stop_checks()
         for timer in (self._escalation, self._completion):
@@ -232,11 +276,13 @@ class TaskLife:
         data: bytes | None = None,
         labels: Labels | None = None,
     ) -> None:
+        """Move the task to `state`, and report a new status for it."""
         check_status = None
         if self.info.check:
             from mesosctl.runtime.executor.checks.machine import empty_status
 
             check_status = empty_status(self.info.check)
+
         self.state = state
         self._last = TaskStatus(
             task_id=self.info.task_id,
@@ -253,12 +299,13 @@ class TaskLife:
         self._report(self._last)
 
     def _observe(self, reason: TaskStatus.Reason, **seen: bool | str | CheckStatusInfo | None) -> None:
-        """Report the result of a check, together with all earlier ones."""
+        """Report the last status again with the new result of a check, so that it keeps the results of other checks."""
         self._last = replace(self._last, reason=reason, **seen)
         self._report(self._last)
 
 
 def grace_seconds(policy: KillPolicy | None) -> float:
+    """Return the seconds between SIGTERM and SIGKILL that a kill policy asks for, or the default."""
     if policy and policy.grace_period:
         return policy.grace_period.nanoseconds / 1e9
     return DEFAULT_KILL_GRACE_SECONDS
@@ -277,20 +324,25 @@ SHUTDOWN_MARGIN_SECONDS = 1.0
 
 
 class Identity(msgspec.Struct, frozen=True):
+    """The ids with which an executor identifies itself in every call to the agent."""
+
     framework_id: FrameworkID
     executor_id: ExecutorID
 
 
 class Reports:
+    """Sends an executor's status updates to the agent, and keeps them until the agent acknowledges them."""
+
     def __init__(self, identity: Identity, clock: Clock, send: Callable[[Call], None]) -> None:
         self._identity = identity
         self._clock = clock
         self._send = send
         self._unacknowledged: dict[bytes, Call.Update] = {}
+        """The updates that the agent has not acknowledged yet, by their UUIDs."""
         self._repeated: frozenset[bytes] = frozenset()
-        """Those in the latest call to subscribe."""
+        """The UUIDs of the updates that the latest SUBSCRIBE call contained."""
         self._known: set[str] = set()
-        """The tasks with at least one acknowledged status."""
+        """The ids of the tasks for which the agent has acknowledged at least one status."""
 
     @property
     def waiting(self) -> bool:
@@ -298,6 +350,7 @@ class Reports:
         return bool(self._unacknowledged)
 
     def report(self, status: TaskStatus) -> None:
+        """Add the executor's id, the time and a new UUID to a status, and send it."""
         new_uuid = uuid.UUID(bytes=os.urandom(16), version=4).bytes
         executor_id = self._identity.executor_id
         status = replace(status, executor_id=executor_id, timestamp=self._clock.now(), uuid=new_uuid)
@@ -309,20 +362,25 @@ class Reports:
         self._unacknowledged.pop(acknowledged, None)
 
     def unacknowledged(self) -> list[Call]:
-        """Return the calls that repeat all unacknowledged statuses."""
+        """Return an UPDATE call for each status that the agent has not acknowledged."""
         return [self._call(Call.Type.UPDATE, update=update) for update in self._unacknowledged.values()]
 
     def subscription(self, tasks: Iterable[TaskInfo]) -> Call:
-        """Return the call to subscribe with, for the first time or again. `tasks`: all tasks that this executor
-        received."""
+        """Return the SUBSCRIBE call, for the first connection or for a reconnection.
+
+        `tasks` are all tasks that this executor has received. The call lists those of which no status has been
+        acknowledged, and contains all unacknowledged updates.
+        """
         unknown = tuple(task for task in tasks if task.task_id.value not in self._known)
         self._repeated = frozenset(self._unacknowledged)
         subscribe = Call.Subscribe(unknown, tuple(self._unacknowledged.values()))
         return self._call(Call.Type.SUBSCRIBE, subscribe=subscribe)
 
     def subscribed(self) -> None:
-        """The agent has subscribed this executor. Statuses that were sent during the call may have come too early,
-        and are repeated."""
+        """Resend the statuses that were reported while the SUBSCRIBE call was under way.
+
+        They may have reached the agent before it had accepted the subscription.
+        """
         for known, update in self._unacknowledged.items():
             if known not in self._repeated:
                 self._send(self._call(Call.Type.UPDATE, update=update))

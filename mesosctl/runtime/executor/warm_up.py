@@ -1,7 +1,8 @@
-"""Runs some executors inside the fork server, so that the executors that it forks have less work to do.
+"""Warms up the fork server by running a few throwaway executors in it, against a fake agent.
 
-Python optimizes a function's code after a few calls. If that does not happen in the fork server, it happens in each
-child, and each then needs its own copy of every page of memory that is written to.
+The fork server is the process from which the agent forks its executors. Python optimizes a function's code after a few
+calls. If that has not happened in the fork server, it happens in each child, which then needs its own copy of every
+page of memory that the optimization writes to.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from mesosctl.runtime.protocol.recordio import frame
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState
 
 TIMES = 10
-"""Python 3.11 optimizes a function after eight calls."""
+"""How many executors are run. Python 3.11 optimizes a function after eight calls."""
 _PATIENCE_SECONDS = 5.0
 _ENVIRONMENT = {
     "MESOS_AGENT_ENDPOINT": "127.0.0.1:0",
@@ -39,14 +40,17 @@ _SUBSCRIBED = Event.Subscribed(
 
 
 def warm_up() -> None:
-    """Run the executors. Takes about 50 ms. If it fails, the forked executors do the work themselves."""
+    """Run the throwaway executors, which takes about 50 ms.
+
+    Errors are ignored: without the warm-up, each forked executor optimizes the code by itself.
+    """
     with suppress(Exception):
         for _ in range(TIMES):
             asyncio.run(run_one())
 
 
 async def run_one() -> list[TaskState | None]:
-    """Run one executor, and return the states of its task."""
+    """Run one executor until its trivial task has exited, and return the states that it reported for the task."""
     agent = _Agent("", 0)
     async with asyncio.timeout(_PATIENCE_SECONDS):
         await CommandProgram(_ENVIRONMENT, agent).run()
@@ -57,11 +61,14 @@ async def run_one() -> list[TaskState | None]:
 
 
 class _Agent(AgentEndpoint, frozen=True):
-    """Has one task for an executor, and acknowledges its statuses."""
+    """An agent behind a socket pair that launches one task on an executor, and acknowledges the task's statuses."""
 
     serving: list[asyncio.Task[None]] = msgspec.field(default_factory=list)
+    """The asyncio tasks that serve the executor's connections."""
     states: list[TaskState | None] = msgspec.field(default_factory=list)
+    """The task states that the executor has reported, in order."""
     streams: list[asyncio.StreamWriter] = msgspec.field(default_factory=list)
+    """The connections on which the executor has subscribed. Events are sent on the first."""
 
     async def open(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         ours, theirs = socket.socketpair()
@@ -69,10 +76,17 @@ class _Agent(AgentEndpoint, frozen=True):
         return await asyncio.open_connection(sock=theirs)
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """Answer the HTTP requests on one connection until the executor closes it.
+
+        An UPDATE call is acknowledged. Any other call is taken for SUBSCRIBE, and answered with the events SUBSCRIBED
+        and LAUNCH.
+        """
         with suppress(asyncio.IncompleteReadError):
             while True:
                 head = await reader.readuntil(b"\r\n\r\n")
+                # The last header is the Content-Length.
                 call = decode(Call, await reader.readexactly(int(head.rpartition(b":")[2])))
+
                 if call.update:
                     writer.write(b"HTTP/1.1 202 Accepted\r\nContent-Length: 0\r\n\r\n")
                     status = call.update.status
@@ -90,5 +104,6 @@ class _Agent(AgentEndpoint, frozen=True):
                     self._tell(Event(type=Event.Type.LAUNCH, launch=Event.Launch(_TASK)))
 
     def _tell(self, event: Event) -> None:
+        """Send an event to the executor, as one chunk of the response to its SUBSCRIBE call."""
         record = frame(encode(event))
         self.streams[0].write(b"%x\r\n%b\r\n" % (len(record), record))

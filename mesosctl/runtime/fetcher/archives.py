@@ -1,5 +1,8 @@
-"""Unpacks archives. As in Apache Mesos, the file's name tells the format: tar (plain or compressed with gzip, bzip2,
-xz), zip, gz. Owners, and the setuid and setgid bits, are not restored.
+"""Unpacks the archives that the fetcher has downloaded into a task's sandbox.
+
+As in Apache Mesos, the file's name determines the format: tar (plain, or compressed with gzip, bzip2 or xz), zip or gz.
+Owners and the setuid and setgid bits are not restored. Everything is written through a `SandboxTree`, which refuses
+paths that lead out of the sandbox.
 """
 
 from __future__ import annotations
@@ -23,8 +26,11 @@ from mesosctl.runtime.fetcher.tree import SandboxTree
 _TAR = (".tar", ".tar.gz", ".tgz", ".tar.bz2", ".tbz2", ".tar.xz", ".txz")
 _BROKEN = (tarfile.TarError, zipfile.BadZipFile, zlib.error, lzma.LZMAError, EOFError, RuntimeError, OverflowError)
 _ZIP_UTF8 = 0x800
+"""The bit in a zip member's flags that marks its name as UTF-8."""
 _ZIP_TIMESTAMP = 0x5455
+"""The id of the extra field that holds a zip member's extended timestamp."""
 _ZIP_FROM_DOS = 0
+"""The value of `create_system` for a member that was added on DOS or Windows."""
 
 
 def is_archive(name: str) -> bool:
@@ -32,8 +38,10 @@ def is_archive(name: str) -> bool:
 
 
 def extract(archive: IO[bytes], name: str, tree: SandboxTree) -> None:
-    """Unpack a file; `name` is its original name. Raises FetchError for a broken archive, and for one with paths
-    outside the sandbox."""
+    """Unpack an archive into the sandbox. `name` is the archive's file name, which determines the format.
+
+    Raises FetchError if the archive is broken, or contains a path outside the sandbox.
+    """
     try:
         if name.endswith(_TAR):
             _extract_tar(archive, tree)
@@ -63,6 +71,7 @@ def _extract_tar(archive: IO[bytes], tree: SandboxTree) -> None:
 
 
 def _extract_zip(archive: IO[bytes], tree: SandboxTree) -> None:
+    """Unpack a zip file. Members without Unix permissions get 755 (directories) or 644 (files)."""
     with zipfile.ZipFile(archive) as packed:
         for member in packed.infolist():
             name, mode = _zip_name(member), member.external_attr >> 16
@@ -76,7 +85,11 @@ def _extract_zip(archive: IO[bytes], tree: SandboxTree) -> None:
 
 
 def _zip_name(member: zipfile.ZipInfo) -> str:
-    """A name that is not marked as UTF-8 should be in code page 437, but many programs write UTF-8 without the mark."""
+    """Return the path of a zip member, with forward slashes.
+
+    A name that is not marked as UTF-8 should be in code page 437. Many programs write UTF-8 without the mark, however,
+    so such a name is read as UTF-8 if possible.
+    """
     name = member.filename
     if not member.flag_bits & _ZIP_UTF8:
         with suppress(UnicodeError):
@@ -85,12 +98,16 @@ def _zip_name(member: zipfile.ZipInfo) -> str:
 
 
 def _zip_time(member: zipfile.ZipInfo) -> float:
-    """Prefer the extended timestamp: the format's own is a local time."""
+    """Return the modification time of a zip member, in seconds since the epoch.
+
+    The extended timestamp is preferred, because the standard field holds a local time without a time zone.
+    """
     extra = member.extra
     while len(extra) >= 4:
         kind, size = struct.unpack_from("<HH", extra)
         data, extra = extra[4 : 4 + size], extra[4 + size :]
-        # A byte of flags, whose lowest bit says that the time of modification follows.
+        # The field begins with a byte of flags, whose lowest bit says that the modification time follows.
         if kind == _ZIP_TIMESTAMP and len(data) >= 5 and data[0] & 1:
             return int.from_bytes(data[1:5], "little")
+
     return time.mktime((*member.date_time, 0, 0, -1))

@@ -1,6 +1,7 @@
-"""Downloads a URI by http or https (through the proxies of the environment) or ftp, or copies a local file.
+"""Gets the content of one URI for the fetcher, which puts a task's files into its sandbox.
 
-A login in the URI is sent to that server only, and appears in no message.
+A URI is downloaded by http or https (through the proxies that the environment names) or by ftp, or copied from a local
+file. Credentials in a URI are sent only to the server that it names, and appear in no message.
 """
 
 from __future__ import annotations
@@ -22,12 +23,18 @@ _CHUNK_BYTES = 1 << 18
 _REMOTE = ("http", "https", "ftp")
 _PORTS = {"http": 80, "https": 443}
 _UNESCAPED = "%/:?#[]@!$&'()*+,;=|{}^`\"<>\\"
-"""All printable ASCII is sent as it is written: a signed URL must not change."""
+"""The punctuation that is not percent-encoded. All printable ASCII is sent as written, because a signed URL must not
+change.
+"""
 _AUTHORIZATION = "Authorization"
 
 
 def download(uri: str, file: IO[bytes], stall_seconds: float, frameworks_home: str) -> None:
-    """Write the content of a URI to a file. Raises FetchError."""
+    """Write the content of a URI to `file`. Raises FetchError if that fails.
+
+    A download is aborted when no data arrives for `stall_seconds`. A relative path is looked up in the directory
+    `frameworks_home`.
+    """
     shown, route = without_login(uri), _Route()
     try:
         scheme = urlsplit(shown).scheme if "://" in shown else ""
@@ -44,11 +51,13 @@ def download(uri: str, file: IO[bytes], stall_seconds: float, frameworks_home: s
 
 
 def _local(uri: str, scheme: str, frameworks_home: str) -> str:
+    """Return the path of the local file that a file: URI, an absolute path or a relative path refers to."""
     if scheme:
         parts = urlsplit(uri)
         if parts.netloc not in ("", "localhost"):
             raise FetchError(f"Failed to fetch '{uri}': the file is on another host")
         return unquote(parts.path)
+
     if os.path.isabs(uri):
         return uri
     if not frameworks_home:
@@ -60,7 +69,8 @@ def _local(uri: str, scheme: str, frameworks_home: str) -> str:
 
 
 def _get(uri: str, file: IO[bytes], stall_seconds: float, route: _Route) -> None:
-    # A new opener: the shared one keeps the proxies that it found first.
+    """Download an http, https or ftp URI into `file`. Raises ValueError if the size differs from the announced one."""
+    # Build a new opener, because urllib's shared one keeps the proxies that it found first.
     opener = urllib.request.build_opener(_Redirects, _Https, route)
     with opener.open(_request(uri), timeout=stall_seconds) as answer:
         expected = answer.headers.get("Content-Length")
@@ -71,15 +81,18 @@ def _get(uri: str, file: IO[bytes], stall_seconds: float, route: _Route) -> None
 
 class _Https(urllib.request.HTTPSHandler):
     def https_open(self, req: urllib.request.Request) -> http.client.HTTPResponse:
-        # Reading the system's authorities takes time, so a download over http does without.
+        # Loading the system's CA certificates takes time, so it is done here, and not for downloads over plain http.
         return self.do_open(http.client.HTTPSConnection, req, context=client_tls.create_context())
 
 
 class _Route(urllib.request.BaseHandler):
-    """Notes the proxy of the latest request. A redirect may take another way than the first."""
+    """A urllib handler that only records the proxy of the latest request, for error messages.
+
+    After a redirect, that may be another proxy than the one of the first request.
+    """
 
     proxy = ""
-    """Its host and port; "" for a direct connection."""
+    """The proxy's host and port, or "" for a direct connection."""
 
     def default_open(self, request: urllib.request.Request) -> None:
         server = request.full_url.partition("://")[2].partition("/")[0]
@@ -89,28 +102,32 @@ class _Route(urllib.request.BaseHandler):
 
 
 def _request(uri: str) -> urllib.request.Request:
-    """Return the request for a URI as people write it: with a login, spaces or letters beyond ASCII."""
+    """Build the request for a URI, which may contain credentials, spaces or non-ASCII characters."""
     address, login = split_login(uri)
     parts = urlsplit(address)
     host = parts.netloc if parts.netloc.isascii() else parts.netloc.encode("idna").decode()
     rest = quote(address.partition("://")[2].removeprefix(parts.netloc), _UNESCAPED)
+
     if login is None:
         return urllib.request.Request(f"{parts.scheme}://{host}{rest}")
+
     user, _, password = map(unquote_to_bytes, login.partition(":"))
     if parts.scheme == "ftp":  # urllib logs in by itself
         return urllib.request.Request(f"ftp://{quote(user, '')}:{quote(password, '')}@{host}{rest}")
+
     request = urllib.request.Request(f"{parts.scheme}://{host}{rest}")
     request.add_unredirected_header(_AUTHORIZATION, f"Basic {base64.b64encode(user + b':' + password).decode()}")
     return request
 
 
 class _Redirects(urllib.request.HTTPRedirectHandler):
-    """Repeats a login after a redirect to the same server, and only then."""
+    """Follows redirects, and sends the credentials again only if the redirect stays on the same server."""
 
     def redirect_request(self, req: urllib.request.Request, *arguments: Any, **named: Any) -> Any:
         allowed = super().redirect_request(req, *arguments, **named)
         if allowed is None:
             return None
+
         following = _request(allowed.full_url)
         login = req.get_header(_AUTHORIZATION)
         if login and not following.has_header(_AUTHORIZATION) and _is_same_server(req.full_url, following.full_url):
@@ -119,6 +136,10 @@ class _Redirects(urllib.request.HTTPRedirectHandler):
 
 
 def _is_same_server(before: str, after: str) -> bool:
+    """Check whether two URLs have the same host, scheme and port.
+
+    A change from http to https on the default ports also counts as the same server.
+    """
     old, new = urlsplit(before), urlsplit(after)
     services = [(url.scheme, url.port or _PORTS.get(url.scheme)) for url in (old, new)]
     return old.hostname == new.hostname and (services[0] == services[1] or services == [("http", 80), ("https", 443)])

@@ -1,6 +1,7 @@
-"""The plan of a fetch: the agent passes it to the fork server, and `program` carries it out.
+"""The plan that tells the fetcher which URIs to download, where to, and as which user.
 
-The agent and the fork server import this module; `program` imports what a download needs.
+The agent passes a `Plan` to the fork server, which forks a process that carries it out with `program`. This module is
+separate so that the agent and the fork server can import it without the libraries that a download needs.
 """
 
 from __future__ import annotations
@@ -10,28 +11,38 @@ import msgspec
 from mesosctl.runtime.secret_values import without_login
 
 PLAN = "MESOSCTL_FETCHER_PLAN"
-"""Variable with the plan, as JSON. It turns the forked process into the fetcher instead of an executor."""
+"""The environment variable that holds the plan as JSON. If it is set, the forked process becomes the fetcher instead of
+an executor.
+"""
 HERE = "."
-"""The current directory of the process: its user may have no access to the directory's path."""
+"""The plan's directory when the files go into the process's working directory. The path is relative because the task's
+user may not have access to the directories above it.
+"""
 
 
 class Item(msgspec.Struct, frozen=True):
+    """One URI to fetch, and what to do with its file."""
+
     uri: str
     extract: bool = False
     executable: bool = False
     output_file: str | None = None
-    """Relative to the directory."""
+    """The path to save the file as, relative to the plan's directory. By default it has the name in the URI."""
     cached: str | None = None
-    """The path of the cached file, if there is one."""
+    """The path of the file in the agent's cache, if it is there. It is then not downloaded."""
 
 
 class Plan(msgspec.Struct, frozen=True):
+    """The work of one run of the fetcher."""
+
     directory: str
     items: tuple[Item, ...]
     user: str | None
-    """The user who fetches, and owns the files."""
+    """The user that the fetcher runs as, and that owns the files."""
     stall_seconds: float
+    """How long a download may receive no data before it is aborted."""
     frameworks_home: str = ""
+    """The directory in which URIs that are relative paths are looked up."""
 
 
 class FetchError(Exception):
@@ -39,7 +50,7 @@ class FetchError(Exception):
 
 
 def basename(uri: str) -> str:
-    """Return the name of a URI's file: everything after the last slash. Raises FetchError."""
+    """Return the file name in a URI, which is everything after the last slash. Raises FetchError if there is none."""
     uri = without_login(uri)
     _, separator, path = uri.rpartition("://")
     name = path.rpartition("/")[2]

@@ -1,4 +1,8 @@
-"""mesos-fetcher: fetches what a plan says, as the user of the task, and reports on standard error."""
+"""The main program of mesos-fetcher, which downloads a task's URIs into its sandbox before the task starts.
+
+It reads a `Plan` from its environment, switches to the task's user, and then downloads, copies or unpacks each item of
+the plan. It reports its progress on standard error.
+"""
 
 from __future__ import annotations
 
@@ -19,11 +23,13 @@ from mesosctl.runtime.secret_values import without_login
 from mesosctl.runtime.url_credentials import without_url_credentials
 
 _LOADED_LATE = ("bz2", "encodings.ascii", "encodings.cp437", "encodings.idna", "ftplib", "mimetypes")
-"""Modules that others import when they need them. By then the process may have a user who cannot read them."""
+"""Modules that the standard library imports only on demand. They are loaded in advance, because the task's user may not
+be allowed to read them.
+"""
 
 
 def fetch(plan: Plan) -> None:
-    """Raises FetchError and OSError."""
+    """Fetch all items of a plan into its directory. Raises FetchError or OSError at the first one that fails."""
     tree = SandboxTree(plan.directory)
     for item in plan.items:
         _say(f"Fetching URI '{without_login(item.uri)}'")
@@ -32,8 +38,13 @@ def fetch(plan: Plan) -> None:
 
 
 def _fetch(item: Item, plan: Plan, tree: SandboxTree) -> None:
+    """Download one URI or copy it from the cache, and unpack it if it is an archive that should be extracted.
+
+    A cached archive is unpacked straight from the cache, without a copy in the sandbox.
+    """
     name = item.output_file or basename(item.uri)
     unpack = item.extract and not item.executable and is_archive(name)
+
     if item.cached is None or not unpack:
         with tree.file(name, 0o755 if item.executable else 0o644, into_volumes=True) as file:
             if item.cached is None:
@@ -43,6 +54,7 @@ def _fetch(item: Item, plan: Plan, tree: SandboxTree) -> None:
                 with open(item.cached, "rb") as cached:
                     shutil.copyfileobj(cached, file)
                 _say(f"Copied '{without_login(item.uri)}' from the cache to '{name}'")
+
     if unpack:
         with open(item.cached or os.path.join(plan.directory, name), "rb") as archive:
             extract(archive, os.path.basename(name), tree)
@@ -50,15 +62,20 @@ def _fetch(item: Item, plan: Plan, tree: SandboxTree) -> None:
 
 
 def _say(text: str) -> None:
+    """Write a line to standard error, without the credentials of any URL in it."""
     sys.stderr.write(f"{without_url_credentials(text)}\n")
     sys.stderr.flush()
 
 
 def main(environment: Mapping[str, str]) -> None:
-    """Exits with status 1 if something could not be fetched. The last line on standard error says why."""
+    """Carry out the plan in `environment`, as the user that the plan names.
+
+    Exits with status 1 if something could not be fetched. The last line on standard error then says why.
+    """
     plan = msgspec.json.decode(environment[PLAN], type=Plan)
     for module in _LOADED_LATE:
         importlib.import_module(module)
+
     try:
         become(plan.user)
         os.umask(0o022)

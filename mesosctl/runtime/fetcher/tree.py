@@ -1,9 +1,9 @@
-"""Creates files, directories and links in a sandbox, and nowhere else. Everything that the fetcher writes goes through
-this module.
+"""Creates files, directories and links inside a task's sandbox, and refuses to write anywhere else.
 
-A link may point anywhere, but a path may only pass through links that stay in the sandbox, and a new entry replaces a
-link instead of following it. Paths are resolved relative to the sandbox, because its user may not be allowed to look at
-the directories above it.
+Everything that the fetcher writes goes through this module, so that a malicious archive cannot escape from the sandbox.
+A symbolic link may point anywhere, but a path may only pass through links that stay in the sandbox, and a new entry
+replaces an existing link instead of following it. Paths are resolved relative to the sandbox, because the task's user
+may not be allowed to read the directories above it.
 """
 
 from __future__ import annotations
@@ -18,28 +18,42 @@ from mesosctl.runtime.fetcher.plan import FetchError
 
 _MOST_LINKS = 40
 _OUTPUTS = ("stdout", "stderr")
-"""The agent opens these after the fetch."""
+"""The task's log files. The agent opens them after the fetch, so they must not become links or directories."""
 
 
 class SandboxTree:
-    """Its methods raise FetchError and OSError. Times are in seconds since the epoch."""
+    """Writes entries below one sandbox directory.
+
+    All names are relative to the sandbox, and times are in seconds since the epoch. The methods raise FetchError for a
+    name that is not allowed, and OSError if the file system fails.
+    """
 
     def __init__(self, root: str) -> None:
         self._root = root
         self._links: set[str] = set()
-        """Those made here. Any other link is a volume, which the agent has made."""
+        """The symbolic links that this object has created. Any other link is a volume, which the agent has linked into
+        the sandbox.
+        """
         self._directories: dict[str, tuple[int, float]] = {}
-        """Mode and time, which are set last: a later file may go into a read-only directory."""
+        """The mode and time of each directory. `finish` sets them last, because a later file may belong in a read-only
+        directory.
+        """
         self._parents: dict[str, str] = {}
-        """Resolved directories by their names, until the next link is made or removed."""
+        """A cache from the names of directories to their resolved paths. It is cleared when a link is created or
+        removed.
+        """
 
     @contextmanager
     def file(
         self, name: str, mode: int = 0o644, time: float | None = None, *, into_volumes: bool = False
     ) -> Iterator[IO[bytes]]:
-        """Create a file, which is removed again if the block fails. `into_volumes`: its path may lead into a volume."""
+        """Create a file, and yield it open for writing. The file is deleted again if the `with` block fails.
+
+        With `into_volumes`, the path may lead into one of the task's volumes.
+        """
         path = self._place(name, into_volumes=into_volumes)
         self._clear(path, name)
+
         with open(path, "xb") as file:
             try:
                 yield file
@@ -47,13 +61,16 @@ class SandboxTree:
             except BaseException:
                 os.unlink(path)
                 raise
+
             os.fchmod(file.fileno(), mode & 0o777)
             if time is not None:
                 os.utime(file.fileno(), (time, time))
 
     def directory(self, name: str, mode: int, time: float) -> None:
+        """Create a directory unless it exists. Its mode and time are set later, by `finish`."""
         if not name.startswith("/") and os.path.normpath(name) == ".":
             return  # the sandbox keeps its mode
+
         path = self._place(name, is_file=False)
         if os.path.islink(path) or not os.path.isdir(path):
             self._clear(path, name)
@@ -75,9 +92,10 @@ class SandboxTree:
                 self._made_link(path)
 
     def finish(self) -> None:
-        """Give the directories their modes and times."""
+        """Set the modes and times of the directories, once all entries have been written."""
         for path, (mode, time) in sorted(self._directories.items(), reverse=True):
-            with suppress(PermissionError):  # the agent made it for a volume
+            # The agent owns a directory that it created for a volume.
+            with suppress(PermissionError):
                 os.utime(path, (time, time))
                 os.chmod(path, mode)
 
@@ -86,10 +104,11 @@ class SandboxTree:
         self._parents.clear()
 
     def _place(self, name: str, *, is_file: bool = True, into_volumes: bool = False) -> str:
-        """Return the path of an entry, after creating the directories above it."""
+        """Validate the name of an entry, create the directories above it, and return its path."""
         parts = [part for part in name.split("/") if part not in ("", ".")]
         if name.startswith("/") or not parts or ".." in parts:
             raise _leads_out(name)
+
         last = parts.pop()
         key = "/".join(parts)
         parent = self._parents.get(key)
@@ -98,15 +117,23 @@ class SandboxTree:
             os.makedirs(parent, exist_ok=True)
             if not into_volumes:
                 self._parents[key] = parent
+
         if parent == self._root and last in _OUTPUTS and not is_file:
             raise FetchError(f"'{name}' would replace the task's output")
         return os.path.join(parent, last)
 
     def _resolve(self, parts: list[str], name: str, *, into_volumes: bool) -> str:
-        """Return the path of a directory without links in it."""
+        """Follow the symbolic links in a directory's path, and return the resulting path.
+
+        `parts` are the components of the path, and `name` is the entry to mention in errors. Raises FetchError if the
+        path leads out of the sandbox. The exception is a link to a volume, which is accepted and left unresolved if
+        `into_volumes` is set.
+        """
         resolved: list[str] = []
+        # A stack, with the next component at its end.
         waiting = parts[::-1]
         followed = 0
+
         while waiting:
             part = waiting.pop()
             path = os.path.join(self._root, *resolved, part)
@@ -117,6 +144,7 @@ class SandboxTree:
             elif not os.path.islink(path):
                 resolved.append(part)
             elif into_volumes and path not in self._links and ".." not in waiting:
+                # The fetcher did not create this link, so it is a volume.
                 return os.path.join(path, *waiting[::-1])
             else:
                 target = os.readlink(path)
@@ -124,17 +152,23 @@ class SandboxTree:
                 if target.startswith("/") or followed > _MOST_LINKS:
                     raise _leads_out(name)
                 waiting += [component for component in reversed(target.split("/")) if component not in ("", ".")]
+
         return os.path.join(self._root, *resolved)
 
     def _clear(self, path: str, name: str) -> None:
-        """Remove what an earlier artifact has put at a path. A directory must be empty."""
+        """Remove whatever an earlier download or archive has put at `path`.
+
+        A directory is removed only if it is empty, and the link to a volume is never removed.
+        """
         try:
             mode = os.lstat(path).st_mode
         except FileNotFoundError:
             return
+
         if stat.S_ISLNK(mode) and path not in self._links:
             raise FetchError(f"'{name}' would replace a volume")
         (os.rmdir if stat.S_ISDIR(mode) else os.unlink)(path)
+
         self._directories.pop(path, None)
         self._links.discard(path)
         if not stat.S_ISREG(mode):

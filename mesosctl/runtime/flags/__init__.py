@@ -1,5 +1,6 @@
-"""The flags of mesos-master, mesos-agent and marathon, with the names, variables, syntax and defaults of the originals.
+"""The command-line flags of mesos-master, mesos-agent and marathon.
 
-`kinds` defines the types of values, `base` how flags are declared and parsed. `master` and `agent` (with `mesos` in
-common) and `marathon` declare the flags.
+Their names, environment variables, syntax and defaults are those of Apache Mesos and the original Marathon. `kinds`
+defines the types of values, and `base` how flags are declared and parsed. `master`, `agent` and `marathon` declare the
+flags of each program, and `mesos` those that master and agent share.
 """

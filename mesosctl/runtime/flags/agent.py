@@ -1,4 +1,8 @@
-"""The flags of mesos-agent. Names and defaults are Apache Mesos' (docs/configuration/agent.md)."""
+"""Declares the command-line flags of mesos-agent, with their types, defaults and help texts.
+
+Names and defaults follow Apache Mesos (docs/configuration/agent.md). `base` explains the declarations, and
+`agent_ignored` lists the flags of Apache's agent that are accepted but have no effect.
+"""
 
 from __future__ import annotations
 
@@ -177,11 +181,16 @@ class AgentFlags(MesosFlags):
     zk_session_timeout: float = flag(DURATION, "10secs", "Timeout of the ZooKeeper session.")
 
     def confines(self, user: str | None) -> bool:
-        """Check whether an account is among `confined_users`. The accounts of groups go with `group_users`."""
+        """Check whether the tasks of `user` must not gain privileges through setuid programs.
+
+        That applies to the accounts in `confined_users`. If that list contains the prefix given in `group_users`, it
+        also applies to every account named `PREFIX-…`.
+        """
         names = {name.strip() for name in (self.confined_users or "").split(",")} - {""}
         is_of_group = self.group_users in names and (user or "").startswith(f"{self.group_users}-")
         return user in names or is_of_group
 
     @property
     def log_files(self) -> int:
+        """The number of files to keep for each task log: `task_log_files`, but at least 1, and 5 by default."""
         return 5 if self.task_log_files is None else max(1, self.task_log_files)

@@ -1,4 +1,9 @@
-"""The flags and isolators of Apache's agent that have no effect in this one, with the reasons."""
+"""Lists the flags and isolators of Apache Mesos' agent that mesosctl's agent accepts but ignores, with the reasons.
+
+Accepting them lets an agent start with an existing configuration. An entry is `harmless` if nothing is lost by ignoring
+it, and unsupported if it asks for something that this runtime does not do. The first argument is the reason that
+warnings show. Flags without a default follow as strings, and flags with a default as keyword arguments.
+"""
 
 from __future__ import annotations
 
@@ -130,3 +135,4 @@ IGNORED_ISOLATORS = {
     **harmless("it sets no limit in Apache Mesos either", "cgroups/cpuset", "cgroups/hugetlb"),
     **harmless("volumes of the host are mounted without it", "filesystem/shared"),
 }
+"""The values in the `isolation` flag that have no effect."""

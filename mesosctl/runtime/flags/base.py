@@ -1,13 +1,16 @@
-"""Flags of all programs: their declaration, their parsing, and the text of `--help`.
+"""Declares and parses the command-line flags of the runtime's servers, and renders their `--help`.
+
+A program declares its flags in a subclass of `Flags`, with a typed attribute for each:
 
     port: int = flag(INTEGER, "5051", "Port to listen on.")
 
-A program declares its flags in a class with a typed attribute for each. `STYLE` of that class defines the syntax on a
-command line and in the environment.
+The class's `STYLE` defines how flags are written on the command line and in the environment. `load` parses them, and
+returns an instance whose attributes hold the values.
 
-`ACCEPTED` names flags of Apache Mesos or Marathon that have no effect in this runtime, so that an existing environment
-still starts. Each is `harmless` to ignore or `unsupported`, with the reason. `/flags` shows them, and the log names
-those that were given. `validate` and `check` warn of the unsupported ones (`settings/unsupported-flags.txt`).
+The class's `ACCEPTED` lists flags of Apache Mesos or Marathon that have no effect in this runtime. They are accepted so
+that a program still starts with an existing configuration. Each is declared as `harmless` or `unsupported`, with a
+reason. The `/flags` endpoint shows them, and the log mentions those that were set. `mesosctl validate` and
+`mesosctl check` warn about the unsupported ones (`settings/unsupported-flags.txt`).
 """
 
 from __future__ import annotations
@@ -30,10 +33,11 @@ ZK_LOGINS = (
     "File with further logins for ZooKeeper, user:password, one per line. Nodes that the program creates belong to "
     "all of its logins, so that the password can be replaced."
 )
+"""The help text of a flag that several programs declare."""
 
 
 class Declaration(msgspec.Struct, frozen=True):
-    """The declaration of a flag. `default` is written as on a command line, or None."""
+    """The name, type, default and help text of a flag. `default` is written as on a command line, or is None."""
 
     name: str
     kind: FlagKind[Any]
@@ -43,25 +47,31 @@ class Declaration(msgspec.Struct, frozen=True):
 
 
 class IgnoredFlag(msgspec.Struct, frozen=True):
-    """Why a flag, or one value in a flag's list, has no effect."""
+    """Explains why a flag, or one value in a flag's list, has no effect."""
 
     reason: str
     is_harmless: bool
-    """False: whoever sets it expects something that does not happen."""
+    """False if someone who sets the flag expects something that will not happen."""
     default: str | None = None
-    """The value that `/flags` shows. Giving this value changes nothing."""
+    """The value that `/flags` shows by default. Setting the flag to this value causes no warning."""
 
     def warning(self, subject: str) -> str:
         return f"{subject} {'has no effect' if self.is_harmless else 'is not supported'}: {self.reason}"
 
 
 def harmless(reason: str, *names: str, **defaults: str | None) -> dict[str, IgnoredFlag]:
-    """Declare flags that can be ignored without a loss. Those in `names` have no default."""
+    """Declare ignored flags whose absence changes nothing for the user, and return them by name.
+
+    `names` are flags without a default, and `defaults` maps the other flags to their defaults.
+    """
     return {name: IgnoredFlag(reason, True, default) for name, default in (dict.fromkeys(names) | defaults).items()}
 
 
 def unsupported(reason: str, *names: str, **defaults: str | None) -> dict[str, IgnoredFlag]:
-    """Declare flags that ask for something that this runtime does not do. Those in `names` have no default."""
+    """Declare ignored flags that ask for something that this runtime does not do, and return them by name.
+
+    `names` are flags without a default, and `defaults` maps the other flags to their defaults.
+    """
     return {name: IgnoredFlag(reason, False, default) for name, default in (dict.fromkeys(names) | defaults).items()}
 
 
@@ -70,25 +80,28 @@ class FlagError(Exception):
 
 
 class Style(Protocol):
-    """The syntax of flags on a command line and in an environment, and the messages about errors."""
+    """The syntax of flags on the command line and in the environment, and the wording of errors.
+
+    Mesos and Marathon each have their own.
+    """
 
     def given(
         self, declared: Mapping[str, Declaration], arguments: Sequence[str], environment: Mapping[str, str]
     ) -> tuple[dict[str, str], list[str]]:
-        """Return the texts of the given flags, and warnings. `arguments` does not include the program's name. Raises
-        FlagError.
+        """Return the unparsed value of each flag that was set, by name, and a list of warnings.
 
-        `declared` includes older names; the result has the declared names.
+        `arguments` does not include the program's name. `declared` also has entries for the former names of flags, but
+        the result uses only the current names. Raises FlagError.
         """
 
     def read(self, declaration: Declaration, text: str) -> Any:
-        """Parse a value. Raises FlagError."""
+        """Parse the text of a flag into its value. Raises FlagError if the text is not valid."""
 
     def missing(self, name: str) -> str:
         """Return the message about a missing required flag."""
 
     def switch(self, name: str) -> str:
-        """Return the ways to write a switch, for `--help`."""
+        """Return the ways in which a boolean flag can be written, for `--help`."""
 
 
 def flag(kind: FlagKind[T], default: str, help: str) -> T:
@@ -107,16 +120,20 @@ def required(kind: FlagKind[T], help: str) -> T:
 
 
 class Flags:
-    """The flags of all programs, and the base class of theirs. (A dataclass of this size takes 10 ms to make.)"""
+    """The base class of every program's flags, with the flags that all programs share.
+
+    In the class, an attribute holds the flag's `Declaration`. In an instance, it holds the parsed value. This is not a
+    dataclass, because creating one of this size takes 10 ms.
+    """
 
     ACCEPTED: ClassVar[Mapping[str, IgnoredFlag]] = {}
-    """The flags without effect, by name."""
+    """The flags that are accepted but have no effect, by name."""
     ACCEPTED_VALUES: ClassVar[Mapping[str, Mapping[str, IgnoredFlag]]] = {}
-    """The values without effect of flags that take a list with commas, by flag and value."""
+    """The values that have no effect in flags that take a comma-separated list, by flag and then by value."""
     OLDER: ClassVar[Mapping[str, str]] = {}
-    """The present names of flags, by their names in earlier releases."""
+    """Maps the names that flags had in earlier releases to their current names."""
     ACCEPTED_SWITCHES: ClassVar[frozenset[str]] = frozenset()
-    """Flags without effect that are written without a value."""
+    """The flags in `ACCEPTED` that are written without a value."""
     STYLE: ClassVar[Style]
 
     log_dir: str | None = None
@@ -142,9 +159,10 @@ class Flags:
     version: bool = flag(SWITCH, "false", "Prints the version and exits.")
 
     def __init__(self, accepted: Mapping[str, str], values: Mapping[str, Any], given: frozenset[str]) -> None:
-        """`values`: those of all declared flags. `accepted`: those of flags without effect.
+        """Store the parsed flags.
 
-        `given`: the names of the flags that were set, even if to their defaults.
+        `values` has the values of all flags that have an effect, and `accepted` those of the ignored flags. `given` has
+        the names of the flags that were set explicitly, even if they were set to their defaults.
         """
         self.accepted = accepted
         self.given = given
@@ -152,7 +170,7 @@ class Flags:
 
     @classmethod
     def declarations(cls) -> dict[str, Declaration]:
-        """All flags with effect, by name."""
+        """Return the declarations of all flags that have an effect, including inherited ones, by name."""
         return {
             name: replace(declaration, name=name)
             for base in reversed(cls.__mro__)
@@ -162,14 +180,14 @@ class Flags:
 
     @classmethod
     def accepted_declarations(cls) -> dict[str, Declaration]:
-        """All flags without effect, by name."""
+        """Return a declaration for each flag that is accepted but has no effect, by name."""
         return {
             name: Declaration(name, SWITCH_TEXT if name in cls.ACCEPTED_SWITCHES else TEXT, ignored.default, "")
             for name, ignored in cls.ACCEPTED.items()
         }
 
     def shown(self) -> dict[str, str]:
-        """Return all flags that have a value, by name, written as in `/flags`."""
+        """Return all flags that have a value, by name, formatted for the `/flags` endpoint. Secrets are hidden."""
         values = dict(self.accepted)
         for name, declaration in self.declarations().items():
             value = getattr(self, name)
@@ -182,17 +200,22 @@ F = TypeVar("F", bound=Flags)
 
 
 def load(flags: type[F], arguments: Sequence[str], environment: Mapping[str, str]) -> tuple[F, list[str]]:
-    """Parse the flags. Returns them with warnings to log. `arguments` does not include the program's name. Raises
-    FlagError."""
+    """Parse a program's command line and environment, and return an instance of `flags` and the warnings to log.
+
+    `arguments` does not include the program's name. The warnings mention ignored flags and values that were set. Raises
+    FlagError if a value is not valid or a required flag is missing.
+    """
     style = flags.STYLE
     declared = flags.declarations() | flags.accepted_declarations()
     older = {name: declared[present] for name, present in flags.OLDER.items()}
     given, warnings = style.given(declared | older, arguments, environment)
+
     warnings += [
         ignored.warning(f"Flag '{name}'")
         for name, ignored in sorted(flags.ACCEPTED.items())
         if given.get(name, ignored.default) != ignored.default
     ]
+
     values: dict[str, Any] = {}
     accepted: dict[str, str] = {}
     for name, declaration in declared.items():
@@ -204,19 +227,22 @@ def load(flags: type[F], arguments: Sequence[str], environment: Mapping[str, str
             values[name] = value
         elif value is not None:
             accepted[name] = value
+
     for name, ignored_values in flags.ACCEPTED_VALUES.items():
         listed = (part.strip() for part in (values[name] or "").split(","))
         warnings += [
             ignored_values[item].warning(f"'{item}' in flag '{name}'") for item in listed if item in ignored_values
         ]
+
     return flags(accepted, values, frozenset(given)), warnings
 
 
 _COLUMN = 44
+"""The column in which the help texts begin."""
 
 
 def usage(flags: type[Flags], program: str) -> str:
-    """Return the list of all flags with their help and defaults, as wide as a terminal usually is."""
+    """Return the text of `--help`, which lists all flags with their help texts and defaults."""
     lines = [f"Usage: {program} [options]", ""]
     for _, declaration in sorted(flags.declarations().items()):
         lines += _lines(declaration, flags.STYLE)
@@ -227,11 +253,14 @@ def usage(flags: type[Flags], program: str) -> str:
 
 
 def _lines(declaration: Declaration, style: Style) -> Iterator[str]:
+    """Yield the lines of `--help` for one flag. A name that is too long for its column gets a line of its own."""
     name = declaration.name
     name = f"  {style.switch(name)}" if declaration.kind.is_switch else f"  --{name}=VALUE"
+
     note = " (required)" if declaration.required else ""
     if declaration.default is not None:
         note = f" (default: {declaration.default})"
+
     first, *others = textwrap.wrap(declaration.help + note, 110 - _COLUMN)
     if len(name) < _COLUMN:
         yield f"{name:<{_COLUMN}}{first}"

@@ -1,6 +1,7 @@
-"""Types of flag values: numbers, switches, durations ("10mins"), sizes ("32MB"), paths and texts.
+"""The types of the servers' flag values: numbers, switches, durations ("10mins"), sizes ("32MB"), paths and texts.
 
-A type parses a text (ValueError has Mesos' message) and formats the value as `/flags` shows it.
+Each type is a `FlagKind`. It parses the text of a flag, and formats the value as the `/flags` endpoint shows it.
+Invalid text raises a ValueError with the message that Apache Mesos gives.
 """
 
 from __future__ import annotations
@@ -20,8 +21,11 @@ T = TypeVar("T")
 
 
 class FlagKind(msgspec.Struct, Generic[T], frozen=True):
-    """A type of values. `read` raises ValueError. With `from_file`, a value `file:///path` is replaced by the file's
-    content."""
+    """A type of flag values, defined by the functions that parse and format them.
+
+    `read` raises ValueError for invalid text. If `from_file` is set, a value of the form `file:///path` is replaced by
+    the content of that file before it is parsed.
+    """
 
     read: Callable[[str], T]
     write: Callable[[T], str]
@@ -39,7 +43,7 @@ _DURATION_UNITS = {
     "us": 1_000,
     "ns": 1,
 }
-"""In nanoseconds, largest first."""
+"""The length of each unit in nanoseconds, largest first."""
 _SIZE_UNITS = {"TB": 2**40, "GB": 2**30, "MB": 2**20, "KB": 2**10, "B": 1}
 _QUANTITY = re.compile(r"([+-]?[0-9]*\.?[0-9]+)([a-zA-Z]+)")
 
@@ -94,6 +98,7 @@ def parse_percentage(text: str) -> float:
 
 
 def _in_units(amount: int, units: dict[str, int], smallest: str) -> str:
+    """Format `amount` in the first of `units` that divides it. Zero is written with the unit `smallest`."""
     for unit, worth in units.items():
         if amount and amount % worth == 0:
             return f"{amount // worth}{unit}"
@@ -133,7 +138,7 @@ def _read_domain(text: str) -> DomainInfo:
 
 
 def choice(*words: str) -> FlagKind[str]:
-    """One of these words."""
+    """Return the type of a flag whose value must be one of `words`."""
 
     def read(text: str) -> str:
         if text not in words:
@@ -144,7 +149,7 @@ def choice(*words: str) -> FlagKind[str]:
 
 
 def limits_of(known: Collection[InputLimit]) -> FlagKind[ServerLimits]:
-    """New values for some of these limits: `instances=20000,ports=500`."""
+    """Return the type of a flag that overrides some of the `known` limits, such as `instances=20000,ports=500`."""
     return FlagKind(lambda text: parse_limits(text, known), str)
 
 
@@ -153,20 +158,21 @@ SECRET_TEXT: FlagKind[str] = FlagKind(str, lambda text: "****")
 PATH: FlagKind[str] = FlagKind(lambda text: text.removeprefix("file://"), str, from_file=False)
 """The path of a file, which the program opens itself, with or without the prefix `file://`."""
 ZOOKEEPER: FlagKind[str] = FlagKind(str, lambda text: re.sub(r"(zk://[^:/]*):[^/]*@", r"\1:****@", text))
-"""The address of a master or of its ZooKeeper; shown without its password."""
+"""The address of a master or of its ZooKeeper. It is shown without its password."""
 INTEGER: FlagKind[int] = FlagKind(_read_integer, str)
 COUNT: FlagKind[int] = FlagKind(_read_count, str)
+"""An integer of at least 1."""
 NUMBER: FlagKind[float] = FlagKind(_read_number, lambda value: f"{value:g}")
 SWITCH: FlagKind[bool] = FlagKind(_read_switch, lambda value: "true" if value else "false", is_switch=True)
 SWITCH_TEXT: FlagKind[str] = FlagKind(str, str, is_switch=True)
-"""A switch without effect, shown as it was written."""
+"""A switch that has no effect. It is not parsed, and is shown as it was written."""
 RATE: FlagKind[float] = FlagKind(parse_rate, lambda seconds: f"1/{format_duration(seconds)}")
-"""Seconds between one permit and the next."""
+"""A rate such as "1/10mins". The value is the number of seconds between one permit and the next."""
 PERCENTAGE: FlagKind[float] = FlagKind(parse_percentage, lambda share: f"{share * 100:g}%")
 DURATION: FlagKind[float] = FlagKind(parse_duration, format_duration)
-"""Seconds."""
+"""A duration such as "10mins". The value is in seconds."""
 SIZE: FlagKind[int] = FlagKind(parse_size, format_size)
-"""Bytes."""
+"""A size such as "32MB". The value is in bytes."""
 DOMAIN: FlagKind[DomainInfo] = FlagKind(_read_domain, lambda value: encode(value).decode())
 """Region and zone, as JSON: `{"fault_domain": {"region": {"name": "eu"}, "zone": {"name": "eu-1"}}}`."""
 ACLS: FlagKind[Acls] = FlagKind(parse_acls, lambda value: value.text)

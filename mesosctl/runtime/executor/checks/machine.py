@@ -1,9 +1,12 @@
-"""Decides when a task is checked, and what follows from the results. Synchronous and without I/O; the time comes from a
-clock.
+"""Decides when an executor checks its task, and which results it reports.
 
-As in Apache Mesos (src/checks/), the next attempt begins an interval after the end of the last one. A check reports
-every change of its result. A health check reports the first success, every failure and every recovery. Failures before
-the first success do not count during the grace period. An attempt that never reached the task does not count at all.
+A Mesos task can have a check, whose results are only passed on to the framework, and a health check, which gets the
+task killed if it fails too often. As in Apache Mesos (src/checks/), the next attempt begins one interval after the end
+of the previous one. A check reports every change of its result. A health check reports its first success, every failure
+and every recovery, but failures do not count during the grace period until there has been a success. An attempt that
+never reached the task does not count at all.
+
+This module is synchronous and does no I/O. A `CheckProber` makes the attempts, and the time comes from a `Clock`.
 """
 
 from __future__ import annotations
@@ -30,57 +33,69 @@ from mesosctl.runtime.protocol.tasks import CheckInfo, CheckStatusInfo, HealthCh
 from mesosctl.runtime.task_labels import CHECK_HOST, CHECK_REPORTS_EARLY, CHECK_STARTS_EARLY, label_value
 
 _EARLY_INTERVAL_SECONDS = 1.0
-"""Between the attempts of a health check that starts during its delay."""
+"""The interval between the attempts that a health check makes during its initial delay, if it starts early."""
 
 
 class CheckProber(Protocol):
+    """Makes single attempts of checks. `probes` has the implementations."""
+
     def probe(self, target: Target, done: ResultHandler) -> GiveUp:
-        """Try a target. `done` is called once, later. Returns a function that cancels the attempt; `done` is not
-        called then."""
+        """Start one attempt on `target`, and return a function that cancels it.
+
+        `done` is called once, later, with the result. It is not called if the attempt is cancelled.
+        """
 
 
 class Observer(Protocol):
-    def health_changed(self, healthy: bool | None, cause: str | None, *, must_kill: bool) -> None:
-        """Called with a result of the health check that must be reported, and the cause of a failure.
+    """Receives the results that must be reported. In an executor, this is the task's `TaskLife`."""
 
-        `healthy` is None for a failure in the grace period. `must_kill`: it failed too often.
+    def health_changed(self, healthy: bool | None, cause: str | None, *, must_kill: bool) -> None:
+        """Handle a result of the health check.
+
+        `healthy` is None for a failure during the grace period. `cause` describes a failure. `must_kill` is true when
+        the check has failed too often in a row.
         """
 
     def check_changed(self, status: CheckStatusInfo) -> None: ...
 
 
 class TaskChecks:
-    """The checks of a task that has just been started."""
+    """Runs the check and the health check of a task that has just been started."""
 
     def __init__(self, task: TaskInfo, clock: Clock, prober: CheckProber, observer: Observer) -> None:
-        """Raises ValueError if a check is not valid."""
+        """Schedule the first attempts. Raises ValueError if a check is not valid."""
         self._rhythms: list[_Rhythm] = []
         if task.health_check:
             health = _Health(task.health_check, task.labels, clock, observer)
             starts_early = label_value(task.labels, CHECK_STARTS_EARLY) is not None
             pace = _pace(task.health_check)
             self._rhythms.append(_Rhythm(pace, clock, prober, health.target, health.heard, starts_early=starts_early))
+
         if task.check:
             check = _Check(task.check, observer)
             self._rhythms.append(_Rhythm(_pace(task.check), clock, prober, check.target, check.heard))
 
     def pause(self) -> None:
-        """Stop checking until `resume`, and cancel attempts in progress. For good if the task has ended."""
+        """Stop checking until `resume` is called, and cancel the attempts in progress.
+
+        This is also how the checks are stopped for good when the task has ended.
+        """
         for rhythm in self._rhythms:
             rhythm.pause()
 
     def resume(self) -> None:
-        """Check again at once."""
+        """Continue after `pause`, with an immediate attempt."""
         for rhythm in self._rhythms:
             rhythm.resume()
 
 
 def empty_status(check: CheckInfo | None) -> CheckStatusInfo | None:
-    """The status of a check without a result."""
+    """Return the status of a check that has no result yet, or None if there is no check."""
     return check_status(check, None) if check else None
 
 
 def check_status(check: CheckInfo, result: Result) -> CheckStatusInfo:
+    """Wrap a result in the Mesos message for the check's type."""
     status = CheckStatusInfo
     match check.type:
         case CheckInfo.Type.COMMAND:
@@ -92,6 +107,8 @@ def check_status(check: CheckInfo, result: Result) -> CheckStatusInfo:
 
 
 class _Check:
+    """Passes the results of a check to the observer, whenever one differs from the previous one."""
+
     def __init__(self, info: CheckInfo, observer: Observer) -> None:
         self.target = check_target(info)
         self._info = info
@@ -106,25 +123,36 @@ class _Check:
 
 
 class _Health:
+    """Counts the failures of a health check, and tells the observer the results that must be reported."""
+
     def __init__(self, info: HealthCheck, labels: Labels | None, clock: Clock, observer: Observer) -> None:
         self.target = health_target(info, label_value(labels, CHECK_HOST))
         self._reports_early = label_value(labels, CHECK_REPORTS_EARLY) is not None
         self._early_cause = ""
+        """The cause of the last failure that was reported during the grace period."""
         self._info = info
         self._clock = clock
         self._observer = observer
         self._grace_ends = clock.monotonic() + info.grace_period_seconds
         self._was_healthy = False
+        """Whether the check has ever succeeded."""
         self._failures = 0
-        """Consecutive failures."""
+        """The number of consecutive failures."""
 
     def heard(self, result: Result, problem: str = "") -> None:
+        """Record the result of one attempt, and report it if necessary.
+
+        A success is reported if it is the first, or if it follows a failure. A failure counts and is reported, unless
+        it comes during the grace period and before any success. Such an early failure is reported only if the task's
+        label asks for that, and only when its cause has changed.
+        """
         if is_success(self.target, result):
             if not self._was_healthy or self._failures:
                 self._observer.health_changed(True, None, must_kill=False)
             self._was_healthy = True
             self._failures = 0
             return
+
         cause = problem or describe_failure(self.target, result)
         if self._was_healthy or self._clock.monotonic() >= self._grace_ends:
             self._failures += 1
@@ -137,7 +165,7 @@ class _Health:
 
 @dataclass(frozen=True)
 class _Pace:
-    """All times are in seconds."""
+    """The initial delay of a check, the interval between its attempts and their timeout, in seconds."""
 
     delay: float
     interval: float
@@ -149,9 +177,10 @@ def _pace(check: CheckInfo | HealthCheck) -> _Pace:
 
 
 class _Rhythm:
-    """Tries a target repeatedly, one attempt at a time.
+    """Probes a target repeatedly, one attempt at a time, and passes the results to the callback `heard`.
 
-    One that `starts_early` also tries during its delay, until the first success. Those failures are not passed on.
+    With `starts_early`, it also makes attempts during the initial delay, until one succeeds. Failures of these early
+    attempts are not passed on.
     """
 
     def __init__(
@@ -169,13 +198,16 @@ class _Rhythm:
         self._prober = prober
         self._target = target
         self._heard = heard
+
         self._give_up: GiveUp | None = None
+        """The function that cancels the attempt in progress, if there is one."""
         self._paused = False
         self._early_until = clock.monotonic() + pace.delay if starts_early else -math.inf
         self._is_early_attempt = False
+
         first = min(pace.delay, _EARLY_INTERVAL_SECONDS) if starts_early else pace.delay
         self._timer: Timer = clock.after(first, self._try)
-        """For the next attempt, or for the timeout of this one."""
+        """The timer for the next attempt, or for the timeout of the attempt in progress."""
 
     def pause(self) -> None:
         self._paused = True
@@ -197,6 +229,7 @@ class _Rhythm:
         self._done(self._stop_trying(), f"No answer within {self._pace.timeout:g} s")
 
     def _done(self, result: Result | NotTried, problem: str = "") -> None:
+        """Schedule the next attempt, and pass the result on unless it does not count."""
         self._give_up = None
         self._timer.cancel()
         if self._is_early_attempt and (isinstance(result, NotTried) or not is_success(self._target, result)):
@@ -209,5 +242,6 @@ class _Rhythm:
             self._heard(result, problem)
 
     def _stop_trying(self) -> NotTried | None:
+        """Cancel the attempt in progress, if any. Returns a `NotTried` if it had not reached the task yet."""
         give_up, self._give_up = self._give_up, None
         return give_up() if give_up else None

@@ -1,4 +1,8 @@
-"""Checks targets on the event loop."""
+"""Makes single attempts of a task's checks with asyncio: runs a command, sends an HTTP GET, or opens a TCP connection.
+
+`machine` decides when to make an attempt. `LoopProber` serves an executor that can start commands itself.
+`IndirectProber` serves one that must ask the agent or the Docker engine to start them.
+"""
 
 from __future__ import annotations
 
@@ -25,27 +29,38 @@ _REDIRECTS = (301, 302, 303, 307, 308)
 _MAX_HEAD_BYTES = 64 * 1024
 
 RunCommand = Callable[[CommandInfo], Awaitable[int | NotTried]]
-"""Runs a command inside the task and returns its exit code. Kills it when cancelled. Raises OSError, ValueError or
-LookupError if the command cannot run."""
+"""A function that runs a command inside the task and returns its exit code. It kills the command when it is cancelled,
+and raises OSError, ValueError or LookupError if the command cannot run.
+"""
 
 
 class LoopProber:
-    """`host`: the address at which the task listens, if it is not this host's own."""
+    """Runs each attempt of a check as a task on the event loop."""
 
     def __init__(self, run_command: RunCommand, failed: Callable[[str], None], host: str | None = None) -> None:
-        """`failed` is called with the reason if an attempt has no result."""
+        """Create a prober for one task.
+
+        `failed` is called with the reason when an attempt ends without a result. `host` is the address at which the
+        task listens. By default that is this host's loopback address.
+        """
         self._run_command = run_command
         self._failed = failed
         self._host = host
         self._tries: set[asyncio.Task[None]] = set()
+        """The attempts in progress. They are kept here because asyncio holds only weak references to its tasks."""
 
     def probe(self, target: Target, done: ResultHandler) -> GiveUp:
+        """Start an attempt that calls `done` with its result, and return a function that cancels it."""
         task = asyncio.get_running_loop().create_task(self._probe(target, done))
         self._tries.add(task)
         task.add_done_callback(self._tries.discard)
         return lambda: _cancel(task)
 
     async def _probe(self, target: Target, done: ResultHandler) -> None:
+        """Make one attempt, and call `done` with the result.
+
+        An error is the result False for a TCP check, and means "no result" for the other kinds.
+        """
         try:
             result = await self._result(target)
         except (OSError, ValueError, LookupError, EOFError) as error:
@@ -59,6 +74,7 @@ class LoopProber:
             done(result)
 
     async def _result(self, target: Target) -> Result | NotTried:
+        """Return the command's exit code, the HTTP status, or True if the TCP connection was accepted."""
         match target:
             case CommandTarget():
                 return await self._run_command(target.command)
@@ -74,7 +90,10 @@ class LoopProber:
 
 
 class IndirectProber:
-    """Checks a container whose commands another program starts. The time that it takes is not the task's fault."""
+    """Checks a container whose commands are started by another program: the agent or the Docker engine.
+
+    If an attempt times out while it waits for that program, it does not count as a failure of the task.
+    """
 
     def __init__(
         self,
@@ -83,14 +102,22 @@ class IndirectProber:
         unanswered: NotTried,
         host: str | None = None,
     ) -> None:
-        """`run` gets a command, and an event that it sets while the command is running. `unanswered` is the result of
-        an attempt that times out at any other moment. For the others, see LoopProber."""
+        """Create a prober for one container.
+
+        `run` runs a command in the container. It also receives an event, which it sets while the command is running.
+        `unanswered` is the result of a command check that times out while that event is not set. `failed` and `host`
+        are as for `LoopProber`.
+        """
         self._run = run
         self._failed = failed
         self._unanswered = unanswered
         self._host = host
 
     def probe(self, target: Target, done: ResultHandler) -> GiveUp:
+        """Start an attempt that calls `done` with its result, and return a function that cancels it.
+
+        That function returns `unanswered` if the attempt was still waiting for the other program, and None otherwise.
+        """
         running = asyncio.Event()
         prober = LoopProber(lambda command: self._run(command, running), self._failed, self._host)
         cancel = prober.probe(target, done)
@@ -115,7 +142,7 @@ def _url(target: HttpTarget, host: str) -> str:
 async def _connect(
     host: str, port: int, tls_name: str | None = None
 ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    """Open a connection, with TLS if there is a name to ask for. Raises OSError."""
+    """Open a connection, with TLS if `tls_name` gives a server name. Raises OSError."""
     context = client_tls.create_unverified_context() if tls_name else None
     try:
         return await asyncio.open_connection(host, port, ssl=context, server_hostname=tls_name, limit=_MAX_HEAD_BYTES)
@@ -124,9 +151,10 @@ async def _connect(
 
 
 async def http_status(url: str, host_name: str | None = None) -> int:
-    """Return the status of a GET. Follows redirects, does not verify certificates (as Apache Mesos' `curl -L -k`).
+    """Send a GET request, and return the HTTP status of the final response.
 
-    Raises OSError, EOFError and ValueError if there is no such answer.
+    Like the `curl -L -k` that Apache Mesos runs, this follows redirects and does not verify certificates. `host_name`
+    replaces the URL's host in the Host header. Raises OSError, EOFError or ValueError if there is no valid response.
     """
     for _ in range(MAX_REDIRECTIONS + 1):
         status, location = await _get(url, host_name)
@@ -138,23 +166,28 @@ async def http_status(url: str, host_name: str | None = None) -> int:
 
 
 def _redirected(url: str, location: str, host_name: str | None) -> str | None:
-    """Return the URL to request next, or None if the redirect itself is the task's answer."""
+    """Return the URL to request after a redirect, or None if the redirect itself counts as the task's response."""
     asked, target = urlsplit(url), urlsplit(urljoin(url, location))
     if target.netloc not in (asked.netloc, host_name):
-        # A public name leads to the ingress, where the previous release would answer for this task.
+        # A check with a host name must not follow a redirect to another public name. That leads to the ingress, where
+        # the app's previous release would answer instead of this task.
         return None if host_name else target.geturl()
     if target.scheme != asked.scheme:
-        return None  # the app expects a proxy to provide TLS: its own port cannot speak both protocols
+        # The app expects a proxy to provide TLS. Its own port cannot speak both protocols.
+        return None
     return target._replace(netloc=asked.netloc).geturl()
 
 
 async def _get(url: str, host_name: str | None) -> tuple[int, str | None]:
+    """Send one GET request, and return the response's status and its Location header, if any. The body is not read."""
     parts = urlsplit(url)
     if parts.scheme not in ("http", "https") or parts.hostname is None:
         raise ValueError(f"Cannot request '{url}'")
+
     secure = parts.scheme == "https"
     tls_name = (host_name or parts.hostname) if secure else None
     reader, writer = await _connect(parts.hostname, parts.port or (443 if secure else 80), tls_name)
+
     try:
         path = f"{parts.path or '/'}{'?' + parts.query if parts.query else ''}"
         if any(character.isspace() for character in path):
@@ -169,6 +202,7 @@ async def _get(url: str, host_name: str | None) -> tuple[int, str | None]:
             raise ValueError("The response headers are too long") from None
     finally:
         writer.close()
+
     first, *lines = head.split("\r\n")
     version, _, rest = first.partition(" ")
     if not version.startswith("HTTP/"):

@@ -1,4 +1,8 @@
-"""Targets of checks: a command, an HTTP request or a TCP connection, from CheckInfo and HealthCheck alike."""
+"""Describes what a task's check probes, and which results count as success.
+
+A target is a command, an HTTP request or a TCP connection. Mesos has two messages for checks, `CheckInfo` and
+`HealthCheck`. Both are converted to the same targets, so that `machine` and `probes` can treat them alike.
+"""
 
 from __future__ import annotations
 
@@ -14,24 +18,24 @@ from mesosctl.runtime.protocol.tasks import CheckInfo, HealthCheck
 
 
 class CommandTarget(msgspec.Struct, frozen=True):
-    """Its result is the exit code."""
+    """A command to run inside the task. The result is its exit code."""
 
     command: CommandInfo
 
 
 class HttpTarget(msgspec.Struct, frozen=True):
-    """Its result is the status code of the last answer, after redirects."""
+    """A GET request to the task. The result is the status code of the last response, after redirects."""
 
     port: int
     path: str = ""
     scheme: str = "http"
     is_ipv6: bool = False
     host_name: str | None = None
-    """Sent instead of the task's address."""
+    """The name to send in the Host header instead of the task's address."""
 
 
 class TcpTarget(msgspec.Struct, frozen=True):
-    """Its result is whether a connection is accepted."""
+    """A TCP port of the task. The result is whether a connection is accepted."""
 
     port: int
     is_ipv6: bool = False
@@ -39,29 +43,31 @@ class TcpTarget(msgspec.Struct, frozen=True):
 
 Target = CommandTarget | HttpTarget | TcpTarget
 Result = int | bool | None
-"""None: no result, because it took too long or could not be tried."""
+"""The result of an attempt: an exit code, an HTTP status, or whether a connection was accepted. None means that there
+is no result, because the attempt timed out or could not be made.
+"""
 
 
 class NotTried(Enum):
-    """An attempt that says nothing about the task."""
+    """The reason why an attempt never reached the task, and therefore says nothing about its health."""
 
     NO_AGENT = auto()
-    """The agent runs the commands of a pod's checks. It was away or frozen, or its certificate had expired."""
+    """The agent, which runs the check commands of a pod, was down or frozen, or its certificate had expired."""
     NO_ENGINE = auto()
-    """Docker's engine runs the commands in its containers. It was away, starting or frozen."""
+    """The Docker engine, which runs the check commands in its containers, was down, starting or frozen."""
 
 
 class ResultHandler(Protocol):
     def __call__(self, result: Result | NotTried, problem: str = "", /) -> None:
-        """`problem` says why there was no answer."""
+        """Receive the result of an attempt. `problem` says why the task did not answer, if it did not."""
 
 
 GiveUp = Callable[[], NotTried | None]
-"""Cancels an attempt, and says whether it had yet to reach the task."""
+"""A function that cancels an attempt. It returns a `NotTried` if the attempt had not reached the task yet."""
 
 
 def check_target(check: CheckInfo) -> Target:
-    """Raises ValueError if the check lacks what its type needs."""
+    """Return the target of a check. Raises ValueError if the check lacks the settings that its type needs."""
     match check.type:
         case CheckInfo.Type.COMMAND if check.command:
             return CommandTarget(check.command.command)
@@ -74,7 +80,7 @@ def check_target(check: CheckInfo) -> Target:
 
 
 def health_target(check: HealthCheck, host_name: str | None = None) -> Target:
-    """Raises ValueError if the check lacks what its type needs."""
+    """Return the target of a health check. Raises ValueError if it lacks the settings that its type needs."""
     ipv6 = NetworkInfo.Protocol.IPv6
     match check.type:
         case HealthCheck.Type.COMMAND if check.command:
