@@ -211,8 +211,8 @@ class TaskLife:
         if self._escalation:
             self._escalation.cancel()
         if self.is_alive and self._killed_at is not None and not self._is_signal_pending:
-            left = self._killed_at + self._kill_grace - self._clock.monotonic()
-            self._escalation = self._clock.after(max(0.0, left), self._escalate)
+            seconds_left = self._killed_at + self._kill_grace - self._clock.monotonic()
+            self._escalation = self._clock.after(max(0.0, seconds_left), self._escalate)
 
     def _escalate(self) -> None:
         """Send SIGKILL, because the grace period is over."""
@@ -251,9 +251,8 @@ class TaskLife:
                 timer.cancel()
 
     def _start_checks(self) -> TaskChecks:
-        from mesosctl.runtime.executor.checks.machine import (
-            TaskChecks,
-        )  # most tasks have none, so they are imported late
+        # Most tasks have no checks, so the module is imported only when it is needed.
+        from mesosctl.runtime.executor.checks.machine import TaskChecks
 
         return TaskChecks(self.info, self._clock, self._command.prober(), self)
 
@@ -298,9 +297,9 @@ class TaskLife:
         )
         self._report(self._last)
 
-    def _observe(self, reason: TaskStatus.Reason, **seen: bool | str | CheckStatusInfo | None) -> None:
+    def _observe(self, reason: TaskStatus.Reason, **changed_fields: bool | str | CheckStatusInfo | None) -> None:
         """Report the last status again with the new result of a check, so that it keeps the results of other checks."""
-        self._last = replace(self._last, reason=reason, **seen)
+        self._last = replace(self._last, reason=reason, **changed_fields)
         self._report(self._last)
 
 
@@ -357,9 +356,9 @@ class Reports:
         self._unacknowledged[new_uuid] = update = Call.Update(status)
         self._send(self._call(Call.Type.UPDATE, update=update))
 
-    def acknowledged(self, task_id: str, acknowledged: bytes) -> None:
+    def acknowledged(self, task_id: str, status_uuid: bytes) -> None:
         self._known.add(task_id)
-        self._unacknowledged.pop(acknowledged, None)
+        self._unacknowledged.pop(status_uuid, None)
 
     def unacknowledged(self) -> list[Call]:
         """Return an UPDATE call for each status that the agent has not acknowledged."""
@@ -371,9 +370,9 @@ class Reports:
         `tasks` are all tasks that this executor has received. The call lists those of which no status has been
         acknowledged, and contains all unacknowledged updates.
         """
-        unknown = tuple(task for task in tasks if task.task_id.value not in self._known)
+        unacknowledged_tasks = tuple(task for task in tasks if task.task_id.value not in self._known)
         self._repeated = frozenset(self._unacknowledged)
-        subscribe = Call.Subscribe(unknown, tuple(self._unacknowledged.values()))
+        subscribe = Call.Subscribe(unacknowledged_tasks, tuple(self._unacknowledged.values()))
         return self._call(Call.Type.SUBSCRIBE, subscribe=subscribe)
 
     def subscribed(self) -> None:
@@ -381,8 +380,8 @@ class Reports:
 
         They may have reached the agent before it had accepted the subscription.
         """
-        for known, update in self._unacknowledged.items():
-            if known not in self._repeated:
+        for status_uuid, update in self._unacknowledged.items():
+            if status_uuid not in self._repeated:
                 self._send(self._call(Call.Type.UPDATE, update=update))
 
     def _call(

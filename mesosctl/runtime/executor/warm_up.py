@@ -71,9 +71,9 @@ class _Agent(AgentEndpoint, frozen=True):
     """The connections on which the executor has subscribed. Events are sent on the first."""
 
     async def open(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        ours, theirs = socket.socketpair()
-        self.serving.append(asyncio.create_task(self._serve(*await asyncio.open_connection(sock=ours))))
-        return await asyncio.open_connection(sock=theirs)
+        agent_socket, executor_socket = socket.socketpair()
+        self.serving.append(asyncio.create_task(self._serve(*await asyncio.open_connection(sock=agent_socket))))
+        return await asyncio.open_connection(sock=executor_socket)
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Answer the HTTP requests on one connection until the executor closes it.

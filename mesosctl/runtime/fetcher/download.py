@@ -35,19 +35,19 @@ def download(uri: str, file: IO[bytes], stall_seconds: float, frameworks_home: s
     A download is aborted when no data arrives for `stall_seconds`. A relative path is looked up in the directory
     `frameworks_home`.
     """
-    shown, route = without_login(uri), _Route()
+    redacted_uri, proxy_recorder = without_login(uri), _Route()
     try:
-        scheme = urlsplit(shown).scheme if "://" in shown else ""
+        scheme = urlsplit(redacted_uri).scheme if "://" in redacted_uri else ""
         if scheme in _REMOTE:
-            _get(uri, file, stall_seconds, route)
+            _get(uri, file, stall_seconds, proxy_recorder)
         elif scheme in ("", "file"):
-            with open(_local(shown, scheme, frameworks_home), "rb") as source:
+            with open(_local(redacted_uri, scheme, frameworks_home), "rb") as source:
                 shutil.copyfileobj(source, file, _CHUNK_BYTES)
         else:
-            raise FetchError(f"Failed to fetch '{shown}': URIs of the scheme '{scheme}' are not supported")
+            raise FetchError(f"Failed to fetch '{redacted_uri}': URIs of the scheme '{scheme}' are not supported")
     except (OSError, http.client.HTTPException, ValueError) as error:
-        way = f" (through the proxy {route.proxy})" if route.proxy else ""
-        raise FetchError(f"Failed to fetch '{shown}': {_reason(error)}{way}") from None
+        proxy_note = f" (through the proxy {proxy_recorder.proxy})" if proxy_recorder.proxy else ""
+        raise FetchError(f"Failed to fetch '{redacted_uri}': {_reason(error)}{proxy_note}") from None
 
 
 def _local(uri: str, scheme: str, frameworks_home: str) -> str:
@@ -68,15 +68,15 @@ def _local(uri: str, scheme: str, frameworks_home: str) -> str:
     return os.path.join(frameworks_home, uri)
 
 
-def _get(uri: str, file: IO[bytes], stall_seconds: float, route: _Route) -> None:
+def _get(uri: str, file: IO[bytes], stall_seconds: float, proxy_recorder: _Route) -> None:
     """Download an http, https or ftp URI into `file`. Raises ValueError if the size differs from the announced one."""
     # Build a new opener, because urllib's shared one keeps the proxies that it found first.
-    opener = urllib.request.build_opener(_Redirects, _Https, route)
-    with opener.open(_request(uri), timeout=stall_seconds) as answer:
-        expected = answer.headers.get("Content-Length")
-        shutil.copyfileobj(answer, file, _CHUNK_BYTES)
-        if expected is not None and file.tell() != int(expected):
-            raise ValueError(f"the download ended after {file.tell()} of {expected} bytes")
+    opener = urllib.request.build_opener(_Redirects, _Https, proxy_recorder)
+    with opener.open(_request(uri), timeout=stall_seconds) as response:
+        expected_size = response.headers.get("Content-Length")
+        shutil.copyfileobj(response, file, _CHUNK_BYTES)
+        if expected_size is not None and file.tell() != int(expected_size):
+            raise ValueError(f"the download ended after {file.tell()} of {expected_size} bytes")
 
 
 class _Https(urllib.request.HTTPSHandler):
@@ -103,19 +103,19 @@ class _Route(urllib.request.BaseHandler):
 
 def _request(uri: str) -> urllib.request.Request:
     """Build the request for a URI, which may contain credentials, spaces or non-ASCII characters."""
-    address, login = split_login(uri)
+    address, credentials = split_login(uri)
     parts = urlsplit(address)
     host = parts.netloc if parts.netloc.isascii() else parts.netloc.encode("idna").decode()
-    rest = quote(address.partition("://")[2].removeprefix(parts.netloc), _UNESCAPED)
+    path_and_query = quote(address.partition("://")[2].removeprefix(parts.netloc), _UNESCAPED)
 
-    if login is None:
-        return urllib.request.Request(f"{parts.scheme}://{host}{rest}")
+    if credentials is None:
+        return urllib.request.Request(f"{parts.scheme}://{host}{path_and_query}")
 
-    user, _, password = map(unquote_to_bytes, login.partition(":"))
+    user, _, password = map(unquote_to_bytes, credentials.partition(":"))
     if parts.scheme == "ftp":  # urllib logs in by itself
-        return urllib.request.Request(f"ftp://{quote(user, '')}:{quote(password, '')}@{host}{rest}")
+        return urllib.request.Request(f"ftp://{quote(user, '')}:{quote(password, '')}@{host}{path_and_query}")
 
-    request = urllib.request.Request(f"{parts.scheme}://{host}{rest}")
+    request = urllib.request.Request(f"{parts.scheme}://{host}{path_and_query}")
     request.add_unredirected_header(_AUTHORIZATION, f"Basic {base64.b64encode(user + b':' + password).decode()}")
     return request
 
@@ -124,15 +124,19 @@ class _Redirects(urllib.request.HTTPRedirectHandler):
     """Follows redirects, and sends the credentials again only if the redirect stays on the same server."""
 
     def redirect_request(self, req: urllib.request.Request, *arguments: Any, **named: Any) -> Any:
-        allowed = super().redirect_request(req, *arguments, **named)
-        if allowed is None:
+        standard_request = super().redirect_request(req, *arguments, **named)
+        if standard_request is None:
             return None
 
-        following = _request(allowed.full_url)
-        login = req.get_header(_AUTHORIZATION)
-        if login and not following.has_header(_AUTHORIZATION) and _is_same_server(req.full_url, following.full_url):
-            following.add_unredirected_header(_AUTHORIZATION, login)
-        return following
+        next_request = _request(standard_request.full_url)
+        authorization = req.get_header(_AUTHORIZATION)
+        if (
+            authorization
+            and not next_request.has_header(_AUTHORIZATION)
+            and _is_same_server(req.full_url, next_request.full_url)
+        ):
+            next_request.add_unredirected_header(_AUTHORIZATION, authorization)
+        return next_request
 
 
 def _is_same_server(before: str, after: str) -> bool:

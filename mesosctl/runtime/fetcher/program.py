@@ -43,19 +43,19 @@ def _fetch(item: Item, plan: Plan, tree: SandboxTree) -> None:
     A cached archive is unpacked straight from the cache, without a copy in the sandbox.
     """
     name = item.output_file or basename(item.uri)
-    unpack = item.extract and not item.executable and is_archive(name)
+    must_unpack = item.extract and not item.executable and is_archive(name)
 
-    if item.cached is None or not unpack:
+    if item.cached is None or not must_unpack:
         with tree.file(name, 0o755 if item.executable else 0o644, into_volumes=True) as file:
             if item.cached is None:
                 download(item.uri, file, plan.stall_seconds, plan.frameworks_home)
                 _say(f"Fetched '{without_login(item.uri)}' to '{name}'")
             else:
-                with open(item.cached, "rb") as cached:
-                    shutil.copyfileobj(cached, file)
+                with open(item.cached, "rb") as cached_file:
+                    shutil.copyfileobj(cached_file, file)
                 _say(f"Copied '{without_login(item.uri)}' from the cache to '{name}'")
 
-    if unpack:
+    if must_unpack:
         with open(item.cached or os.path.join(plan.directory, name), "rb") as archive:
             extract(archive, os.path.basename(name), tree)
         _say(f"Extracted '{name}'")

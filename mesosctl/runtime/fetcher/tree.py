@@ -109,18 +109,18 @@ class SandboxTree:
         if name.startswith("/") or not parts or ".." in parts:
             raise _leads_out(name)
 
-        last = parts.pop()
-        key = "/".join(parts)
-        parent = self._parents.get(key)
+        base_name = parts.pop()
+        parent_name = "/".join(parts)
+        parent = self._parents.get(parent_name)
         if parent is None:
             parent = self._resolve(parts, name, into_volumes=into_volumes)
             os.makedirs(parent, exist_ok=True)
             if not into_volumes:
-                self._parents[key] = parent
+                self._parents[parent_name] = parent
 
-        if parent == self._root and last in _OUTPUTS and not is_file:
+        if parent == self._root and base_name in _OUTPUTS and not is_file:
             raise FetchError(f"'{name}' would replace the task's output")
-        return os.path.join(parent, last)
+        return os.path.join(parent, base_name)
 
     def _resolve(self, parts: list[str], name: str, *, into_volumes: bool) -> str:
         """Follow the symbolic links in a directory's path, and return the resulting path.
@@ -131,11 +131,11 @@ class SandboxTree:
         """
         resolved: list[str] = []
         # A stack, with the next component at its end.
-        waiting = parts[::-1]
-        followed = 0
+        remaining_parts = parts[::-1]
+        links_followed = 0
 
-        while waiting:
-            part = waiting.pop()
+        while remaining_parts:
+            part = remaining_parts.pop()
             path = os.path.join(self._root, *resolved, part)
             if part == "..":
                 if not resolved:
@@ -143,15 +143,17 @@ class SandboxTree:
                 resolved.pop()
             elif not os.path.islink(path):
                 resolved.append(part)
-            elif into_volumes and path not in self._links and ".." not in waiting:
+            elif into_volumes and path not in self._links and ".." not in remaining_parts:
                 # The fetcher did not create this link, so it is a volume.
-                return os.path.join(path, *waiting[::-1])
+                return os.path.join(path, *remaining_parts[::-1])
             else:
                 target = os.readlink(path)
-                followed += 1
-                if target.startswith("/") or followed > _MOST_LINKS:
+                links_followed += 1
+                if target.startswith("/") or links_followed > _MOST_LINKS:
                     raise _leads_out(name)
-                waiting += [component for component in reversed(target.split("/")) if component not in ("", ".")]
+                remaining_parts += [
+                    component for component in reversed(target.split("/")) if component not in ("", ".")
+                ]
 
         return os.path.join(self._root, *resolved)
 

@@ -186,9 +186,9 @@ class AgentFlags(MesosFlags):
         That applies to the accounts in `confined_users`. If that list contains the prefix given in `group_users`, it
         also applies to every account named `PREFIX-…`.
         """
-        names = {name.strip() for name in (self.confined_users or "").split(",")} - {""}
-        is_of_group = self.group_users in names and (user or "").startswith(f"{self.group_users}-")
-        return user in names or is_of_group
+        confined_names = {name.strip() for name in (self.confined_users or "").split(",")} - {""}
+        is_group_account = self.group_users in confined_names and (user or "").startswith(f"{self.group_users}-")
+        return user in confined_names or is_group_account
 
     @property
     def log_files(self) -> int:

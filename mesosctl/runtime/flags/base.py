@@ -207,8 +207,8 @@ def load(flags: type[F], arguments: Sequence[str], environment: Mapping[str, str
     """
     style = flags.STYLE
     declared = flags.declarations() | flags.accepted_declarations()
-    older = {name: declared[present] for name, present in flags.OLDER.items()}
-    given, warnings = style.given(declared | older, arguments, environment)
+    by_former_name = {name: declared[current_name] for name, current_name in flags.OLDER.items()}
+    given, warnings = style.given(declared | by_former_name, arguments, environment)
 
     warnings += [
         ignored.warning(f"Flag '{name}'")
@@ -261,10 +261,10 @@ def _lines(declaration: Declaration, style: Style) -> Iterator[str]:
     if declaration.default is not None:
         note = f" (default: {declaration.default})"
 
-    first, *others = textwrap.wrap(declaration.help + note, 110 - _COLUMN)
+    first_line, *other_lines = textwrap.wrap(declaration.help + note, 110 - _COLUMN)
     if len(name) < _COLUMN:
-        yield f"{name:<{_COLUMN}}{first}"
+        yield f"{name:<{_COLUMN}}{first_line}"
     else:
         yield name
-        yield " " * _COLUMN + first
-    yield from (" " * _COLUMN + other for other in others)
+        yield " " * _COLUMN + first_line
+    yield from (" " * _COLUMN + line for line in other_lines)

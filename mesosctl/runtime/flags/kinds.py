@@ -99,9 +99,9 @@ def parse_percentage(text: str) -> float:
 
 def _in_units(amount: int, units: dict[str, int], smallest: str) -> str:
     """Format `amount` in the first of `units` that divides it. Zero is written with the unit `smallest`."""
-    for unit, worth in units.items():
-        if amount and amount % worth == 0:
-            return f"{amount // worth}{unit}"
+    for unit, unit_size in units.items():
+        if amount and amount % unit_size == 0:
+            return f"{amount // unit_size}{unit}"
     return f"0{smallest}"
 
 

@@ -68,8 +68,8 @@ class TaskChecks:
         if task.health_check:
             health = _Health(task.health_check, task.labels, clock, observer)
             starts_early = label_value(task.labels, CHECK_STARTS_EARLY) is not None
-            pace = _pace(task.health_check)
-            self._rhythms.append(_Rhythm(pace, clock, prober, health.target, health.heard, starts_early=starts_early))
+            timing = _pace(task.health_check)
+            self._rhythms.append(_Rhythm(timing, clock, prober, health.target, health.heard, starts_early=starts_early))
 
         if task.check:
             check = _Check(task.check, observer)
@@ -80,13 +80,13 @@ class TaskChecks:
 
         This is also how the checks are stopped for good when the task has ended.
         """
-        for rhythm in self._rhythms:
-            rhythm.pause()
+        for loop in self._rhythms:
+            loop.pause()
 
     def resume(self) -> None:
         """Continue after `pause`, with an immediate attempt."""
-        for rhythm in self._rhythms:
-            rhythm.resume()
+        for loop in self._rhythms:
+            loop.resume()
 
 
 def empty_status(check: CheckInfo | None) -> CheckStatusInfo | None:
@@ -185,7 +185,7 @@ class _Rhythm:
 
     def __init__(
         self,
-        pace: _Pace,
+        timing: _Pace,
         clock: Clock,
         prober: CheckProber,
         target: Target,
@@ -193,7 +193,7 @@ class _Rhythm:
         *,
         starts_early: bool = False,
     ) -> None:
-        self._pace = pace
+        self._pace = timing
         self._clock = clock
         self._prober = prober
         self._target = target
@@ -202,11 +202,11 @@ class _Rhythm:
         self._give_up: GiveUp | None = None
         """The function that cancels the attempt in progress, if there is one."""
         self._paused = False
-        self._early_until = clock.monotonic() + pace.delay if starts_early else -math.inf
+        self._early_until = clock.monotonic() + timing.delay if starts_early else -math.inf
         self._is_early_attempt = False
 
-        first = min(pace.delay, _EARLY_INTERVAL_SECONDS) if starts_early else pace.delay
-        self._timer: Timer = clock.after(first, self._try)
+        first_delay = min(timing.delay, _EARLY_INTERVAL_SECONDS) if starts_early else timing.delay
+        self._timer: Timer = clock.after(first_delay, self._try)
         """The timer for the next attempt, or for the timeout of the attempt in progress."""
 
     def pause(self) -> None:

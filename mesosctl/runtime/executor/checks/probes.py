@@ -158,24 +158,24 @@ async def http_status(url: str, host_name: str | None = None) -> int:
     """
     for _ in range(MAX_REDIRECTIONS + 1):
         status, location = await _get(url, host_name)
-        following = _redirected(url, location, host_name) if location and status in _REDIRECTS else None
-        if following is None:
+        next_url = _redirected(url, location, host_name) if location and status in _REDIRECTS else None
+        if next_url is None:
             return status
-        url = following
+        url = next_url
     raise ValueError(f"More than {MAX_REDIRECTIONS} redirects")
 
 
 def _redirected(url: str, location: str, host_name: str | None) -> str | None:
     """Return the URL to request after a redirect, or None if the redirect itself counts as the task's response."""
-    asked, target = urlsplit(url), urlsplit(urljoin(url, location))
-    if target.netloc not in (asked.netloc, host_name):
+    requested, target = urlsplit(url), urlsplit(urljoin(url, location))
+    if target.netloc not in (requested.netloc, host_name):
         # A check with a host name must not follow a redirect to another public name. That leads to the ingress, where
         # the app's previous release would answer instead of this task.
         return None if host_name else target.geturl()
-    if target.scheme != asked.scheme:
+    if target.scheme != requested.scheme:
         # The app expects a proxy to provide TLS. Its own port cannot speak both protocols.
         return None
-    return target._replace(netloc=asked.netloc).geturl()
+    return target._replace(netloc=requested.netloc).geturl()
 
 
 async def _get(url: str, host_name: str | None) -> tuple[int, str | None]:
@@ -184,9 +184,9 @@ async def _get(url: str, host_name: str | None) -> tuple[int, str | None]:
     if parts.scheme not in ("http", "https") or parts.hostname is None:
         raise ValueError(f"Cannot request '{url}'")
 
-    secure = parts.scheme == "https"
-    tls_name = (host_name or parts.hostname) if secure else None
-    reader, writer = await _connect(parts.hostname, parts.port or (443 if secure else 80), tls_name)
+    is_https = parts.scheme == "https"
+    tls_name = (host_name or parts.hostname) if is_https else None
+    reader, writer = await _connect(parts.hostname, parts.port or (443 if is_https else 80), tls_name)
 
     try:
         path = f"{parts.path or '/'}{'?' + parts.query if parts.query else ''}"
@@ -203,8 +203,8 @@ async def _get(url: str, host_name: str | None) -> tuple[int, str | None]:
     finally:
         writer.close()
 
-    first, *lines = head.split("\r\n")
-    version, _, rest = first.partition(" ")
+    status_line, *lines = head.split("\r\n")
+    version, _, rest = status_line.partition(" ")
     if not version.startswith("HTTP/"):
         raise ValueError("The response is not HTTP")
     headers = {name.lower(): value.strip() for name, _, value in (line.partition(":") for line in lines)}
