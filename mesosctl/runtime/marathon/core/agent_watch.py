@@ -1,8 +1,11 @@
-"""Keeps what Marathon knows about the agents of its instances up to date: their description, and their absence.
+"""Tracks what Marathon knows about the agents that run its instances.
 
-After a failover, a master says nothing about the tasks of an agent until that is back, or is given up ten minutes
-later. Such an agent is *absent*. Its tasks may well be running, so they are neither replaced nor taken out of the
-ingress, but the diagnosis does not count them.
+`AgentWatch` copies each agent's current host name, fault domain and attributes into its instances. It also notices when
+the host of an unreachable instance comes back as a new agent, and when an agent is absent.
+
+After a master failover, the new master reports nothing about an agent's tasks until the agent registers again, or is
+given up ten minutes later. In between, the agent is *absent*. Its tasks may well be running, so they are neither
+replaced nor taken out of the ingress, but an app's diagnosis does not count them as running.
 """
 
 from __future__ import annotations
@@ -20,30 +23,39 @@ from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.offers import Offer
 
 ASK_SECONDS = 4.0
+"""The interval at which Marathon asks the master again about tasks for which it has no status yet."""
 _PATIENT_ROUNDS = 2
-"""Agents need a moment to find a new leader, so this many repeated questions go unanswered before one is absent."""
+"""How many repeated requests may go unanswered before an agent is absent. Agents need time to find a new leader."""
 _BATCH_SECONDS = 0.5
-"""All agents are described after a failover, and each batch takes a look at all instances."""
+"""For how long agent descriptions are collected before they are applied together.
+
+The master describes all agents after a failover, and each batch requires a pass over all instances.
+"""
 
 
 class AgentWatch:
+    """Follows the master's news about agents, and answers questions about the agent of an instance."""
+
     def __init__(self, clock: Clock, effects: MarathonEffects, instances: Instances, sight: HostSight) -> None:
         self._clock = clock
         self._effects = effects
         self._instances = instances
         self._sight = sight
+
         self._unanswered: dict[str, str | None] = {}
-        """The tasks of which this master has said nothing yet, with their agents' ids."""
+        """The ids of the tasks for which the current master has sent no status yet, each with its agent's id."""
         self._rounds = 0
+        """How often the current master has been asked again about the unanswered tasks."""
         self._informed_at: float | None = None
-        """When this master last told of a task for the first time. None without a master."""
+        """When Marathon subscribed or, if later, last got the first status of a task. None while it is disconnected."""
         self._timer: Timer | None = None
         self._described: dict[str, AgentInfo] = {}
+        """The agent descriptions that wait to be applied to the instances, by agent id."""
         self._succeeded: set[str] = set()
         """The ids of unreachable agents with volumes whose hosts have made an offer under another id."""
 
     def connected(self) -> None:
-        """Marathon has subscribed, and asks about all its tasks."""
+        """Start waiting for a status of every task, now that Marathon has subscribed to a master."""
         self.disconnected()
         self._unanswered, self._rounds = dict(self._instances.tasks()), 0
         self._informed_at = self._clock.monotonic()
@@ -56,22 +68,23 @@ class AgentWatch:
             self._timer.cancel()
 
     def heard_of(self, task_id: str) -> None:
+        """Note that the master has sent a status for this task."""
         if task_id in self._unanswered:
             del self._unanswered[task_id]
             self._informed_at = self._clock.monotonic()
 
     def seconds_in_sight(self, instance: Instance) -> float:
-        """For how long, at least, news of the instance's tasks could have reached this Marathon."""
+        """Return for how long, at least, Marathon has been able to receive status updates of the instance's tasks."""
         if self._informed_at is None or any(task.id in self._unanswered for task in instance.tasks):
             return 0.0
         return self._clock.monotonic() - self._informed_at
 
     def is_absent(self, instance: Instance) -> bool:
-        """Whether the instance's agent has not registered with the present master."""
+        """Return whether the instance's agent has not registered with the current master."""
         return self._rounds > _PATIENT_ROUNDS and any(task.id in self._unanswered for task in instance.tasks)
 
     def offered(self, offers: Sequence[Offer]) -> None:
-        """Note the ports of agents, and the hosts that are back as new agents, as after a reinstallation."""
+        """Record the agents' ports, and notice hosts that have come back as new agents, as after a reinstallation."""
         for offer in offers:
             if offer.url:
                 self._sight.note_port(offer.agent_id.value, offer.url.address.port)
@@ -83,11 +96,11 @@ class AgentWatch:
         }
 
     def has_successor(self, instance: Instance) -> bool:
-        """Whether the host of an unreachable instance with a volume has registered as a new agent."""
+        """Return whether the host of an unreachable instance with a volume has registered as a new agent."""
         return instance.agent is not None and instance.agent.id in self._succeeded
 
     def described(self, agent_id: str, info: AgentInfo) -> None:
-        """The master has described an agent, which may have changed."""
+        """Take the master's description of an agent, and schedule an update of the instances on that agent."""
         if not self._described:
             self._clock.after(_BATCH_SECONDS, self._update_instances)
         self._described[agent_id] = info
@@ -95,6 +108,7 @@ class AgentWatch:
             self._sight.note_port(agent_id, info.port)
 
     def _ask_again(self) -> None:
+        """Ask the master again about the tasks that still exist and have no status, and schedule the next round."""
         self._unanswered = {task: agent for task, agent in self._unanswered.items() if self._instances.of_task(task)}
         if self._unanswered:
             self._rounds += 1
@@ -102,17 +116,20 @@ class AgentWatch:
             self._timer = self._clock.after(ASK_SECONDS, self._ask_again)
 
     def _update_instances(self) -> None:
+        """Apply the collected agent descriptions to all instances and to their spare reservations."""
         changed = []
         for instance in self._instances.all():
             agent = instance.agent and self._current(instance.agent)
             spare = instance.spare and replace(instance.spare, agent=self._current(instance.spare.agent))
             if (agent, spare) != (instance.agent, instance.spare):
                 changed.append(replace(instance, agent=agent, spare=spare))
+
         self._described = {}
         if changed:
             self._instances.put_all(changed)
 
     def _current(self, agent: TaskAgent) -> TaskAgent:
+        """Return the agent with the host name, fault domain and attributes of its pending description, if any."""
         if (info := self._described.get(agent.id)) is None:
             return agent
         domain = info.domain.fault_domain if info.domain else None

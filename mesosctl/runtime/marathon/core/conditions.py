@@ -1,4 +1,8 @@
-"""The condition of a task, from its status."""
+"""Translates the status of a Mesos task into a `Condition`, Marathon's own name for the state of a task.
+
+Most Mesos states have exactly one condition. TASK_LOST is ambiguous, so its reason decides whether the task is
+unreachable, was dropped before it ran, or is gone.
+"""
 
 from __future__ import annotations
 
@@ -31,12 +35,13 @@ _MAY_RETURN = frozenset(
         _Reason.REASON_RECONCILIATION,
     }
 )
-"""With TASK_LOST: the agent may still be running the task."""
+"""The reasons for TASK_LOST with which the agent may still be running the task."""
 _NEVER_RAN = frozenset({_Reason.REASON_INVALID_OFFERS, _Reason.REASON_RESOURCES_UNKNOWN})
+"""The reasons for TASK_LOST which mean that the task was never started."""
 
 
 def condition_of(status: TaskStatus) -> Condition:
-    """The condition of a task with this status."""
+    """Return the condition of a task with this status."""
     if status.state is not TaskState.TASK_LOST:
         return _CONDITIONS[status.state]
     if status.reason in _MAY_RETURN:
@@ -45,5 +50,5 @@ def condition_of(status: TaskStatus) -> Condition:
 
 
 def is_host_stopping(status: TaskStatus | None) -> bool:
-    """Whether the task's host was shutting down. Whatever has happened to the task then is not its fault."""
+    """Return whether the task's host was shutting down, in which case the task is not to blame for its status."""
     return status is not None and label_value(status.labels, HOST_SHUTDOWN) is not None

@@ -1,6 +1,8 @@
-"""The recent crashes of each instance, from which `diagnosis.py` tells a crash loop from a single failure.
+"""Counts the recent crashes of each instance, so that `diagnosis.py` can tell a crash loop from a single failure.
 
-They are stored as a part of the instance, which is written after each crash anyway.
+An instance is one copy of an app, and gets a new task after each crash. A *crash* is a task that exits although it
+should run, fails to launch, or is killed as unhealthy. Consecutive crashes form a *series* (`CrashSeries`). The series
+is stored as a part of the instance, which is written after each crash anyway.
 """
 
 from __future__ import annotations
@@ -17,48 +19,61 @@ from mesosctl.runtime.protocol.tasks import TaskStatus
 from mesosctl.shared.marathon_model import Pod, RunSpec, config_version
 
 STABLE_SECONDS = 600.0
-"""A crash after such a long run begins a new series."""
+"""If a task has run for this long, its crash begins a new series."""
 _SETTLE_SECONDS = 10.0
+"""To count as recovered, a task must run twice as long as the last crashed one, plus this margin."""
 _DOCKER_FAILED = 125
-"""The status of `docker run`, and so of a task of Apache Mesos, when the engine restarts."""
+"""The exit status of `docker run`, and so of a task of Apache Mesos, when the Docker engine restarts."""
 _MOST_CHARACTERS = 300
+"""How much of a status message is kept."""
 _EXIT_STATUS = re.compile(r"exited with status (\d+)")
-"""A status update has no field for it. These are the words of the executors of Mesos, and of ours."""
+"""Finds the exit status in a status message, as both Apache's executors and ours word it. No field carries it."""
 _Reason = TaskStatus.Reason
 _NOT_LAUNCHED = frozenset({_Reason.REASON_CONTAINER_LAUNCH_FAILED, _Reason.REASON_EXECUTOR_REGISTRATION_TIMEOUT})
 
 
 class Crashes:
+    """Keeps the latest series of crashes of each instance, and adds each crash to the app's history."""
+
     def __init__(self, clock: Clock, instances: Instances, history: Histories, *, apache_mesos: bool) -> None:
         self._apache_mesos = apache_mesos
         self._clock = clock
         self._instances = instances
         self._history = history
         self._series: dict[str, CrashSeries] = {}
-        """By the instance's id."""
+        """The latest series of each instance, by instance id."""
 
     def resume(self, instance: Instance) -> None:
-        """Continue the count of an instance from the store."""
+        """Take over the crash series of an instance that was loaded from the store."""
         if instance.crashes:
             self._series[instance.id] = instance.crashes
 
     def of(self, instance: Instance) -> CrashSeries | None:
-        """The instance's last crashes, whether or not it has recovered."""
+        """Return the instance's latest series of crashes, whether or not it has recovered since."""
         return self._series.get(instance.id)
 
     def ended(self, instance: Instance) -> None:
-        """The instance's tasks have ended although they should run. The loss or shutdown of a host is not a crash."""
+        """Record a crash, if there was one, for an instance whose tasks have ended although they should run.
+
+        The loss or shutdown of a host is not a crash.
+        """
+        # Of a pod's tasks, those that finished normally are considered last.
         for task in sorted(instance.tasks, key=lambda task: task.condition is Condition.FINISHED):
             if task.status and (kind := _kind(task, task.status)):
                 self.note(instance, kind, task.status.message or task.status.state.value, task)
                 return
 
-        # Crashes from which it has recovered would count against its next task, until that has outlived them too.
+        # This was no crash. Forget a series from which the instance had recovered: otherwise it would count against the
+        # next task, until that had run long enough too.
         if self.ongoing(instance, instance.app, healthy=None) is None:
             self.forget(instance)
 
     def note(self, instance: Instance, kind: CrashKind, message: str, task: InstanceTask | None = None) -> None:
-        """Count a crash, unless the present tasks have been counted already."""
+        """Add a crash to the instance's series and to the app's history.
+
+        `task` is the task that crashed; the default is the instance's current one. Nothing happens if a crash of one of
+        the instance's current tasks has been counted already.
+        """
         task = task or instance.task
         last = self._series.get(instance.id)
         if task is None or instance.agent is None:
@@ -69,6 +84,7 @@ class Crashes:
         lasted, configuration = self._instances.age(task), config_version(instance.app)
         if last and (lasted >= STABLE_SECONDS or last.configuration != configuration):
             last = None  # a new series begins
+
         exited = _EXIT_STATUS.search(message) if kind is CrashKind.EXITED else None
         exit_status = int(exited[1]) if exited else None
         series = self._series[instance.id] = CrashSeries(
@@ -97,22 +113,29 @@ class Crashes:
         self._series.pop(instance.id, None)
 
     def ongoing(self, instance: Instance, app: RunSpec, healthy: bool | None) -> CrashSeries | None:
-        """The crashes of an instance that has not recovered from them. `app`: what it runs, or will run next.
+        """Return the instance's series of crashes if it has not recovered from them, otherwise None.
 
-        An instance in a crash loop runs most of the time. It has recovered once it has clearly outlived its last task.
+        `app` is the definition that the instance runs, or will run next. An instance in a crash loop is running most of
+        the time, so a running task does not prove a recovery. In general, the instance has recovered once its current
+        task has run clearly longer than the one that crashed last.
         """
         series = self._series.get(instance.id)
         if series is None or series.configuration != config_version(app):
             return None
+
+        # No new task has started since the last crash.
         if instance.task is None or instance.task.started_at is None or series.task.task_id == instance.task.id:
             return series
+
+        # A new task has started, which is proof enough after a single crash or a failed launch.
         if series.crashes == 1 or series.kind is CrashKind.NOT_LAUNCHED:
             return None
         if series.kind is CrashKind.UNHEALTHY and healthy:
             return None
-        # Unrelated ends are no loop, so nothing suggests that this task will end like the last one.
+        # Crashes with different causes are not a loop, so nothing suggests that this task will end like the last one.
         if series.is_new_cause and (healthy or not app.checked):
             return None
+
         # The time between two restarts of Docker says nothing about how long the app can run.
         lasted = 0.0 if series.exit_status == _DOCKER_FAILED else series.lasted
         settled = min(2 * lasted + _SETTLE_SECONDS, STABLE_SECONDS)
@@ -120,7 +143,7 @@ class Crashes:
 
 
 def verb(series: CrashSeries) -> str:
-    """What happened at the last crash."""
+    """Return what happened at the last crash, as a verb phrase such as "failed to launch"."""
     if series.kind is CrashKind.NOT_LAUNCHED:
         return "failed to launch"
     if series.kind is CrashKind.UNHEALTHY:
@@ -129,7 +152,10 @@ def verb(series: CrashSeries) -> str:
 
 
 def ending(series: CrashSeries) -> str:
-    """Why it happened. The exit status of a task that ran out of memory would only say that it was killed."""
+    """Return the cause of the last crash, such as "exit status 1".
+
+    Running out of memory takes precedence over the exit status, which would only show that the task was killed.
+    """
     if series.exceeded_mem is not None:
         return f"out of memory (mem: {series.exceeded_mem:.10g})"
     if series.exit_status is not None:
@@ -138,18 +164,23 @@ def ending(series: CrashSeries) -> str:
 
 
 def _describe(series: CrashSeries) -> str:
+    """Return a line for the app's history, such as "instance crashed on host1, exit status 1"."""
     subject = f"container {series.task.container}" if series.task.container else "instance"
     separator = ":" if ending(series) == series.message else ","
     return f"{subject} {verb(series)} on {series.task.host}{separator} {ending(series)}"
 
 
 def _has_lost_docker(app: RunSpec, task: InstanceTask, exit_status: int | None) -> bool:
-    """Before the task has run, the same status means that Docker has refused the container."""
+    """Return whether a running Docker task exited with the status that indicates a restart of the Docker engine.
+
+    If the task had not started yet, the same status means that Docker refused the container.
+    """
     is_in_docker = not isinstance(app, Pod) and app.container is not None and app.container.type == "DOCKER"
     return is_in_docker and task.started_at is not None and exit_status == _DOCKER_FAILED
 
 
 def _exceeded_mem(app: RunSpec, task: InstanceTask) -> float | None:
+    """Return the task's `mem` limit if it was killed for exceeding it, otherwise None."""
     if task.status is None or task.status.reason is not _Reason.REASON_CONTAINER_LIMITATION_MEMORY:
         return None
     if isinstance(app, Pod):
@@ -158,6 +189,7 @@ def _exceeded_mem(app: RunSpec, task: InstanceTask) -> float | None:
 
 
 def _kind(task: InstanceTask, status: TaskStatus) -> CrashKind | None:
+    """Return the kind of crash that the task's final status reports, or None if it is not a crash."""
     if is_host_stopping(status) or docker_down.marks_status(status):
         return None
     if task.condition is Condition.KILLED:
@@ -168,6 +200,9 @@ def _kind(task: InstanceTask, status: TaskStatus) -> CrashKind | None:
 
 
 def _is_dropped_by_agent(task: InstanceTask, status: TaskStatus) -> bool:
-    """Apache's agent reports an unknown user like this. What a master drops says nothing about the app."""
+    """Return whether the agent dropped the task before it ran, which is how Apache's agent reports an unknown user.
+
+    A task that the master drops does not count, because that says nothing about the app.
+    """
     never_ran = task.condition in (Condition.DROPPED, Condition.GONE) and task.started_at is None
     return never_ran and status.source is TaskStatus.Source.SOURCE_AGENT

@@ -1,23 +1,26 @@
-"""Deployments: the steps from one tree of apps to another, and the deployments in progress.
+"""Plans Marathon's deployments, and tracks those in progress.
 
-`plan` orders the steps as Marathon does: stop apps that were removed; create new ones, without instances; then scale
-and restart, dependencies first. `Deployments` walks through the steps. The actions of a step begin together, and the
-next step begins when all of them are done. After a failover all steps are repeated; those that were done are found
-done.
+Marathon keeps the definitions of all apps and pods in a tree of groups. A deployment is the list of steps that leads
+from one version of that tree to the next. `plan` orders the steps as the original Marathon does: stop the apps that
+were removed; create the new ones, without instances; then scale and restart apps, dependencies first.
+
+`Deployments` walks through the steps. The actions of a step begin together, and the next step begins when all of them
+are done. After a failover, the new leader repeats all steps, and those that were already done finish at once.
+A deployment passes through these states:
 
     added      its apps are locked while it is being stored
-    step n     the step's apps are busy until the reconciler reports each of them `done`
+    step n     the apps of the step are busy until the reconciler reports each of them with `on_app_done`
     ended      it has finished or was cancelled; its apps are unlocked, and follow the tree again
 
 Invariants:
 
-- An app is locked by at most one deployment. A forced change cancels the others first.
-- The tree is the target from the start. The lock is what keeps an app from changing before its dependencies: while it
-  lasts, `desired_state` takes the tree's place.
-- A deployment launches and kills nothing itself. It only states what each app should have, so a step can be repeated,
-  and its progress need not be stored.
-- The first step begins once the deployment is stored. Otherwise tasks could be killed for a change that the next leader
-  has never heard of.
+- An app is locked by at most one deployment. A forced change cancels the other deployments first.
+- The tree holds the deployment's target from the start. Only the lock keeps an app from changing before its
+  dependencies: while an app is locked, `desired_state` is used instead of its definition in the tree.
+- A deployment launches and kills nothing itself. It only states which instances each app should have, so a step can be
+  repeated, and its progress need not be stored.
+- The first step begins only when the deployment is stored. Otherwise tasks could be killed for a change that the next
+  leader has never heard of.
 """
 
 from __future__ import annotations
@@ -49,6 +52,7 @@ from mesosctl.shared.marathon_model.group import find_spec, touched
 from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, with_kept_volumes
 
 _MAX_NAMED = 3
+"""The most apps that `AppTurn.waits_for` lists."""
 
 
 class DeploymentRefusedError(Exception):
@@ -79,18 +83,21 @@ def plan(
     stale: Callable[[RunSpec], bool] = lambda _: False,
     kills: Mapping[str, Collection[str]] | None = None,
 ) -> Deployment:
-    """The deployment that leads from one tree to another.
+    """Return the deployment that leads from the tree `original` to the tree `target`.
 
-    `stale` says whether an app has instances of other configurations. `kills`: instances to kill first, by app.
+    `stale` tells whether an app still has instances of other configurations. `kills` maps app ids to the ids of
+    instances that are to be killed first.
     """
     before, after = run_specs(original), run_specs(target)
     steps = [
         [_on("StopApplication", spec) for id, spec in before.items() if id not in after],
         [_on("StartApplication", spec) for id, spec in after.items() if id not in before],
     ]
+
     changes = {id: _action(old, new, stale) for id, (old, new) in touched(original, target).items() if new}
     for together in dependency_order(target):
         steps.append([_on(name, after[id]) for id in together if id in changes and (name := changes[id])])
+
     return Deployment(
         id=id,
         version=version,
@@ -106,7 +113,7 @@ def _on(name: str, spec: RunSpec) -> Action:
 
 
 def _action(before: RunSpec | None, after: RunSpec, stale: Callable[[RunSpec], bool]) -> str | None:
-    """The action that starts or replaces the instances of an app in the target; None if it needs none."""
+    """Return the name of the action that starts or replaces an app's instances, or None if the app needs none."""
     if before is None:
         return "ScaleApplication"
     if before == after:
@@ -118,21 +125,27 @@ def _action(before: RunSpec | None, after: RunSpec, stale: Callable[[RunSpec], b
 
 
 def reverted(root: Group, deployment: Deployment, existing: Callable[[RunSpec], VolumeSizes]) -> Group:
-    """The tree without the changes of a deployment. Groups that it created are removed if nothing else is in them.
+    """Return the tree `root` with the changes of a deployment undone.
 
-    Volumes that it has enlarged or added stay. `existing` gives those of an app's instances.
+    Groups that the deployment created are removed if they are empty. Volumes that it enlarged or added are kept;
+    `existing` returns the sizes of the volumes that an app's instances have.
     """
     before = run_specs(deployment.original)
+
+    # Restore the groups that the deployment removed.
     for group in walk(deployment.original):
         if find_group(deployment.target, group.id) is None and find_group(root, group.id) is None:
             root = put(root, Group(group.id, dependencies=group.dependencies, version=group.version))
-    # Only this deployment's apps go back. Restoring its whole original tree would undo later changes to others.
+
+    # Revert only this deployment's apps. Restoring its whole original tree would undo later changes to other apps.
     for app_id in deployment.affected:
         earlier, present = before.get(app_id), find_spec(root, app_id)
         # Volumes cannot shrink or be dropped, so the earlier definition alone could be refused.
         if earlier and present and present.resident:
             earlier = with_kept_volumes(earlier, present, existing(present))
         root = put(root, earlier) if earlier else remove(root, app_id)
+
+    # Remove the groups that the deployment created, innermost first, unless they are in use.
     known = {group.id for group in walk(deployment.original)}
     made = [group.id for group in walk(deployment.target) if group.id not in known]
     for group_id in reversed(made):
@@ -147,9 +160,9 @@ class AppTurn(NamedTuple):
 
     deployment: Deployment
     previous_version: str | None
-    """None for a new app."""
+    """The app's version before the deployment, or None for a new app."""
     waits_for: tuple[str, ...]
-    """Some of the apps that the deployment is working on, unless this is one of them: its dependencies, if any."""
+    """The ids of a few apps that must finish first, preferably dependencies. Empty while it is this app's turn."""
 
 
 class _Run:
@@ -160,24 +173,25 @@ class _Run:
         self.affected = deployment.affected
         self.since = seconds(deployment.version)
         self.step = 0
-        """Counts from 1; 0 until the deployment is stored."""
+        """The number of the current step, counted from 1. It is 0 until the deployment is stored."""
         self.busy: set[str] = set()
-        """Apps of this step that are not done."""
+        """The ids of the apps in the current step that are not done yet."""
         self.before = _specs_in(deployment.original, self.affected)
         self.after = _specs_in(deployment.target, self.affected)
         self.begun: dict[str, str] = {}
-        """The latest action of each app."""
+        """The name of the latest action that has begun for each app, by app id."""
 
 
 def _specs_in(root: Group, ids: Collection[str]) -> dict[str, RunSpec]:
+    """Return the definitions of those of the given apps and pods that exist in the tree, by id."""
     return {id: spec for id in ids if (spec := find_spec(root, id)) is not None}
 
 
 class Deployments:
-    """The deployments in progress: which apps they lock, and what each of these should have at the moment.
+    """The deployments in progress: which apps they lock, and the desired state of each locked app.
 
-    `changed` gets the id of an app whose desired state has changed, `stopped` that of an app that was removed.
-    `finished` gets a deployment that has succeeded.
+    There are three callbacks. `changed` is called with the id of an app whose desired state has changed, `stopped` with
+    the id of an app that was removed, and `finished` with a deployment that has succeeded.
     """
 
     def __init__(
@@ -195,13 +209,13 @@ class Deployments:
         self._finished = finished
         self._runs: dict[str, _Run] = {}
         self._lock: dict[str, _Run] = {}
-        """By app."""
+        """The deployment that locks each app, by app id."""
 
     def __len__(self) -> int:
         return len(self._runs)
 
     def all(self, readiness: Callable[[str], Collection[ReadinessResult]]) -> list[Progress]:
-        """The progress of each; `readiness` gives the results of an app's readiness checks."""
+        """Return the progress of each deployment. `readiness` returns the results of an app's readiness checks."""
         return [
             Progress(run.deployment, run.step, tuple(result for app in run.after for result in readiness(app)))
             for run in self._runs.values()
@@ -212,14 +226,15 @@ class Deployments:
         return run.deployment if run else None
 
     def locking(self, app_ids: Collection[str]) -> tuple[str, ...]:
-        """The ids of the deployments that change one of these apps."""
+        """Return the ids of the deployments that lock any of these apps."""
         return tuple(dict.fromkeys(self._lock[id].deployment.id for id in app_ids if id in self._lock))
 
     def turn(self, app_id: str) -> AppTurn | None:
-        """The app's part in the deployment that locks it, if any."""
+        """Return the app's part in the deployment that locks it, or None if it is not locked."""
         run = self._lock.get(app_id)
         if run is None:
             return None
+
         before = run.before.get(app_id)
         after = run.after.get(app_id)
         needed = [id for id in after.dependencies if id in run.busy] if isinstance(after, App) else []
@@ -227,13 +242,13 @@ class Deployments:
         return AppTurn(run.deployment, before.version if before else None, others)
 
     def add(self, deployment: Deployment) -> None:
-        """Lock the deployment's apps. It does nothing before `begin`."""
+        """Register a deployment and lock its apps. Its steps do not start until `begin` is called."""
         run = self._runs[deployment.id] = _Run(deployment)
         for app_id in run.affected:
             self._lock[app_id] = run
 
     def begin(self, deployment_id: str) -> None:
-        """Start the first step: the deployment is stored. Does nothing if it was cancelled meanwhile."""
+        """Start the first step of a deployment that has been stored, unless it was cancelled meanwhile."""
         run = self._runs.get(deployment_id)
         if run and not run.step:
             self._next(run)
@@ -247,10 +262,11 @@ class Deployments:
         self._end(run)
 
     def desired_state(self, app_id: str) -> DesiredState | None:
-        """The desired state of an app in the current step of the deployment that locks it; None if none does."""
+        """Return the app's desired state in the current step of the deployment that locks it, or None if none does."""
         run = self._lock.get(app_id)
         if run is None:
             return None
+
         before, after = run.before.get(app_id), run.after.get(app_id)
         kills = frozenset(run.deployment.kills.get(app_id, ()))
         had = before.instances if before else 0
@@ -265,16 +281,18 @@ class Deployments:
                 return _before_its_turn(before, after)
             case "StopApplication" if before:
                 return DesiredState(before, 0, remove=True)
+
         # A new app gets no instance before its dependencies are up. After a failover it may already have some, and
         # repeating the first steps must not kill them.
         return DesiredState(_either(before, after), 0, keep=True)
 
     def done(self, app_id: str) -> None:
-        """The app has reached its desired state. Begins the next step once all apps of this one have."""
+        """Note that the app has reached its desired state, and begin the next step if the current one is complete."""
         run = self._lock.get(app_id)
         # An app that awaits its turn also reaches its desired state. That must not advance the deployment.
         if run is None or app_id not in run.busy:
             return
+
         run.busy.discard(app_id)
         if run.begun[app_id] == "StopApplication":
             self._stopped(app_id)
@@ -290,6 +308,7 @@ class Deployments:
             self._finished(deployment)
             self._publish(events.deployment_success(deployment))
             return
+
         step = deployment.steps[run.step]
         run.step += 1
         self._publish(events.deployment_info(deployment, step))
@@ -299,6 +318,7 @@ class Deployments:
             self._changed(action.app)
 
     def _end(self, run: _Run) -> None:
+        """Forget a finished or cancelled deployment, unlock its apps, and remove it from the store."""
         del self._runs[run.deployment.id]
         for app_id in run.affected:
             if self._lock.get(app_id) is run:
@@ -312,11 +332,10 @@ class Deployments:
 
 
 def _before_its_turn(before: RunSpec, after: RunSpec | None) -> DesiredState:
-    """The desired state of an existing app whose step has not begun.
+    """Return the desired state of an existing app whose step has not begun.
 
-    An app keeps its instances, but gets none that the deployment would only take away again.
-
-    This matters in a rollback: `before` is then the failed release, which may never have reached this app.
+    The app keeps its instances, but gets no new ones that the deployment would only take away again. This matters in a
+    rollback: `before` is then the failed release, which may never have reached this app.
     """
     if after is None:
         return DesiredState(before, 0, keep=True)
@@ -325,6 +344,7 @@ def _before_its_turn(before: RunSpec, after: RunSpec | None) -> DesiredState:
 
 
 def _either(before: RunSpec | None, after: RunSpec | None) -> RunSpec:
+    """Return the definition after the deployment or, if the app is being removed, the one before."""
     spec = after or before
     assert spec is not None
     return spec

@@ -1,4 +1,12 @@
-"""The status of an app or a pod, and its cause. Computed here alone: commands, pages and metrics only show it."""
+"""Works out the status of an app or a pod (running, failing, waiting and so on) and the cause of that status.
+
+This is the only place where a `Diagnosis` is computed. Commands, the web UI and metrics only display it. `Diagnoser`
+reads it from the other parts of Marathon's core: crashes, declined offers, health checks and the current deployment.
+
+An instance is *active* if it should run and has not been replaced as unreachable under the default strategy (see
+`fallbacks.py`). It is *new* if it runs the app's current configuration, and *old* otherwise. An `Obstacle` is the
+reason why an instance cannot be launched.
+"""
 
 from __future__ import annotations
 
@@ -46,35 +54,47 @@ from mesosctl.shared.marathon_model.answers.serving import AppUrl
 from mesosctl.shared.marathon_model.own_labels import BY_RESTORE, SUSPENDED
 
 OFFER_SECONDS = 10.0
-"""An instance that has seen no offer for this long is waiting; before, it is merely starting."""
+"""An instance that has had no offer for this long counts as waiting. Until then it counts as starting."""
 _replace = msgspec.structs.replace
 
 
 class _Cause(NamedTuple):
+    """An app's status, with a keyword for its cause and a message for people."""
+
     status: AppStatus
     cause: str = ""
     message: str = ""
 
 
 class _Failing(NamedTuple):
+    """The findings about an app's instances that keep crashing."""
+
     cause: _Cause
     details: FailingInstances
 
 
 class _Unplaced(NamedTuple):
+    """The findings about an app's instances that wait for an agent to run on."""
+
     obstacle: Obstacle
     details: WaitingInstances
 
 
 class _NextStep(NamedTuple):
+    """What a deployment is waiting for, as a keyword and as a message."""
+
     waits_for: WaitsFor
     reason: str
     health_error: str = ""
 
 
 class Diagnoser:
-    """`definition` gives what a waiting instance will run, `ready` whether a deployment counts an instance, and
-    `may_serve` whether clients may still use an unreachable one."""
+    """Computes the diagnosis of an app from the current state of Marathon's core.
+
+    Three callbacks answer questions about an instance. `definition` returns the definition that it will run at its next
+    launch. `ready` tells whether a deployment counts it as ready. `may_serve` tells whether clients may still be sent
+    to it while it is unreachable.
+    """
 
     def __init__(
         self,
@@ -106,6 +126,12 @@ class Diagnoser:
         self._symptoms = Symptoms(clock, instances, health, ports, definition, ready)
 
     def of(self, app: RunSpec, *, turn: AppTurn | None, connected: bool, urls: tuple[AppUrl, ...] = ()) -> Diagnosis:
+        """Return the app's status, its cause, and the details behind them.
+
+        `turn` is the app's part in a deployment, if one locks it. `connected` tells whether Marathon is connected to a
+        master. If several problems exist, the status reports the first of these: crashes, instances that cannot be
+        placed, absent agents, failing health checks.
+        """
         instances = self._instances.of_app(app.id)
         active = [instance for instance in instances if instance.goal is Goal.RUNNING and not is_fallback(instance)]
         counts = self._counts(app, active)
@@ -128,6 +154,7 @@ class Diagnoser:
             cause = _Cause(AppStatus.UNHEALTHY, "health-check", message)
         else:
             cause = _without_trouble(counts, urls, is_deploying=bool(turn))
+
         if cause.status is AppStatus.RUNNING and (dead_vip := self._ports.dead_vip(app)):
             cause = _Cause(AppStatus.UNSERVED, PORT_CLOSED, dead_vip.reason)
         if cause.status is AppStatus.SUSPENDED and app.labels.get(SUSPENDED) == BY_RESTORE:
@@ -147,6 +174,7 @@ class Diagnoser:
             absent_hosts=tuple(sorted({instance.agent.host for instance in absent if instance.agent})),
             replaced=self._list_replaced(app, instances),
         )
+
         symptoms = self._symptoms.of(app, diagnosis, waiting.obstacle if waiting else None, turn, connected=connected)
         if turn is None:
             return _replace(diagnosis, symptoms=symptoms)
@@ -177,10 +205,12 @@ class Diagnoser:
         failing: _Failing | None,
         waiting: _Unplaced | None,
     ) -> DeploymentProgress:
+        """Return how far the deployment has got with this app, and what it is waiting for."""
         launched = [instance for instance in active if instance.task]
         new = [instance for instance in launched if config_version(instance.app) == config_version(app)]
         old = [instance for instance in launched if config_version(instance.app) != config_version(app)]
         pending = [instance for instance in new if not self._ready(instance)]
+
         if turn.waits_for:
             step = _NextStep(WaitsFor.OTHER_APPS, f"waiting for {_names(sorted(turn.waits_for))}")
         elif failing and failing.details.current:
@@ -217,7 +247,10 @@ class Diagnoser:
         return instance.condition is Condition.RUNNING and not self._agents.is_absent(instance)
 
     def _next_step(self, app: RunSpec, pending: Sequence[Instance]) -> _NextStep:
-        """What a deployment without trouble waits for. `pending`: new instances that are not ready."""
+        """Return what a deployment is waiting for, given that its instances neither crash nor lack an agent.
+
+        `pending` are the new instances that have a task but are not ready yet.
+        """
         running = [instance for instance in pending if instance.condition is Condition.RUNNING]
         if unproven := [instance for instance in running if app.checked and not self._health.healthy(instance)]:
             error = next(filter(None, map(self._health.last_error, unproven)), "")
@@ -225,6 +258,7 @@ class Diagnoser:
         if running:
             error = next(filter(None, map(self._readiness.last_error, running)), "")
             return _NextStep(WaitsFor.READINESS_CHECK, _with_error("waiting for the readiness check", error))
+
         instances = self._instances.of_app(app.id)
         leaving = sum(instance.goal is not Goal.RUNNING for instance in instances if instance.task)
         if leaving and not pending:
@@ -235,6 +269,7 @@ class Diagnoser:
         return _NextStep(WaitsFor.LAUNCH, "waiting for instances to start")
 
     def _counts(self, app: RunSpec, active: Sequence[Instance]) -> InstanceCounts:
+        """Count the app's desired, running, healthy and old instances. Only new ones count as running or healthy."""
         launched = [instance for instance in active if instance.task]
         present = [instance for instance in launched if config_version(instance.app) == config_version(app)]
         running = [instance for instance in present if self._is_running(instance)]
@@ -242,6 +277,11 @@ class Diagnoser:
         return InstanceCounts(app.instances, len(running), healthy, len(launched) - len(present))
 
     def _failing(self, present: RunSpec, active: Sequence[Instance]) -> _Failing | None:
+        """Summarize the crashes from which active instances have not recovered. Return None if there are none.
+
+        `current_app` is the app's current definition. If instances of that configuration crash, the crashes of old
+        instances are left out.
+        """
         loops, delay = [], 0.0
         for instance in active:
             app = instance.app if instance.task else self._definition(instance)
@@ -250,12 +290,14 @@ class Diagnoser:
                 delay = max(delay, 0.0 if instance.task else self._launcher.delay(app))
         if not loops:
             return None
+
         current = [series for series in loops if series.configuration == config_version(present)]
         loops = current or loops
         last, crashes = max(loops, key=lambda series: series.at), sum(series.crashes for series in loops)
         elapsed = self._seconds_since(min(series.first_at for series in loops))
         is_mixed = any(series.is_mixed or series.kind is not last.kind for series in loops)
         next_start = max(1, round(delay)) if delay else None
+
         details = FailingInstances(
             instances=len(loops),
             crashes=crashes,
@@ -281,6 +323,11 @@ class Diagnoser:
     def _waiting(
         self, app: RunSpec, active: Sequence[Instance], counts: InstanceCounts, connected: bool
     ) -> _Unplaced | None:
+        """Explain why instances are still in the launch queue or are unreachable. Return None if there are none.
+
+        A queued instance is not reported while it is merely starting, that is, during its backoff or while an offer can
+        still be expected. It is always reported if Marathon itself refuses to launch it.
+        """
         queued = [instance for instance in active if instance.task is None]
         lost = [instance for instance in active if instance.condition is Condition.UNREACHABLE]
         declined, idle = self._launcher.declined(app.id), self._launcher.seconds_ready(app.id)
@@ -324,7 +371,7 @@ class Diagnoser:
         return _Unplaced(blocked, details)
 
     def _explain_lost_hosts(self, app: RunSpec, active: Sequence[Instance], blocked: Obstacle) -> Obstacle:
-        """Return the obstacle, reworded if the waiting instances only replace tasks on unreachable hosts."""
+        """Return the obstacle, reworded if the waiting instances are replacements for tasks on unreachable hosts."""
         fallbacks = filter(is_fallback, self._instances.of_app(app.id))
         # The obstacle of a release may lie in its new definition, so the tasks of an earlier one do not explain it.
         lost = [instance for instance in fallbacks if config_version(instance.app) == config_version(app)]
@@ -344,7 +391,10 @@ class Diagnoser:
         return blocked._replace(message=f"{message}; it cannot be replaced yet: {reason}")
 
     def _without_room(self, active: Sequence[Instance], turn: AppTurn | None) -> _Unplaced | None:
-        """The resident instances that cannot start or be replaced, because their reservations cannot grow."""
+        """Report the instances with volumes whose reservations cannot grow to fit the new definition.
+
+        Such an instance can neither start nor be replaced. Return None if there is none.
+        """
         resizer = self._launcher.resizer
         began = seconds(turn.deployment.version) if turn else 0.0
         blocked: list[tuple[Instance, Obstacle]] = []
@@ -356,6 +406,7 @@ class Diagnoser:
                 blocked.append((instance, no_room(instance.agent.host)))
         if not blocked:
             return None
+
         first, cause = blocked[0]
         hosts = _hosts([instance for instance, _ in blocked])
         details = WaitingInstances(
@@ -370,19 +421,21 @@ class Diagnoser:
     def _fits_in_place_of_old(
         self, app: RunSpec, active: Sequence[Instance], declined: Sequence[DeclinedOffer]
     ) -> bool:
+        """Return whether one new instance would fit if all old instances were stopped."""
         launched = (instance for instance in active if instance.task)
         old = [instance for instance in launched if config_version(instance.app) != config_version(app)]
         offers, placed = (refusal.offer for refusal in declined), self._instances.placement(app)
         return RoomForApp(self._launcher.matcher, app, offers, placed, self._clock.now()).suffices(1, without=old)
 
     def _obstacle_in_offers(self, app: RunSpec, instance: Instance, declined: Sequence[DeclinedOffer]) -> Obstacle:
+        """Return why none of the agents' offers fits the queued instance."""
         if not declined:
             return Obstacle("no-offers", "no agent offers resources: all are full, drained or down")
         spec = self._definition(instance)
         return obstacle(spec, declined, self._instances.placement(spec), self._launcher.roles(spec))
 
     def _refusal_to_launch(self, queued: Sequence[Instance]) -> Obstacle | None:
-        """Why Marathon itself launches nothing, whatever the agents offer."""
+        """Return why Marathon itself refuses to launch these instances whatever the agents offer, or None."""
         spec = self._definition(queued[0])
         if reason := self._launcher.set_aside_reason(spec):
             return Obstacle("set-aside", reason)
@@ -393,6 +446,7 @@ class Diagnoser:
         return None
 
     def _unhealthy(self, active: Sequence[Instance]) -> UnhealthyInstances | None:
+        """Summarize the running instances that fail their health checks. Return None if there are none."""
         running = (instance for instance in active if instance.condition is Condition.RUNNING)
         sick = [instance for instance in running if self._health.healthy(instance) is False]
         if not sick:
@@ -405,7 +459,7 @@ class Diagnoser:
 
 
 def _without_trouble(counts: InstanceCounts, urls: Sequence[AppUrl], *, is_deploying: bool) -> _Cause:
-    """The status of an app whose instances are fine."""
+    """Return the status of an app none of whose instances is crashing, waiting or unhealthy."""
     if is_deploying:
         return _Cause(AppStatus.DEPLOYING)
     if not counts.desired:
@@ -419,6 +473,7 @@ def _without_trouble(counts: InstanceCounts, urls: Sequence[AppUrl], *, is_deplo
 
 
 def _describe_crashes(last: CrashSeries, crashes: int, elapsed: int, *, is_mixed: bool) -> str:
+    """Return a summary of the crashes, such as "crashed 3 times in 40 s, exit status 1"."""
     often = "once" if crashes == 1 else f"{crashes} times in {duration(elapsed)}"
     if is_mixed:
         return f"failed {often} in different ways, last {verb(last)} on {last.task.host}: {ending(last)}"
@@ -428,7 +483,11 @@ def _describe_crashes(last: CrashSeries, crashes: int, elapsed: int, *, is_mixed
 
 
 def _absent_agents(instance: Instance, hosts: Sequence[str], declined: Sequence[DeclinedOffer]) -> Obstacle:
-    """The obstacle for instances like this one, which are bound to their agents."""
+    """Return the obstacle for instances that each wait for one particular agent.
+
+    Such an instance either has a volume on that agent, or has an unreachable task there. `instance` is one of them, and
+    `hosts` are the hosts of all.
+    """
     does, is_ = ("does", "is") if len(hosts) == 1 else ("do", "are")
     if not instance.reservation:
         risk = "its task may still be running there, and a restart, release or kill would then start a second copy"
@@ -453,11 +512,12 @@ def _hosts(instances: Sequence[Instance]) -> tuple[str, ...]:
 
 
 def _names(hosts: Sequence[str]) -> str:
+    """Join the first three names with commas, and add how many more there are."""
     return ", ".join(hosts[:3]) + (f" and {len(hosts) - 3} more" if len(hosts) > 3 else "")
 
 
 def duration(elapsed: int) -> str:
-    """Seconds, for people."""
+    """Format seconds for people, in the largest unit of which there are at least two, such as "5 min"."""
     for size, unit in ((86400, "d"), (3600, "h"), (60, "min")):
         if elapsed >= 2 * size:
             return f"{elapsed // size} {unit}"

@@ -1,7 +1,9 @@
-"""Shortens the outage of an instance that starts again after a hold, as for a backup.
+"""Lets the health check of a restarted task pass early, to shorten the outage after a hold.
 
-It gets no requests until its health check has passed, and an agent waits 15 seconds before the first attempt unless
-the app says otherwise. Most databases are back much sooner. An app that sets another delay keeps it.
+A *hold* keeps an instance stopped for a while, for example during a backup of its volumes. When the instance starts
+again, it gets no requests until its health check has passed. By default an agent waits 15 seconds before the first
+check, although most databases are back much sooner. So Marathon gives the task a label that asks for earlier checks. An
+app that sets a delay other than the default keeps that delay.
 """
 
 from __future__ import annotations
@@ -14,7 +16,7 @@ from mesosctl.runtime.task_labels import CHECK_STARTS_EARLY
 from mesosctl.shared.marathon_model.app import AppHealthCheck
 
 _DEFAULT_DELAY = AppHealthCheck().delaySeconds
-"""Pods have the same."""
+"""The default delay before the first health check, which is the same for apps and pods."""
 
 
 def ask_for_early_check(task: TaskInfo) -> TaskInfo:

@@ -1,6 +1,9 @@
-"""The interface through which Marathon's decisions act: calls to the master, changes to store, events and probes.
+"""The interface through which Marathon's core acts on the outside world.
 
-`mesosctl.runtime.marathon.effects` implements it.
+The core does no I/O. It calls `MarathonEffects` to send calls to the Mesos master, to store changes of its state, to
+publish events, and to probe tasks over the network. This module also defines the values that those calls take: the
+kinds of `StateChange`, and `Probe` with its `ProbeResult`. `mesosctl.runtime.marathon.effects` implements the
+interface.
 """
 
 from __future__ import annotations
@@ -21,7 +24,10 @@ from mesosctl.shared.marathon_model import Group
 
 
 class RootChanged(msgspec.Struct, frozen=True):
-    """The tree of groups has changed. Definitions in `new` with a version that `old` lacks are stored under it."""
+    """The tree of groups, which holds all app definitions, has changed.
+
+    Each definition in `new` whose version is not in `old` is stored under that version.
+    """
 
     old: Group
     new: Group
@@ -52,21 +58,24 @@ class DeploymentRemoved(msgspec.Struct, frozen=True):
 
 
 class LastFailureChanged(msgspec.Struct, frozen=True):
-    """A task of an app has failed. `failure` is its `lastTaskFailure` as clients read it; None: the app was removed."""
+    """A task of an app has failed, or the app was removed.
+
+    `failure` is the app's `lastTaskFailure` in the form that clients read, or None if the app was removed.
+    """
 
     app_id: str
     failure: dict[str, Any] | None
 
 
 class HistoryChanged(msgspec.Struct, frozen=True):
-    """The history of an app has new events. None: it is dropped."""
+    """The history of an app has new events. If `history` is None, the history is deleted."""
 
     app_id: str
     history: AppHistory | None
 
 
 class SecretChanged(msgspec.Struct, frozen=True):
-    """A secret has a new value. None: it is removed."""
+    """A secret has a new value. If `sealed` is None, the secret is deleted."""
 
     name: str
     sealed: SealedSecret | None
@@ -83,7 +92,7 @@ StateChange: TypeAlias = (
     | SecretChanged
     | JobChange
 )
-"""What the store records."""
+"""Any change that the store can record."""
 
 
 class Purpose(StrEnum):
@@ -102,20 +111,23 @@ class Probe(msgspec.Struct, frozen=True):
     purpose: Purpose
     task_id: str
     number: int
-    """Index of the check, or of the port, among the app's."""
+    """The index of the check in the app's list of checks or, when a port is probed, the index of that port."""
     protocol: str
     host: str
     port: int
     path: str = "/"
     timeout: float = 20.0
     app_id: str = ""
-    """Each app gets a fair share of the probes that run at once."""
+    """The task's app. It is needed to give each app a fair share of the probes that run at once."""
     host_name: str | None = None
-    """Sent instead of `host`."""
+    """The host name to send in the request instead of `host`."""
 
 
 class ProbeResult(msgspec.Struct, frozen=True):
-    """The answer to a probe. `status` is that of HTTP, None without an answer; for TCP `connected` is enough."""
+    """The result of a probe.
+
+    `status` is the HTTP status code, or None if there was no answer. A TCP probe only needs `connected`.
+    """
 
     connected: bool
     status: int | None = None
@@ -123,17 +135,18 @@ class ProbeResult(msgspec.Struct, frozen=True):
     """Why there is no answer."""
     content_type: str | None = None
     body: str | None = None
-    """Read for readiness checks only."""
+    """The body of the response. It is read only for readiness checks."""
     refused: bool = False
     """Whether the host has refused the connection."""
     hung_up: bool = False
-    """Whether the other end has closed the connection at once, without a word. Only probes of ports wait for that."""
+    """Whether the peer closed the connection at once, without sending anything. Only port probes wait for this."""
 
 
 class MarathonEffects(Protocol):
     """Everything that the core can do to the rest of the world.
 
-    All methods return at once. None of them calls back before it returns, except that `persist` may call `then`.
+    All methods return at once. None of them calls back into the core before it returns, except that `persist` may call
+    `then`.
     """
 
     def accept(self, offers: Sequence[Offer], operations: Sequence[Offer.Operation], refuse_seconds: float) -> None: ...
@@ -141,26 +154,32 @@ class MarathonEffects(Protocol):
     def decline(self, offers: Sequence[Offer], refuse_seconds: float) -> None: ...
 
     def kill(self, task_id: str, agent_id: str | None, policy: KillPolicy | None) -> None:
-        """Kill a task, once the changes that `persist` has got so far are stored."""
+        """Kill a task, but only after all changes that were passed to `persist` so far are stored."""
 
     def revive(self) -> None: ...
 
     def suppress(self) -> None: ...
 
     def reconcile(self, tasks: Iterable[tuple[str, str | None]] | None) -> None:
-        """Ask the master for the status of these tasks (id and agent's id); None: of all that it knows."""
+        """Ask the master for the status of these tasks, or of all tasks that it knows if `tasks` is None.
+
+        Each task is given as a pair of its id and its agent's id.
+        """
 
     def acknowledge(self, status: TaskStatus) -> None: ...
 
     def check(self, changes: Sequence[StateChange]) -> None:
-        """Raises ValidationError if the changes are too large to be stored."""
+        """Check that the changes are small enough to be stored, and raise ValidationError if they are not."""
 
     def persist(self, changes: Sequence[StateChange], then: Callable[[], None]) -> None:
-        """Store these changes, all or none, after those of earlier calls; call `then` once they are safe."""
+        """Store these changes atomically, after those of earlier calls, and call `then` once they are stored."""
 
     def publish(self, event: dict[str, Any]) -> None:
-        """Send an event, with `eventType` and `timestamp`, to the event bus. A deployment's plan has `original` and
-        `target` as Groups."""
+        """Send an event to the event bus.
+
+        The event has the keys `eventType` and `timestamp`. In a deployment's plan, `original` and `target` are `Group`
+        objects rather than JSON.
+        """
 
     def probe(self, probe: Probe) -> None:
-        """Ask a task; `Marathon.probed` gets the result within the probe's timeout."""
+        """Send a probe to a task. Its result is passed to the `Marathon` object within the probe's timeout."""

@@ -1,7 +1,10 @@
-"""Constructors of the events on Marathon's event bus (`event_bus`), as in its docs/event-bus.md.
+"""Builds the events that Marathon publishes on its event bus.
 
-A plan has `original` and `target` as Groups. The bus writes them with `group_json`, or omits them for subscribers with
-`plan-format=light`.
+Most functions are named after the event that they return, and its fields follow docs/event-bus.md of the original
+Marathon. The caller adds the time with `add_timestamp` before it publishes an event.
+
+The events of a deployment contain its plan, in which `original` and `target` are still `Group` objects. The bus
+(`event_bus.py`) converts them with `group_json`, or omits them for subscribers that ask for `plan-format=light`.
 """
 
 from __future__ import annotations
@@ -19,9 +22,11 @@ Event = dict[str, Any]
 
 
 def status_update(instance: Instance, task_id: str, status: TaskStatus) -> Event:
+    """Return the event that reports a status update of one of the instance's tasks."""
     task = next((task for task in instance.tasks if task.id == task_id), None)
     infos = status.container_status.network_infos if status.container_status else ()
     known_agent_id = instance.agent.id if instance.agent else ""
+
     return {
         "slaveId": status.agent_id.value if status.agent_id else known_agent_id,
         "taskId": task_id,
@@ -94,6 +99,7 @@ def failed_health_check(instance: Instance, check: AppHealthCheck) -> Event:
 
 
 def health_check(app: App, check: AppHealthCheck, *, added: bool) -> Event:
+    """Return the event that reports that a health check was added to the app, or removed from it."""
     return {
         "appId": app.id,
         "version": app.version,
@@ -103,11 +109,12 @@ def health_check(app: App, check: AppHealthCheck, *, added: bool) -> Event:
 
 
 def changed_checks(deployment: Deployment) -> Iterator[Event]:
-    """One event for each health check that a deployment removes or adds."""
+    """Yield one event for each health check that a deployment removes or adds."""
     for app_id in deployment.affected:
         before, after = find_app(deployment.original, app_id), find_app(deployment.target, app_id)
         old = before.healthChecks if before else ()
         new = after.healthChecks if after else ()
+
         for app, checks, others, added in ((before, old, new, False), (after, new, old, True)):
             for check in checks:
                 if app and check not in others:
@@ -115,6 +122,7 @@ def changed_checks(deployment: Deployment) -> Iterator[Event]:
 
 
 def unhealthy_kill(instance: Instance, reason: str) -> Event:
+    """Return the event that reports that an instance is killed because it failed its health checks."""
     return {
         "appId": instance.app_id,
         "taskId": instance.task_id,
@@ -170,5 +178,5 @@ def _plan(deployment: Deployment) -> dict[str, Any]:
 
 
 def stamped(event: Event, now: float) -> Event:
-    """The event with its time."""
+    """Return a copy of the event with `now` as its `timestamp`."""
     return {**event, "timestamp": version_text(now)}

@@ -1,8 +1,9 @@
-"""Decides for how long an unreachable instance with the default `unreachableStrategy` is remembered.
+"""Decides for how long Marathon remembers an unreachable instance of an app with the default `unreachableStrategy`.
 
-Such an instance is replaced at once, but its task may still serve: often only the servers have lost sight of it. So it
-stays UnreachableInactive, as a *fallback* for the ingress, DNS names and VIPs. It takes no part in constraints or in
-the capacity of a release, and nothing waits for it. It stops being a fallback when
+Marathon replaces such an instance at once, but its task may still be serving clients: often only the servers have lost
+contact with its agent. So the instance is kept, in the condition UnreachableInactive, as a *fallback* to which the
+ingress, DNS names and VIPs can still send clients. A fallback is ignored by placement constraints and by the capacity
+limits of a rolling upgrade, and nothing waits for it. An instance stops being a fallback when
 
 - its agent returns with the task. The app then has one instance too many, and `kill_selection` cancels the replacement;
 - the app has enough ready instances without it, which `select_expendable` decides;
@@ -19,7 +20,7 @@ from mesosctl.runtime.marathon.core.structs import Condition, Instance
 from mesosctl.shared.marathon_model import UnreachableStrategy, config_version
 
 REMEMBER_SECONDS = 86_400.0
-"""For how long after the loss of its agent a replaced task is remembered at most."""
+"""The longest time for which a replaced task is remembered after the loss of its agent."""
 DEFAULT_STRATEGY = UnreachableStrategy()
 
 

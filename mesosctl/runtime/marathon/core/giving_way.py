@@ -1,7 +1,10 @@
-"""Lets a release stop one old instance first, where nothing but the old instances keeps the new ones from starting.
+"""Lets a rolling upgrade stop one old instance first, if the old instances leave no room for the new ones.
 
-Without this, the default strategy could never replace an app that has one instance on every agent, a fixed host port
-on each, or most of the cluster's memory. The app is at most one instance short, and never without one that serves.
+By default, Marathon starts a new instance before it stops an old one. That alone could never upgrade an app that has
+one instance on every agent, a fixed host port on each, or most of the cluster's memory. So when nothing but the old
+instances keeps the new ones from starting, one old instance *gives way*. The app is then at most one instance short,
+and always has at least one that serves. Apps that state their own upgrade strategy, and apps with persistent volumes,
+are left alone.
 """
 
 from __future__ import annotations
@@ -21,16 +24,19 @@ from mesosctl.shared.marathon_model import RunSpec, config_version
 from mesosctl.shared.marathon_model.stated_strategy import states_strategy
 
 _LOOK_SECONDS = 3.0
-"""The time for offers to arrive. A new instance that fits beside the old ones costs no capacity."""
+"""How long to wait for offers first, because a new instance that fits beside the old ones costs no capacity."""
 _LOOKS_WITHOUT_OFFERS = 3
-"""No offer at all may mean a full cluster, or a revive that is still waiting."""
+"""How many times as long to wait if no offer has arrived. The cluster may be full, or a revive may be pending."""
 _TIMER_SLACK = 0.01
 _MOST_CANDIDATES = 20
-"""Each is tried against every agent."""
+"""The most old instances that are considered. It is limited because each is tried against every agent."""
 
 
 class GivingWay:
-    """`reconcile` gets the id of an app that is due for another look."""
+    """Chooses the old instance that must stop so that a new one can start.
+
+    `reconcile` is called with the id of an app when it is time to examine that app again.
+    """
 
     def __init__(
         self, clock: Clock, instances: Instances, launcher: Launcher, view: HealthView, reconcile: Callable[[str], None]
@@ -43,19 +49,27 @@ class GivingWay:
         self._looks: dict[str, Timer] = {}
 
     def choose(self, desired: DesiredState, seconds_connected: float) -> Instance | None:
-        """The old instance to stop now, if any."""
+        """Return the old instance to stop now so that a new one fits, or None if none should be stopped.
+
+        An instance is chosen only if offers have had time to arrive, all launched new instances are ready, no old one
+        is already stopping, and the whole upgrade would fit once the old instances are gone.
+        """
         app = desired.app
         if not desired.replace or app.resident or states_strategy(app) or not self._instances.count_waiting(app.id):
             return None
+
         if timer := self._looks.get(app.id):
             timer.cancel()
-        # An offer that is declined changes no instance, so nothing else would cause another look.
+        # A declined offer changes no instance, so without this timer nothing would cause the app to be examined again.
         self._looks[app.id] = self._clock.after(_LOOK_SECONDS + _TIMER_SLACK, partial(self._look_again, app.id))
+
         offers = [declined.offer for declined in self._launcher.declined(app.id)]
         since_backoff = self._launcher.seconds_ready(app.id) or 0.0
         waited = min(seconds_connected, since_backoff, self._instances.seconds_unchanged(app.id))
         if waited < _LOOK_SECONDS * (1 if offers else _LOOKS_WITHOUT_OFFERS):
             return None
+
+        # Stopping an old instance would not help if the new ones cannot run for another reason.
         if self._has_crashed(app) or self._launcher.set_aside_reason(app) or self._launcher.secret_problem(app):
             return None
 
@@ -65,19 +79,23 @@ class GivingWay:
         new = [instance for instance in launched if config_version(instance.app) == config_version(app)]
         if not all(map(self._view.ready, new)) or any(instance.goal is not Goal.RUNNING for instance in old):
             return None
+
         room = RoomForApp(self._launcher.matcher, app, offers, self._instances.placement(app), self._clock.now())
-        if room.suffices(1):  # an agent that was declined suits it now, because an old instance elsewhere has gone
+        # An agent whose offer was declined may suit the app now, because an old instance elsewhere has gone.
+        if room.suffices(1):
             self._launcher.enqueue(app)
             return None
+
         candidates = self._dispensable(desired, old, len(new))
         if not candidates or not room.suffices(desired.count - len(new), without=old):
             return None
         return next((instance for instance in candidates if room.suffices(1, without=[instance])), None)
 
     def _dispensable(self, desired: DesiredState, old: Sequence[Instance], ready: int) -> Sequence[Instance]:
-        """The old instances without which the app is at most one short.
+        """Return the old instances of which any one can be stopped while the app stays at most one instance short.
 
-        In a rollback, that is often only the instance of the failed release, which has never passed its checks.
+        `ready` is the number of ready new instances. In a rollback, the result is often only the instance of the failed
+        release, which has never passed its checks.
         """
         unproven = [instance for instance in old if not self._serves(instance)]
         serving = ready + len(old) - len(unproven)
@@ -87,7 +105,7 @@ class GivingWay:
         return select(desired.app, unproven if serving == needed else old, _MOST_CANDIDATES)
 
     def _has_crashed(self, app: RunSpec) -> bool:
-        """Whether a new instance waits because it has failed. No working one is given up for that."""
+        """Return whether a new instance is waiting because it has crashed. No working instance is stopped for it."""
         series = (instance.crashes for instance in self._instances.of_app(app.id) if instance.task is None)
         return any(crashes and crashes.configuration == config_version(app) for crashes in series)
 

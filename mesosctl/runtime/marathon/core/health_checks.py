@@ -1,27 +1,29 @@
-"""Health checks and readiness checks of instances.
+"""Runs the health checks and readiness checks of Marathon's instances, and keeps their results.
 
-Marathon runs the health checks HTTP, HTTPS and TCP itself, as probes. Agents run the others, report them in status
-updates, and kill their unhealthy tasks themselves. Each of Marathon's own checks of a task is in one of these states:
+Marathon runs HTTP, HTTPS and TCP health checks itself, by sending a *probe* (a single request) to the task at each
+interval. Agents run the other kinds, report the results in status updates, and kill their unhealthy tasks themselves.
+For each task, each check that Marathon runs is in one of these states:
 
-    unheard    no probe has come back to this leader yet
-    excused    it has only failed, within its grace period; clients see that, but it has no result
-    alive      its last probe passed; the first one that does ends the grace period
-    failing    its last probe failed; `maxConsecutiveFailures` in a row kill the task, unless that is 0
+    unheard    this Marathon leader has no result of a probe yet
+    excused    every probe so far has failed, but within the grace period; clients see the failure, but it doesn't count
+    alive      the last probe passed; the first probe that passes ends the grace period
+    failing    the last probe failed; `maxConsecutiveFailures` failures in a row kill the task, unless that is 0
 
 An instance is unhealthy if one check is failing, and healthy if all are alive. Otherwise its health is unknown.
 
-A probe that gets no connection may have failed in the network. It counts towards the kill only if `host_sight` finds
-that Marathon reaches the host. Until two such failures have counted, the task `may_serve` clients, as a last resort.
+If a probe gets no connection, the network may be at fault rather than the task. Such a failure counts towards the kill
+(it is a *strike*) only if `host_sight.py` finds that Marathon can reach the host. Until a check has two such strikes,
+clients may still be sent to the task as a last resort; see `may_serve`.
 
 Invariants:
 
-- A health check has either one timer or one probe under way. A task that hangs cannot make probes pile up.
+- A health check has either one timer or one probe under way, so a task that hangs cannot make probes pile up.
 - Results belong to a task, so an instance's next task inherits neither health nor failures.
-- Results are not stored. Under a new leader each check is unheard again, and a rolling upgrade does not count on an old
-  instance until it is `heard`.
+- Results are not stored. Under a new leader each check is unheard again, and a rolling upgrade does not rely on an old
+  instance until all its checks have been answered.
 
-A readiness check starts when `ready` is first asked about a task, and is repeated until it has passed once. It never
-kills a task.
+A readiness check starts the first time that `ReadinessChecks.ready` is called for a task, and is repeated until it has
+passed once. It never kills a task.
 """
 
 from __future__ import annotations
@@ -42,19 +44,23 @@ from mesosctl.runtime.protocol.tasks import TaskStatus
 from mesosctl.shared.marathon_model import AppHealthCheck, Pod, PortMapping
 
 _FIRST_AFTER_SECONDS = 5.0
-"""Until the first health check of a task that runs, unless its interval is shorter."""
+"""The delay before the first health check of a running task, unless the check's interval is shorter."""
 _STRIKES_BEYOND_DOUBT = 2
-"""One is not enough: the network may have recovered between a probe and the check of its host."""
+"""After this many strikes, failed connections are blamed on the task, and it no longer serves as a last resort.
+
+One is not enough: the network may have recovered between a probe and the check of its host.
+"""
 _MOST_CHARACTERS = 300
+"""How much of an error message is kept."""
 _replace = msgspec.structs.replace
 
 
 class _Watch:
-    """The results of one task's health checks."""
+    """The state of one task's health checks. Each check is identified by its index in the app's `healthChecks`."""
 
     def __init__(self, checks: int, started: float) -> None:
         self.started = started
-        """By the clock's `monotonic`."""
+        """When the task started, on the monotonic clock."""
         self.results: list[HealthResult | None] = [None] * checks
         self.excused: dict[int, HealthResult] = {}
         """The last failure of checks in their grace period. Clients see it, but it decides nothing."""
@@ -68,9 +74,10 @@ class _Watch:
 
 
 class HealthChecks:
-    """The health of all instances.
+    """Tracks the health of all instances, and sends the probes of the checks that Marathon runs itself.
 
-    `failed` gets an instance to kill and the reason; `changed` the id of an app with an instance whose health changed.
+    `failed` is called with an instance that must be killed, and the reason. `changed` is called with the id of an app
+    when the health of one of its instances has changed.
     """
 
     def __init__(
@@ -89,22 +96,22 @@ class HealthChecks:
         self._failed = failed
         self._changed = changed
         self._watched: dict[str, _Watch] = {}
-        """By task id."""
+        """The state of each task's checks, by task id."""
 
     def results(self, instance: Instance) -> tuple[HealthResult | None, ...]:
-        """The latest result of each of the app's checks; None before the first."""
+        """Return the latest result of each of the instance's checks, with None for a check that has no result yet."""
         watch = self._watched.get(instance.task_id)
         return tuple(watch.results) if watch else (None,) * len(instance.app.healthChecks)
 
     def shown(self, instance: Instance) -> tuple[HealthResult | None, ...]:
-        """The results for clients, which include failures in the grace period."""
+        """Return the results that the API shows. Unlike `results`, they include failures in the grace period."""
         watch = self._watched.get(instance.task_id)
         if watch is None or not watch.excused:
             return self.results(instance)
         return tuple(result or watch.excused.get(number) for number, result in enumerate(watch.results))
 
     def healthy(self, instance: Instance) -> bool | None:
-        """Whether the instance passes all its checks; None while that is unknown, or without checks."""
+        """Return whether the instance passes all its checks, or None if that is unknown or it has no checks."""
         if isinstance(instance.app, Pod):
             return _pod_healthy(instance)
         results = self.results(instance)
@@ -113,14 +120,16 @@ class HealthChecks:
         return True if results and None not in results else None
 
     def may_serve(self, instance: Instance, *, is_inherited: bool) -> bool:
-        """Whether the instance passed its checks when they last reached it.
+        """Return whether the instance passed its checks when they last reached it, so that clients may still use it.
 
-        `is_inherited`: an earlier leader has launched it. Its results are lost, so it gets the benefit of the doubt.
+        `is_inherited` means that an earlier leader launched the instance. That leader's results are lost, so the
+        instance gets the benefit of the doubt.
         """
         if not instance.app.checked:
             return True
         if isinstance(instance.app, Pod):
             return bool(_pod_healthy(instance))
+
         watch = self._watched.get(instance.task_id)
         if watch is None:
             status = instance.task.status if instance.task else None
@@ -137,7 +146,7 @@ class HealthChecks:
         return True
 
     def last_error(self, instance: Instance) -> str:
-        """Why an instance that is not healthy has failed its check; "" if its agent does not say."""
+        """Return why an instance that is not healthy has failed its check, or "" if no cause was reported."""
         causes = [result.last_failure_cause for result in self.results(instance) if result and not result.alive]
         causes += [task.status.message for task in instance.tasks if task.status and _is_failed_check(task.status)]
         if watch := self._watched.get(instance.task_id):
@@ -145,16 +154,17 @@ class HealthChecks:
         return " ".join(next(filter(None, causes), "")[:_MOST_CHARACTERS].split())
 
     def heard(self, instance: Instance) -> bool:
-        """Whether all checks run by Marathon have been answered at least once."""
+        """Return whether all checks that Marathon runs on the instance have been answered at least once."""
         if not instance.app.healthChecks:
             return True
         watch = self._watched.get(instance.task_id)
         return watch is not None and not watch.unheard
 
     def watch(self, instance: Instance) -> None:
-        """Start the checks of an instance that runs, unless they were started before."""
+        """Start the health checks of a running instance, unless they have been started already."""
         if not instance.app.healthChecks or instance.task_id in self._watched:
             return
+
         # Times count from the task's start. A new leader probes an old task at once, and grants no new grace period.
         age = self._age(instance)
         started = self._clock.monotonic() - age
@@ -166,7 +176,7 @@ class HealthChecks:
                 self._schedule_probe(watch, instance.task_id, number, max(0.0, first - age))
 
     def status(self, instance: Instance, status: TaskStatus) -> None:
-        """Note the result of the check that the agent runs."""
+        """Record the result of the check that the agent runs, if the status update carries one."""
         watch = self._watched.get(instance.task_id)
         number = next((n for n, check in enumerate(instance.app.healthChecks) if run_by_agent(check)), None)
         if watch and number is not None and status.healthy is not None:
@@ -174,22 +184,28 @@ class HealthChecks:
             self._record_result(instance, watch, number, status.healthy, status.message or "")
 
     def forget(self, task_id: str) -> None:
-        """The task has ended."""
+        """Stop the checks of a task that has ended, and drop their results."""
         watch = self._watched.pop(task_id, None)
         for timer in watch.timers.values() if watch else ():
             timer.cancel()
 
     def probed(self, probe: Probe, result: ProbeResult) -> None:
-        """The result of a health check that Marathon has sent."""
+        """Process the result of a health probe, and schedule the next probe.
+
+        A failure within the grace period is only noted for display. A later failure is recorded and published, and may
+        lead to the kill of the task.
+        """
         instance = self._instances.of_task(probe.task_id)
         watch = self._watched.get(probe.task_id)
         # The task may have ended while the probe was under way.
         if instance is None or instance.task is None or watch is None:
             return
+
         check = instance.app.healthChecks[probe.number]
-        # These come first: an ignored or excused answer must neither end the checks nor leave an upgrade waiting.
+        # Do this first: an ignored or excused answer must neither end the checks nor leave an upgrade waiting.
         self._schedule_probe(watch, probe.task_id, probe.number, check.intervalSeconds)
         self._mark_heard(instance, watch, probe.number)
+
         alive = _alive(check, result)
         # A probe that was under way when the agent was lost says nothing about the task.
         if alive is None or (not result.connected and instance.condition.unreachable):
@@ -219,7 +235,11 @@ class HealthChecks:
             self._sight.check(instance, judge)
 
     def _age(self, instance: Instance) -> float:
-        """For how many seconds the task has run. Its start time is the agent's, whose clock may differ."""
+        """Return for how many seconds the instance's task has been running.
+
+        The start time comes from the agent, whose clock may differ, so the result is capped at the time since the
+        launch.
+        """
         assert instance.task is not None
         launched = self._instances.age(instance.task)
         started = instance.task.started_at
@@ -234,6 +254,7 @@ class HealthChecks:
         watch = self._watched.get(task_id)
         if instance is None or watch is None:
             return
+
         check = instance.app.healthChecks[number]
         target = _check_address(instance, check)
         if target is None:
@@ -243,6 +264,7 @@ class HealthChecks:
         if target is None or instance.condition is not Condition.RUNNING:
             self._schedule_probe(watch, task_id, number, max(1, check.intervalSeconds))
             return
+
         probe = Probe(
             purpose=Purpose.HEALTH,
             task_id=task_id,
@@ -258,7 +280,7 @@ class HealthChecks:
         self._effects.probe(probe)
 
     def _in_grace(self, watch: _Watch, check: AppHealthCheck, last: HealthResult | None) -> bool:
-        """Whether a failure is excused: the check has never passed, and its grace period is not over."""
+        """Return whether a failure is excused because the check has never passed and its grace period is not over."""
         never = last is None or last.first_success is None
         return never and self._clock.monotonic() < watch.started + check.gracePeriodSeconds
 
@@ -269,11 +291,15 @@ class HealthChecks:
             self._changed(instance.app_id)
 
     def _record_result(self, instance: Instance, watch: _Watch, number: int, alive: bool, cause: str) -> None:
-        """Record a result that counts. Only a change is published, or every probe would cause a reconciliation."""
+        """Update the result of one check, and publish events if the check or the instance has changed its health.
+
+        Only changes are reported, because otherwise every probe would cause a reconciliation.
+        """
         now = self._clock.now()
         before = self.healthy(instance)
         last = watch.results[number] or HealthResult(alive=False)
         was_alive = watch.results[number] is not None and last.alive
+
         if alive:
             first = now if last.first_success is None else last.first_success
             new = _replace(last, alive=True, consecutive_failures=0, first_success=first, last_success=now)
@@ -282,6 +308,7 @@ class HealthChecks:
             new = _replace(last, alive=False, consecutive_failures=failures, last_failure=now, last_failure_cause=cause)
         first_result = watch.results[number] is None
         watch.results[number] = new
+
         if first_result or was_alive != alive:
             self._publish(events.health_status_changed(instance, alive))
         after = self.healthy(instance)
@@ -290,7 +317,11 @@ class HealthChecks:
             self._changed(instance.app_id)
 
     def _judge_failure(self, probe: Probe, failure: HealthResult | None, is_host_in_sight: bool) -> None:
-        """Count a failed probe against its task, unless the network explains it. Kill a task that is over its limit."""
+        """Count a failed probe as a strike, unless the network explains it, and kill the task at its limit.
+
+        `failure` is the check's result as it was recorded for this probe. `is_host_in_sight` tells whether Marathon
+        could reach the task's host.
+        """
         instance, watch = self._instances.of_task(probe.task_id), self._watched.get(probe.task_id)
         latest = watch.results[probe.number] if watch else None
         if instance is None or watch is None or latest is None or latest.alive:
@@ -314,7 +345,7 @@ class HealthChecks:
 
 
 def _is_failed_check(status: TaskStatus) -> bool:
-    """Whether a status reports a failure of the agent's check. In the grace period it has no `healthy`."""
+    """Return whether a status reports a failure of the agent's check. In the grace period, `healthy` is unset."""
     is_about_health = status.reason is TaskStatus.Reason.REASON_TASK_HEALTH_CHECK_STATUS_UPDATED
     return status.healthy is False or (status.healthy is None and is_about_health)
 
@@ -324,7 +355,7 @@ def _cause(result: ProbeResult) -> str:
 
 
 def _pod_healthy(instance: Instance) -> bool | None:
-    """The health of a pod's containers, as their agent reports it."""
+    """Return whether all checked containers of a pod are healthy, as their agent reports it; None if unknown."""
     assert isinstance(instance.app, Pod)
     checked = {container.name for container in instance.app.containers if container.healthCheck}
     reported = [_container_healthy(task) for task in instance.tasks if task.container in checked]
@@ -334,14 +365,14 @@ def _pod_healthy(instance: Instance) -> bool | None:
 
 
 def _container_healthy(task: InstanceTask) -> bool | None:
-    """A finished container counts as healthy."""
+    """Return the health that the agent last reported for a pod's container. A finished one counts as healthy."""
     if task.condition is Condition.FINISHED:
         return True
     return task.status.healthy if task.status else None
 
 
 def _alive(check: AppHealthCheck, result: ProbeResult) -> bool | None:
-    """Whether a probe has passed; None if its answer is to be ignored."""
+    """Return whether a probe has passed, or None if its answer is to be ignored."""
     if check.protocol == "TCP" or not result.connected or result.status is None:
         return result.connected and check.protocol == "TCP"
     if check.ignoreHttp1xx and 100 <= result.status < 200:
@@ -353,7 +384,10 @@ def _alive(check: AppHealthCheck, result: ProbeResult) -> bool | None:
 
 
 class ReadinessChecks:
-    """Readiness checks in progress. `changed` gets the id of an app with an instance that has become ready."""
+    """Runs the readiness checks, which tell a deployment when a new instance can take requests.
+
+    `changed` is called with the id of an app when one of its instances has passed a check.
+    """
 
     def __init__(
         self, clock: Clock, effects: MarathonEffects, instances: Instances, changed: Callable[[str], None]
@@ -363,12 +397,13 @@ class ReadinessChecks:
         self._instances = instances
         self._changed = changed
         self._results: dict[tuple[str, int], ReadinessResult] = {}
-        """By task id and index of the check."""
+        """The latest result of each check, by task id and index of the check."""
         self._of_app: dict[str, dict[tuple[str, int], None]] = {}
+        """The keys of `_results` for each app id. The inner dict serves as an ordered set."""
         self._timers: dict[tuple[str, int], Timer] = {}
 
     def ready(self, instance: Instance) -> bool:
-        """Whether the instance has passed all its checks. Starts those that were not started yet."""
+        """Return whether the instance has passed all its readiness checks, and start those not yet started."""
         ready = True
         for number, check in enumerate(instance.app.readinessChecks):
             key = (instance.task_id, number)
@@ -380,12 +415,12 @@ class ReadinessChecks:
         return ready
 
     def passed(self, instance: Instance) -> bool:
-        """Like `ready`, but starts no check."""
+        """Return whether the instance has passed all its readiness checks. Unlike `ready`, this starts none."""
         keys = ((instance.task_id, number) for number in range(len(instance.app.readinessChecks)))
         return all(key in self._results and self._results[key].ready for key in keys)
 
     def last_error(self, instance: Instance) -> str:
-        """Why the instance has failed its check; "" before the first result."""
+        """Return why the instance has failed a readiness check, or "" if there is no failure yet."""
         results = (self._results.get((instance.task_id, number)) for number in range(len(instance.app.readinessChecks)))
         return next((result.cause for result in results if result and result.cause), "")
 
@@ -393,7 +428,7 @@ class ReadinessChecks:
         return tuple(self._results[key] for key in self._of_app.get(app_id, ()))
 
     def forget(self, instance: Instance) -> None:
-        """The instance's task has ended."""
+        """Stop the checks of an instance whose task has ended, and drop their results."""
         for number in range(len(instance.app.readinessChecks)):
             key = (instance.task_id, number)
             if self._results.pop(key, None):
@@ -404,11 +439,12 @@ class ReadinessChecks:
                     del self._of_app[instance.app_id]
 
     def probed(self, probe: Probe, result: ProbeResult) -> None:
-        """The answer to a readiness check."""
+        """Record the result of a readiness probe. Report a pass, or schedule another probe after a failure."""
         instance = self._instances.of_task(probe.task_id)
         key = (probe.task_id, probe.number)
         if instance is None or key not in self._results:
             return
+
         check = instance.app.readinessChecks[probe.number]
         kept = result if check.preserveLastResponse else ProbeResult(connected=False)
         ready = result.status in check.httpStatusCodesForReady
@@ -422,21 +458,28 @@ class ReadinessChecks:
             body=kept.body,
             cause="" if ready else " ".join(_cause(result)[:_MOST_CHARACTERS].split()),
         )
+
         if ready:
             self._changed(instance.app_id)
         else:
             self._timers[key] = self._clock.after(check.intervalSeconds, lambda: self._send_probe(key))
 
     def _send_probe(self, key: tuple[str, int]) -> None:
+        """Send the probe of one readiness check, or postpone it if the task cannot be probed now.
+
+        `key` is the task's id and the index of the check.
+        """
         instance = self._instances.of_task(key[0])
         if instance is None:
             return
+
         check = instance.app.readinessChecks[key[1]]
         index = next((n for n, port in enumerate(instance.app.ports) if port.name == check.portName), None)
         target = _port_address(instance, index) if index is not None else None
         if target is None or instance.condition is not Condition.RUNNING:
             self._timers[key] = self._clock.after(check.intervalSeconds, lambda: self._send_probe(key))
             return
+
         probe = Probe(
             purpose=Purpose.READINESS,
             task_id=key[0],
@@ -456,7 +499,7 @@ class ReadinessChecks:
 
 
 def _check_address(instance: Instance, check: AppHealthCheck) -> tuple[str, int] | None:
-    """Host and port that a health check asks; None if there are none."""
+    """Return the host and port that a health check must probe, or None if they are not known."""
     if instance.agent is None or instance.task is None:
         return None
     if check.port is not None and instance.app.networks[0].mode == "container":
@@ -469,12 +512,17 @@ def _check_address(instance: Instance, check: AppHealthCheck) -> tuple[str, int]
 
 
 def _port_address(instance: Instance, index: int) -> tuple[str, int] | None:
-    """Host and port that lead to one of the instance's ports: on the agent, or in the container's own network."""
+    """Return the host and port at which one of the instance's ports is reached, or None if they are not known.
+
+    This is the agent's address if the port has a host port, and otherwise the address in the container's own network.
+    """
     if instance.agent is None or instance.task is None or index >= len(instance.app.ports):
         return None
+
     port = instance.task.ports[index]
     if port is not None:
         return instance.agent.address or instance.agent.host, port
+
     asked = instance.app.ports[index]
     addresses = instance.task.addresses
     if isinstance(asked, PortMapping) and addresses:
