@@ -89,10 +89,12 @@ class AgentWatch:
             if offer.url:
                 self._sight.note_port(offer.agent_id.value, offer.url.address.port)
 
-        awaited = [instance.agent for instance in self._instances.stranded.values() if instance.agent]
-        ids = {offer.hostname: offer.agent_id.value for offer in offers} if awaited else {}
+        unreachable_agents = [instance.agent for instance in self._instances.stranded.values() if instance.agent]
+        agent_ids_by_host = {offer.hostname: offer.agent_id.value for offer in offers} if unreachable_agents else {}
         self._succeeded = {
-            agent.id for agent in awaited if agent.id in self._succeeded or ids.get(agent.host, agent.id) != agent.id
+            agent.id
+            for agent in unreachable_agents
+            if agent.id in self._succeeded or agent_ids_by_host.get(agent.host, agent.id) != agent.id
         }
 
     def has_successor(self, instance: Instance) -> bool:

@@ -75,21 +75,21 @@ class Crashes:
         the instance's current tasks has been counted already.
         """
         task = task or instance.task
-        last = self._series.get(instance.id)
+        previous = self._series.get(instance.id)
         if task is None or instance.agent is None:
             return
-        if last and any(last.task.task_id == present.id for present in instance.tasks):
+        if previous and any(previous.task.task_id == current_task.id for current_task in instance.tasks):
             return
 
         lasted, configuration = self._instances.age(task), config_version(instance.app)
-        if last and (lasted >= STABLE_SECONDS or last.configuration != configuration):
-            last = None  # a new series begins
+        if previous and (lasted >= STABLE_SECONDS or previous.configuration != configuration):
+            previous = None  # a new series begins
 
-        exited = _EXIT_STATUS.search(message) if kind is CrashKind.EXITED else None
-        exit_status = int(exited[1]) if exited else None
+        exit_match = _EXIT_STATUS.search(message) if kind is CrashKind.EXITED else None
+        exit_status = int(exit_match[1]) if exit_match else None
         series = self._series[instance.id] = CrashSeries(
-            crashes=last.crashes + 1 if last else 1,
-            first_at=last.first_at if last else self._clock.now(),
+            crashes=previous.crashes + 1 if previous else 1,
+            first_at=previous.first_at if previous else self._clock.now(),
             at=self._clock.now(),
             kind=kind,
             message=" ".join(message[:_MOST_CHARACTERS].split()),
@@ -98,8 +98,8 @@ class Crashes:
             lasted=lasted,
             configuration=configuration,
             exceeded_mem=_exceeded_mem(instance.app, task),
-            is_mixed=last is not None and (last.is_mixed or last.kind is not kind),
-            is_new_cause=last is not None and (last.kind, last.exit_status) != (kind, exit_status),
+            is_mixed=previous is not None and (previous.is_mixed or previous.kind is not kind),
+            is_new_cause=previous is not None and (previous.kind, previous.exit_status) != (kind, exit_status),
         )
 
         event = EventKind.UNHEALTHY if kind is CrashKind.UNHEALTHY else EventKind.CRASHED
@@ -138,8 +138,8 @@ class Crashes:
 
         # The time between two restarts of Docker says nothing about how long the app can run.
         lasted = 0.0 if series.exit_status == _DOCKER_FAILED else series.lasted
-        settled = min(2 * lasted + _SETTLE_SECONDS, STABLE_SECONDS)
-        return series if self._instances.age(instance.task) < settled else None
+        seconds_to_recover = min(2 * lasted + _SETTLE_SECONDS, STABLE_SECONDS)
+        return series if self._instances.age(instance.task) < seconds_to_recover else None
 
 
 def verb(series: CrashSeries) -> str:

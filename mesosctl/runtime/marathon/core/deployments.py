@@ -95,8 +95,8 @@ def plan(
     ]
 
     changes = {id: _action(old, new, stale) for id, (old, new) in touched(original, target).items() if new}
-    for together in dependency_order(target):
-        steps.append([_on(name, after[id]) for id in together if id in changes and (name := changes[id])])
+    for independent_ids in dependency_order(target):
+        steps.append([_on(name, after[id]) for id in independent_ids if id in changes and (name := changes[id])])
 
     return Deployment(
         id=id,
@@ -146,9 +146,9 @@ def reverted(root: Group, deployment: Deployment, existing: Callable[[RunSpec], 
         root = put(root, earlier) if earlier else remove(root, app_id)
 
     # Remove the groups that the deployment created, innermost first, unless they are in use.
-    known = {group.id for group in walk(deployment.original)}
-    made = [group.id for group in walk(deployment.target) if group.id not in known]
-    for group_id in reversed(made):
+    original_group_ids = {group.id for group in walk(deployment.original)}
+    created_group_ids = [group.id for group in walk(deployment.target) if group.id not in original_group_ids]
+    for group_id in reversed(created_group_ids):
         new_group = find_group(root, group_id)
         if new_group and not (new_group.apps or new_group.pods or new_group.groups):
             root = remove(root, group_id)
@@ -237,9 +237,9 @@ class Deployments:
 
         before = run.before.get(app_id)
         after = run.after.get(app_id)
-        needed = [id for id in after.dependencies if id in run.busy] if isinstance(after, App) else []
-        others = () if app_id in run.busy else tuple(islice(needed or run.busy, _MAX_NAMED))
-        return AppTurn(run.deployment, before.version if before else None, others)
+        busy_dependencies = [id for id in after.dependencies if id in run.busy] if isinstance(after, App) else []
+        waits_for = () if app_id in run.busy else tuple(islice(busy_dependencies or run.busy, _MAX_NAMED))
+        return AppTurn(run.deployment, before.version if before else None, waits_for)
 
     def add(self, deployment: Deployment) -> None:
         """Register a deployment and lock its apps. Its steps do not start until `begin` is called."""
@@ -269,13 +269,13 @@ class Deployments:
 
         before, after = run.before.get(app_id), run.after.get(app_id)
         kills = frozenset(run.deployment.kills.get(app_id, ()))
-        had = before.instances if before else 0
+        count_before = before.instances if before else 0
         match run.begun.get(app_id):
             case "ScaleApplication" if after:
-                return DesiredState(after, after.instances, since=run.since, kills=kills, count_before=had)
+                return DesiredState(after, after.instances, since=run.since, kills=kills, count_before=count_before)
             case "RestartApplication" if after:
                 return DesiredState(
-                    after, after.instances, replace=True, since=run.since, kills=kills, count_before=had
+                    after, after.instances, replace=True, since=run.since, kills=kills, count_before=count_before
                 )
             case None if before:
                 return _before_its_turn(before, after)
@@ -339,8 +339,8 @@ def _before_its_turn(before: RunSpec, after: RunSpec | None) -> DesiredState:
     """
     if after is None:
         return DesiredState(before, 0, keep=True)
-    is_returning = config_version(after) < config_version(before)
-    return DesiredState(after if is_returning else before, min(before.instances, after.instances), keep=True)
+    is_rollback = config_version(after) < config_version(before)
+    return DesiredState(after if is_rollback else before, min(before.instances, after.instances), keep=True)
 
 
 def _either(before: RunSpec | None, after: RunSpec | None) -> RunSpec:

@@ -252,8 +252,8 @@ class Diagnoser:
         `pending` are the new instances that have a task but are not ready yet.
         """
         running = [instance for instance in pending if instance.condition is Condition.RUNNING]
-        if unproven := [instance for instance in running if app.checked and not self._health.healthy(instance)]:
-            error = next(filter(None, map(self._health.last_error, unproven)), "")
+        if not_yet_healthy := [instance for instance in running if app.checked and not self._health.healthy(instance)]:
+            error = next(filter(None, map(self._health.last_error, not_yet_healthy)), "")
             return _NextStep(WaitsFor.HEALTH_CHECK, _with_error("waiting for the health check", error), error)
         if running:
             error = next(filter(None, map(self._readiness.last_error, running)), "")
@@ -271,35 +271,38 @@ class Diagnoser:
     def _counts(self, app: RunSpec, active: Sequence[Instance]) -> InstanceCounts:
         """Count the app's desired, running, healthy and old instances. Only new ones count as running or healthy."""
         launched = [instance for instance in active if instance.task]
-        present = [instance for instance in launched if config_version(instance.app) == config_version(app)]
-        running = [instance for instance in present if self._is_running(instance)]
+        new = [instance for instance in launched if config_version(instance.app) == config_version(app)]
+        running = [instance for instance in new if self._is_running(instance)]
         healthy = sum(self._health.healthy(instance) is True for instance in running) if app.checked else None
-        return InstanceCounts(app.instances, len(running), healthy, len(launched) - len(present))
+        return InstanceCounts(app.instances, len(running), healthy, len(launched) - len(new))
 
-    def _failing(self, present: RunSpec, active: Sequence[Instance]) -> _Failing | None:
+    def _failing(self, current_app: RunSpec, active: Sequence[Instance]) -> _Failing | None:
         """Summarize the crashes from which active instances have not recovered. Return None if there are none.
 
         `current_app` is the app's current definition. If instances of that configuration crash, the crashes of old
         instances are left out.
         """
-        loops, delay = [], 0.0
+        ongoing_series, delay = [], 0.0
         for instance in active:
             app = instance.app if instance.task else self._definition(instance)
             if series := self._crashes.ongoing(instance, app, self._health.healthy(instance)):
-                loops.append(series)
+                ongoing_series.append(series)
                 delay = max(delay, 0.0 if instance.task else self._launcher.delay(app))
-        if not loops:
+        if not ongoing_series:
             return None
 
-        current = [series for series in loops if series.configuration == config_version(present)]
-        loops = current or loops
-        last, crashes = max(loops, key=lambda series: series.at), sum(series.crashes for series in loops)
-        elapsed = self._seconds_since(min(series.first_at for series in loops))
-        is_mixed = any(series.is_mixed or series.kind is not last.kind for series in loops)
+        current_series = [series for series in ongoing_series if series.configuration == config_version(current_app)]
+        ongoing_series = current_series or ongoing_series
+        last, crashes = (
+            max(ongoing_series, key=lambda series: series.at),
+            sum(series.crashes for series in ongoing_series),
+        )
+        elapsed = self._seconds_since(min(series.first_at for series in ongoing_series))
+        is_mixed = any(series.is_mixed or series.kind is not last.kind for series in ongoing_series)
         next_start = max(1, round(delay)) if delay else None
 
         details = FailingInstances(
-            instances=len(loops),
+            instances=len(ongoing_series),
             crashes=crashes,
             seconds=elapsed,
             next_start_seconds=next_start,
@@ -313,8 +316,8 @@ class Diagnoser:
             container=last.task.container,
             out_of_memory=last.exceeded_mem is not None,
             ending=ending(last),
-            in_a_row=max(series.crashes for series in loops),
-            current=bool(current),
+            in_a_row=max(series.crashes for series in ongoing_series),
+            current=bool(current_series),
             reason=_describe_crashes(last, crashes, elapsed, is_mixed=is_mixed),
         )
         message = f"{details.reason}, next start in {duration(next_start)}" if next_start else details.reason
@@ -330,10 +333,10 @@ class Diagnoser:
         """
         queued = [instance for instance in active if instance.task is None]
         lost = [instance for instance in active if instance.condition is Condition.UNREACHABLE]
-        declined, idle = self._launcher.declined(app.id), self._launcher.seconds_ready(app.id)
+        declined, seconds_ready = self._launcher.declined(app.id), self._launcher.seconds_ready(app.id)
         refusal = self._refusal_to_launch(queued) if queued else None
         expects_offer = not declined or all(map(self._launcher.resizer.is_growing, queued))
-        is_merely_starting = idle is None or (connected and expects_offer and idle < OFFER_SECONDS)
+        is_merely_starting = seconds_ready is None or (connected and expects_offer and seconds_ready < OFFER_SECONDS)
         if is_merely_starting and not refusal:
             queued = []
         if not queued and not lost:
@@ -347,10 +350,10 @@ class Diagnoser:
             blocked = Obstacle("no-master", "Marathon is not connected to a master")
         elif refusal:
             blocked, hosts = refusal, ()
-        elif emptied := _hosts(list(filter(self._agents.has_successor, bound))):
+        elif reinstalled_hosts := _hosts(list(filter(self._agents.has_successor, bound))):
             # Unlike an unreachable agent, such a host is not worth waiting for.
-            message = f"its volume was on {_names(emptied)}, which came back as a new agent without it"
-            blocked, hosts = Obstacle("volume", message), emptied
+            message = f"its volume was on {_names(reinstalled_hosts)}, which came back as a new agent without it"
+            blocked, hosts = Obstacle("volume", message), reinstalled_hosts
         elif bound:
             blocked = stopped_docker(declined) or _absent_agents(bound[0], hosts, declined)
         else:
@@ -400,8 +403,8 @@ class Diagnoser:
         blocked: list[tuple[Instance, Obstacle]] = []
         for instance in filter(resizer.is_lacking, active):
             is_due = turn is not None and not turn.waits_for and instance.condition is Condition.RUNNING
-            if (known := resizer.obstacle(instance)) and (is_due or instance.task is None):
-                blocked.append((instance, known))
+            if (known_obstacle := resizer.obstacle(instance)) and (is_due or instance.task is None):
+                blocked.append((instance, known_obstacle))
             elif is_due and instance.agent and resizer.seconds_waited(instance) >= OFFER_SECONDS:
                 blocked.append((instance, no_room(instance.agent.host)))
         if not blocked:
@@ -448,11 +451,13 @@ class Diagnoser:
     def _unhealthy(self, active: Sequence[Instance]) -> UnhealthyInstances | None:
         """Summarize the running instances that fail their health checks. Return None if there are none."""
         running = (instance for instance in active if instance.condition is Condition.RUNNING)
-        sick = [instance for instance in running if self._health.healthy(instance) is False]
-        if not sick:
+        failing = [instance for instance in running if self._health.healthy(instance) is False]
+        if not failing:
             return None
-        error = self._health.last_error(sick[0])
-        return UnhealthyInstances(instances=len(sick), hosts=_hosts(sick), error=error, task_id=sick[0].task_id)
+        error = self._health.last_error(failing[0])
+        return UnhealthyInstances(
+            instances=len(failing), hosts=_hosts(failing), error=error, task_id=failing[0].task_id
+        )
 
     def _seconds_since(self, moment: float) -> int:
         return max(0, round(self._clock.now() - moment))
@@ -511,9 +516,9 @@ def _hosts(instances: Sequence[Instance]) -> tuple[str, ...]:
     return tuple(sorted({instance.agent.host for instance in instances if instance.agent}))
 
 
-def _names(hosts: Sequence[str]) -> str:
+def _names(names: Sequence[str]) -> str:
     """Join the first three names with commas, and add how many more there are."""
-    return ", ".join(hosts[:3]) + (f" and {len(hosts) - 3} more" if len(hosts) > 3 else "")
+    return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
 
 
 def duration(elapsed: int) -> str:

@@ -23,5 +23,5 @@ def ask_for_early_check(task: TaskInfo) -> TaskInfo:
     """Return the task with the label that lets its health check pass during the default delay."""
     if task.health_check is None or task.health_check.delay_seconds != _DEFAULT_DELAY:
         return task
-    others = task.labels.labels if task.labels else ()
-    return replace(task, labels=Labels((*others, Label(CHECK_STARTS_EARLY, "true"))))
+    existing_labels = task.labels.labels if task.labels else ()
+    return replace(task, labels=Labels((*existing_labels, Label(CHECK_STARTS_EARLY, "true"))))

@@ -97,12 +97,12 @@ class GivingWay:
         `ready` is the number of ready new instances. In a rollback, the result is often only the instance of the failed
         release, which has never passed its checks.
         """
-        unproven = [instance for instance in old if not self._serves(instance)]
-        serving = ready + len(old) - len(unproven)
+        not_serving = [instance for instance in old if not self._serves(instance)]
+        serving = ready + len(old) - len(not_serving)
         needed = max(1, min(desired.count, desired.count_before) - 1)
         if serving < needed:
             return ()
-        return select(desired.app, unproven if serving == needed else old, _MOST_CANDIDATES)
+        return select(desired.app, not_serving if serving == needed else old, _MOST_CANDIDATES)
 
     def _has_crashed(self, app: RunSpec) -> bool:
         """Return whether a new instance is waiting because it has crashed. No working instance is stopped for it."""

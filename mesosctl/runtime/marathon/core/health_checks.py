@@ -172,8 +172,10 @@ class HealthChecks:
         for number, check in enumerate(instance.app.healthChecks):
             if not run_by_agent(check):
                 watch.unheard.add(number)
-                first = min(check.intervalSeconds, _FIRST_AFTER_SECONDS)  # delaySeconds is for agents, as in Marathon
-                self._schedule_probe(watch, instance.task_id, number, max(0.0, first - age))
+                first_delay = min(
+                    check.intervalSeconds, _FIRST_AFTER_SECONDS
+                )  # delaySeconds is for agents, as in Marathon
+                self._schedule_probe(watch, instance.task_id, number, max(0.0, first_delay - age))
 
     def status(self, instance: Instance, status: TaskStatus) -> None:
         """Record the result of the check that the agent runs, if the status update carries one."""
@@ -281,8 +283,8 @@ class HealthChecks:
 
     def _in_grace(self, watch: _Watch, check: AppHealthCheck, last: HealthResult | None) -> bool:
         """Return whether a failure is excused because the check has never passed and its grace period is not over."""
-        never = last is None or last.first_success is None
-        return never and self._clock.monotonic() < watch.started + check.gracePeriodSeconds
+        has_never_passed = last is None or last.first_success is None
+        return has_never_passed and self._clock.monotonic() < watch.started + check.gracePeriodSeconds
 
     def _mark_heard(self, instance: Instance, watch: _Watch, number: int) -> None:
         """Note a check's first answer, and wake the reconciler, which may be waiting for it."""
@@ -296,24 +298,28 @@ class HealthChecks:
         Only changes are reported, because otherwise every probe would cause a reconciliation.
         """
         now = self._clock.now()
-        before = self.healthy(instance)
+        health_before = self.healthy(instance)
         last = watch.results[number] or HealthResult(alive=False)
         was_alive = watch.results[number] is not None and last.alive
 
         if alive:
-            first = now if last.first_success is None else last.first_success
-            new = _replace(last, alive=True, consecutive_failures=0, first_success=first, last_success=now)
+            first_success = now if last.first_success is None else last.first_success
+            new_result = _replace(
+                last, alive=True, consecutive_failures=0, first_success=first_success, last_success=now
+            )
         else:
             failures = last.consecutive_failures + 1
-            new = _replace(last, alive=False, consecutive_failures=failures, last_failure=now, last_failure_cause=cause)
-        first_result = watch.results[number] is None
-        watch.results[number] = new
+            new_result = _replace(
+                last, alive=False, consecutive_failures=failures, last_failure=now, last_failure_cause=cause
+            )
+        is_first_result = watch.results[number] is None
+        watch.results[number] = new_result
 
-        if first_result or was_alive != alive:
+        if is_first_result or was_alive != alive:
             self._publish(events.health_status_changed(instance, alive))
-        after = self.healthy(instance)
-        if after != before:
-            self._publish(events.instance_health_changed(instance, after))
+        health_after = self.healthy(instance)
+        if health_after != health_before:
+            self._publish(events.instance_health_changed(instance, health_after))
             self._changed(instance.app_id)
 
     def _judge_failure(self, probe: Probe, failure: HealthResult | None, is_host_in_sight: bool) -> None:
@@ -336,8 +342,8 @@ class HealthChecks:
         strikes = watch.strikes[probe.number] = watch.strikes.get(probe.number, 0) + 1
         if strikes == _STRIKES_BEYOND_DOUBT:
             self._changed(instance.app_id)
-        most = instance.app.healthChecks[probe.number].maxConsecutiveFailures
-        if most and strikes >= most:
+        max_failures = instance.app.healthChecks[probe.number].maxConsecutiveFailures
+        if max_failures and strikes >= max_failures:
             self._failed(instance, latest.last_failure_cause or "failed health checks")
 
     def _publish(self, event: events.Event) -> None:
@@ -446,16 +452,16 @@ class ReadinessChecks:
             return
 
         check = instance.app.readinessChecks[probe.number]
-        kept = result if check.preserveLastResponse else ProbeResult(connected=False)
+        preserved_response = result if check.preserveLastResponse else ProbeResult(connected=False)
         ready = result.status in check.httpStatusCodesForReady
         self._results[key] = ReadinessResult(
             app=instance.app_id,
             name=check.name,
             task_id=probe.task_id,
             ready=ready,
-            status=kept.status,
-            content_type=kept.content_type,
-            body=kept.body,
+            status=preserved_response.status,
+            content_type=preserved_response.content_type,
+            body=preserved_response.body,
             cause="" if ready else " ".join(_cause(result)[:_MOST_CHARACTERS].split()),
         )
 
@@ -523,8 +529,8 @@ def _port_address(instance: Instance, index: int) -> tuple[str, int] | None:
     if port is not None:
         return instance.agent.address or instance.agent.host, port
 
-    asked = instance.app.ports[index]
+    port_definition = instance.app.ports[index]
     addresses = instance.task.addresses
-    if isinstance(asked, PortMapping) and addresses:
-        return addresses[0], asked.containerPort
+    if isinstance(port_definition, PortMapping) and addresses:
+        return addresses[0], port_definition.containerPort
     return None
