@@ -1,4 +1,5 @@
 """The programs that a cluster runs: a Mesos master, agents, executors, and Marathon.
 
-Nothing here imports the toolkit, and the toolkit imports nothing from here.
+The rest of mesosctl, called the toolkit, installs these programs on hosts over SSH. Nothing here imports the toolkit,
+and the toolkit imports nothing from here.
 """

@@ -1,10 +1,13 @@
-"""Writes hosts and ports as URLs need them."""
+"""Formats hosts and ports for use in URLs."""
 
 from __future__ import annotations
 
 
 def host_text(host: str) -> str:
-    """Put an IPv6 address in brackets, so that its colons are not taken for the one before a port."""
+    """Return a host as it is written in a URL.
+
+    An IPv6 address is put in brackets, so that its colons are not mistaken for the one before the port.
+    """
     return f"[{host}]" if ":" in host else host
 
 

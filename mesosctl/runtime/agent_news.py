@@ -1,8 +1,10 @@
-"""How a framework learns that an agent has a new host name, zone or attributes.
+"""Messages by which the master tells a framework that an agent has a new host name, zone or attributes.
 
-Offers do not tell it: a full agent makes none, and an idle framework suppresses them. So a framework with `LABEL` gets
-a description of all agents when it subscribes, and of each one that registers again. These are ordinary framework
-messages, from an executor that does not exist.
+A framework cannot rely on offers for this, because a full agent makes no offers and an idle framework suppresses them.
+Instead, it adds `LABEL` to its FrameworkInfo, as Marathon does. The master then sends it the AgentInfo of every agent
+when it subscribes, and later that of each agent that registers again.
+
+The news travels as ordinary framework messages. Their sender is `EXECUTOR_ID`, an executor that does not exist.
 """
 
 from __future__ import annotations
@@ -18,17 +20,19 @@ LABEL = Label("mesosctl.agent-news", "1")
 
 
 def are_wanted(framework: FrameworkInfo) -> bool:
+    """Check whether a framework has asked for news about agents."""
     return framework.labels is not None and LABEL in framework.labels.labels
 
 
 def event(agent: AgentInfo) -> Event:
+    """Return the scheduler event that describes an agent. The agent's resources are left out."""
     assert agent.id is not None
     data = msgspec.json.encode(msgspec.structs.replace(agent, resources=()))
     return Event(type=Event.Type.MESSAGE, message=Event.Message(agent_id=agent.id, executor_id=EXECUTOR_ID, data=data))
 
 
 def read(data: bytes) -> AgentInfo | None:
-    """Decode a message; None if it is malformed."""
+    """Return the agent that a message describes, or None if the message is malformed."""
     try:
         return msgspec.json.decode(data, type=AgentInfo)
     except msgspec.MsgspecError:

@@ -1,16 +1,20 @@
-"""The messages between the bundled master and its agents. Clients never see them, as in Apache Mesos.
+"""The messages between mesosctl's Mesos master and its agents. As in Apache Mesos, clients never see them.
 
-An agent POSTs to `/internal/agent` of the leading master. The body is a RecordIO stream of `FromAgent` messages (JSON)
-that begins with `Register`, the answer a stream of `ToAgent` messages. Both last as long as the agent is connected, so
-an agent has one connection, and a message needs no request. A lost connection does not mean a lost agent: missed pings
-do (`agent_ping_timeout` times `max_agent_ping_timeouts`), and so may a silent host (`master/host_watch.py`).
+An agent POSTs to `/internal/agent` on the leading master. The request body is a RecordIO stream of `FromAgent` messages
+in JSON, and begins with `Register`. The response is a stream of `ToAgent` messages. Both streams stay open as long as
+the agent is connected, so all its messages share one connection and one request.
 
-Masters and agents of neighbouring releases work together. Unknown fields are ignored, so a field with a default may be
-added at any time. Any other change (a message, a value of an enum, a meaning) needs version 2 of the protocol, and may
-only be sent to programs that support it. An agent names the newest and the oldest version that it supports in the
-fields `protocol` and `oldest_protocol` of `Register`. The master names the version that both then use in `protocol` of
-`Registered`. A program that names none supports version 1. Names on the wire are those in `tag` and `field`: classes
-and attributes may be renamed.
+The master does not consider an agent lost just because the connection breaks. It does so when pings stay unanswered for
+`agent_ping_timeout` times `max_agent_ping_timeouts`, and it may do so when the agent's host stops responding
+(`master/host_watch.py`).
+
+Masters and agents of neighbouring releases must work together. Unknown fields are ignored, so a field with a default
+may be added at any time. Any other change (a new message, enum value or meaning) needs version 2 of the protocol, and
+may only be sent to programs that support it. To negotiate a version, an agent sends the newest and the oldest that it
+supports in the fields `protocol` and `oldest_protocol` of `Register`. The master answers with the version to use in the
+field `protocol` of `Registered`. A program that omits these fields supports version 1, which is the only one so far.
+
+The names on the wire are those given in `tag` and `field`, so classes and attributes may be renamed.
 """
 
 from __future__ import annotations
@@ -37,7 +41,7 @@ TERMINAL = frozenset(
         TaskState.TASK_GONE_BY_OPERATOR,
     }
 )
-"""The states that a task does not leave any more, for master and agent alike."""
+"""The final states of a task. Master and agent both use this definition."""
 
 
 class IncompatibleError(Exception):
@@ -63,14 +67,17 @@ class RunningExecutor(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Withheld(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Resources of an agent that should not be offered for now. Earlier masters offer them; their tasks then fail."""
+    """Resources that an agent asks the master not to offer for now.
+
+    Masters of earlier releases ignore this and offer them anyway. Tasks that use them then fail.
+    """
 
     disks: frozenset[str] = field(name="disks", default=frozenset())
-    """The roots of MOUNT disks that hold trash."""
+    """The roots of MOUNT disks that still hold data which is waiting to be deleted."""
     ports: frozenset[int] = field(name="ports", default=frozenset())
-    """Ports on which a program listens that was not given them."""
+    """Ports on which some program listens although they were not allocated to it."""
     everything: bool = field(name="everything", default=False)
-    """The host is shutting down."""
+    """The host is shutting down, so none of its resources should be offered."""
     containers: bool = field(name="containers", default=False)
     """The Docker engine is down. No resource is withheld for that, but the offers say so (see `docker_down.py`)."""
 
@@ -89,12 +96,17 @@ class Register(Message, frozen=True, tag="Register"):
     ip: str | None = field(name="ip", default=None)
     """The address of the agent's API. None: the address that this stream comes from."""
     order: tuple[int, int] = field(name="order", default=(0, 0))
-    """Increases with each registration of an agent: how often it was started, and its attempts since then."""
+    """How often the agent has been started, and how often it has tried to register since its last start.
+
+    The pair increases with each registration, so it shows which of two registrations is the newer.
+    """
     delegation_key: str | None = field(name="delegation_key", default=None)
-    """Signs the requests that the master passes on to this agent (`http/delegation.py`). It is never stored."""
+    """The key that signs the requests which the master forwards to this agent (`http/delegation.py`). It is never
+    stored.
+    """
     withheld: Withheld = field(name="withheld", default=Withheld())
     was_registered: bool = field(name="was_registered", default=False)
-    """Whether this process has been registered before. If most have not, the whole cluster is starting."""
+    """Whether this agent process has been registered before. If most agents have not, the whole cluster is starting."""
 
 
 class StatusUpdate(Message, frozen=True, tag="StatusUpdate"):
@@ -124,9 +136,9 @@ class History(Message, frozen=True, tag="History"):
     """The finished tasks and executors that the agent remembers. Sent to each master after registration, in parts."""
 
     tasks: tuple[RunningTask, ...] = field(name="tasks", default=())
-    """Tasks whose end is acknowledged."""
+    """Tasks whose terminal status has been acknowledged."""
     over: tuple[FrameworkInfo, ...] = field(name="over", default=())
-    """Frameworks that a master has ended."""
+    """Frameworks that a master has shut down."""
 
 
 class Pong(Message, frozen=True, tag="Pong"):
@@ -147,7 +159,7 @@ class Registered(Message, frozen=True, tag="Registered"):
     ping_seconds: float = field(name="ping_seconds")
     """The interval of pings. An agent that gets none for five times as long reconnects."""
     cluster_size: int | None = field(name="cluster_size", default=None)
-    """How many agents would come to the next leader at once. None from releases before 0.4."""
+    """How many agents would register at once after a change of leader. Masters before release 0.4 do not send it."""
 
 
 class Refused(Message, frozen=True, tag="Refused"):
@@ -156,6 +168,7 @@ class Refused(Message, frozen=True, tag="Refused"):
     reason: str = field(name="reason")
 
 
+# The master's periodic check that the agent is alive. The agent answers with a Pong.
 class Ping(Message, frozen=True, tag="Ping"):
     pass
 
@@ -169,7 +182,9 @@ class RunTasks(Message, frozen=True, tag="RunTasks"):
     """None: each task gets a command executor."""
     group: bool = field(name="group", default=False)
     launches_executor: bool = field(name="launches_executor", default=True)
-    """Whether this starts the executor. Then the master accounts for its resources until an ExecutorExited."""
+    """Whether this message starts the executor. If so, the master counts the executor's resources as used until it gets
+    an ExecutorExited.
+    """
 
 
 class KillTask(Message, frozen=True, tag="KillTask"):
@@ -179,6 +194,8 @@ class KillTask(Message, frozen=True, tag="KillTask"):
 
 
 class Acknowledge(Message, frozen=True, tag="Acknowledge"):
+    """Acknowledge the status update with this `uuid`, so that the agent stops repeating it."""
+
     framework_id: FrameworkID = field(name="framework_id")
     task_id: TaskID = field(name="task_id")
     uuid: bytes = field(name="uuid")
@@ -206,7 +223,7 @@ class UpdateFramework(Message, frozen=True, tag="UpdateFramework"):
 
 
 class Checkpoint(Message, frozen=True, tag="Checkpoint"):
-    """The agent's dynamic reservations and persistent volumes from now on, which it must checkpoint."""
+    """Replace the agent's dynamic reservations and persistent volumes by these, and store them on disk."""
 
     resources: tuple[Resource, ...] = field(name="resources")
 
@@ -237,7 +254,10 @@ _versions = msgspec.json.Decoder(Versions)
 
 
 def check_agent(first: bytes) -> None:
-    """Check that the sender of a first message supports version 1. Raises IncompatibleError, msgspec.MsgspecError."""
+    """Check in an agent's first message that the agent supports version 1 of the protocol.
+
+    Raises IncompatibleError if it does not, and msgspec.MsgspecError if the message is malformed.
+    """
     oldest = _versions.decode(first).oldest_protocol
     if oldest > 1:
         raise IncompatibleError(

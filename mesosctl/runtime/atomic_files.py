@@ -11,12 +11,12 @@ from mesosctl.shared.durable_folders import make_folder, sync_folder
 def write_atomically(
     path: Path, content: bytes, *, mode: int | None = None, sync: bool = True, temporary: Path | None = None
 ) -> None:
-    """Write a temporary file, and rename it to `path`. Raises OSError.
+    """Replace the file at `path` by writing a temporary file and renaming it. Raises OSError.
 
-    `mode`: exactly these permissions; by default the umask decides.
-    `sync`: without it, a crash of the host may leave an empty file, or the old one.
-    `temporary`: by default `.NAME.new`. A crash can leave it behind, so the toolkit lists this name among the entries
-    that belong in a data directory.
+    `mode`: the exact permissions of the file. By default the umask decides.
+    `sync`: flush the file and its folder to disk. Otherwise a crash of the host may leave an empty file or the old one.
+    `temporary`: the path of the temporary file, by default `.NAME.new`. A crash can leave that file behind, so
+    mesosctl's checks of a data directory expect this name.
     """
     temporary = temporary or path.with_name(f".{path.name}.new")
     descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o666 if mode is None else mode)
@@ -28,6 +28,7 @@ def write_atomically(
             os.fsync(descriptor)
     finally:
         os.close(descriptor)
+
     os.replace(temporary, path)
     if sync:
         sync_folder(path.parent)
@@ -40,6 +41,6 @@ def write_durably(path: Path, content: bytes) -> None:
 
 
 def write_fully(descriptor: int, content: bytes) -> None:
-    """Repeat write(2), which may take only a part. Raises OSError."""
+    """Write all of `content`, even if a single write(2) accepts only a part of it. Raises OSError."""
     while content:
         content = content[os.write(descriptor, content) :]

@@ -1,9 +1,12 @@
-"""Access control lists: what a principal may do, with the rules of Apache Mesos' local authorizer
-(docs/authorization.md).
+"""Decides what a caller may do on a master or an agent.
 
-The flag `acls` has a list of rules for each action. A rule names principals and objects (`roles`, `users`…). The first
-rule that matches both decides; if none matches, `permissive` does. A rule with NONE forbids. A role `a/%` means all
-roles below `a`.
+Two things restrict a caller, and `Permit` combines them. One is the kind of its login, such as `admin`, `deploy` or
+`read` (see `rights.py`). The other is the access control lists (ACLs) in the flag `acls`, which this module parses.
+They work like those of Apache Mesos' local authorizer (docs/authorization.md in Mesos).
+
+The flag has a list of rules for each action. A rule names principals (the callers) and objects, such as `roles` or
+`users`. The first rule that matches both the principal and the object decides. It allows the action, unless one of its
+two sides is NONE. If no rule matches, the setting `permissive` decides. The role `a/%` stands for all roles below `a`.
 """
 
 from __future__ import annotations
@@ -79,37 +82,46 @@ OBJECTS: Mapping[str, str] = {
     "view_roles": "roles",
     "view_tasks": "users",
 }
-"""The name of the objects that the rules of an action are about."""
+"""For each action, the key under which its rules list their objects."""
 _BELOW = "/%"
 
 
 class _Entity(msgspec.Struct, frozen=True):
-    """The values of a rule. None means ANY, or NONE if it `denies`."""
+    """One side of a rule: its principals, or its objects."""
 
     values: frozenset[str] | None
+    """The listed values. None stands for the types ANY and NONE, which both match every value."""
     denies: bool = False
+    """True for the type NONE, which makes the rule forbid the action."""
 
     def matches(self, value: str | None) -> bool:
-        """Check whether the rule is about this value. None: about anything."""
+        """Check whether the rule applies to this value. The value None matches only ANY and NONE."""
         return self.values is None or (value is not None and self._holds(value))
 
     def allows(self, value: str | None) -> bool:
         return not self.denies and self.matches(value)
 
     def _holds(self, value: str) -> bool:
+        """Check whether the value is listed, either itself or through a pattern such as `a/%`."""
         values = self.values or frozenset()
         return value in values or any(pattern.endswith(_BELOW) and value.startswith(pattern[:-1]) for pattern in values)
 
 
 class Acls(msgspec.Struct, frozen=True):
+    """The parsed value of the flag `acls`."""
+
     text: str
     """The flag as it was given."""
     permissive: bool
+    """Whether an action is allowed when no rule matches."""
     rules: Mapping[str, tuple[tuple[_Entity, _Entity], ...]]
+    """The rules of each action, in order. A rule is a pair of principals and objects."""
 
     def allows(self, action: str, principal: str | None, value: str | None) -> bool:
-        """Check whether an action is allowed. `principal` None: the caller did not authenticate. `value` None: the
-        action as a whole."""
+        """Check whether a principal may perform an action on the object `value`.
+
+        `principal` is None if the caller did not authenticate. `value` is None to ask about the action on all objects.
+        """
         for subjects, objects in self.rules.get(action, ()):
             if subjects.matches(principal) and objects.matches(value):
                 return subjects.allows(principal) and objects.allows(value)
@@ -117,7 +129,10 @@ class Acls(msgspec.Struct, frozen=True):
 
 
 class Permit(msgspec.Struct, frozen=True):
-    """The permissions of a caller: those of its kind of login, as far as the lists allow. Without either, all."""
+    """The permissions of one caller: what its kind of login may do, further restricted by the ACLs.
+
+    With neither a login nor ACLs, everything is allowed.
+    """
 
     acls: Acls | None = None
     principal: str | None = None
@@ -130,7 +145,7 @@ class Permit(msgspec.Struct, frozen=True):
 
     @property
     def viewer(self) -> tuple[str | None, bool]:
-        """Identifies callers with the same permissions, who may share an answer."""
+        """A cache key that is equal for callers who may see the same things, so that they can share a response."""
         return self.principal if self.acls else None, self.is_limited
 
     def deploys(self, app_id: str | None) -> bool:
@@ -138,16 +153,17 @@ class Permit(msgspec.Struct, frozen=True):
         return self.login is not None and self.login.kind == "deploy" and bool(app_id and self.login.covers(app_id))
 
     def require_call(self, call: str) -> None:
-        """Raise Refusal (403) unless the caller's kind may make this type of call to the operator API."""
+        """Raise Refusal (403) unless the caller's kind of login may make this type of call to the operator API."""
         if self.login and not may_call(self.login, call):
             raise self.refusal(f"call {call}")
 
     def refusal(self, attempt: str) -> Refusal:
-        """Return the answer to a login whose kind may not do something."""
+        """Return the 403 error which says that this login may not do `attempt`, for example "call GET_STATE"."""
         assert self.login
         return Refusal(403, f"403 Forbidden. Login '{self.login.name}' ({self.login.kind}) may not {attempt}.")
 
     def allows(self, action: str, value: str | None = None) -> bool:
+        """Check whether the ACLs allow an action on the object `value`. The kind of login is not considered."""
         return self.acls is None or self.acls.allows(action, self.principal, value)
 
     def require(self, action: str, values: Iterable[str | None] = (None,)) -> None:
@@ -157,6 +173,7 @@ class Permit(msgspec.Struct, frozen=True):
 
 
 ANYTHING = Permit()
+"""The permit that allows everything."""
 
 
 def user_of_task(task: TaskInfo, framework: FrameworkInfo) -> str:
@@ -168,7 +185,10 @@ def user_of_task(task: TaskInfo, framework: FrameworkInfo) -> str:
 
 
 def users_of_task(task: TaskInfo, framework: FrameworkInfo) -> list[str]:
-    """Return the users that `run_tasks` must allow: Docker's parameter `user` overrides that of the task."""
+    """Return all users that a task may run as. The ACL `run_tasks` must allow each of them.
+
+    There can be more than one, because Docker's parameter `user` overrides the user of the task.
+    """
     containers = (task.container, task.executor and task.executor.container)
     parameters = (
         parameter
@@ -190,26 +210,33 @@ def parse_acls(text: str) -> Acls:
         raise ValueError(f"ACLs are not JSON: {error}") from None
     if not isinstance(given, dict):
         raise ValueError("ACLs are not a JSON object")
+
     permissive = given.get("permissive", True)
     if not isinstance(permissive, bool):
         raise ValueError("'permissive' of ACLs is neither true nor false")
+
     rules = {action: _rules(action, entries) for action, entries in given.items() if action != "permissive"}
     return Acls(text, permissive, rules)
 
 
 def _rules(action: str, given: Any) -> tuple[tuple[_Entity, _Entity], ...]:
+    """Parse the JSON list of an action's rules into pairs of principals and objects. Raises ValueError."""
     if action not in OBJECTS:
         raise ValueError(f"'{action}' is not an ACL action; use one of {', '.join(sorted(OBJECTS))}")
+
     names = {"principals", OBJECTS[action]}
     if not isinstance(given, list) or not all(isinstance(rule, dict) and set(rule) == names for rule in given):
         raise ValueError(f"'{action}' of ACLs is not a list of objects with 'principals' and '{OBJECTS[action]}'")
+
     return tuple((_entity(action, rule["principals"]), _entity(action, rule[OBJECTS[action]])) for rule in given)
 
 
 def _entity(action: str, given: Any) -> _Entity:
+    """Parse one side of a rule, such as `{"values": ["web"]}` or `{"type": "ANY"}`. Raises ValueError."""
     kind = given.get("type", "SOME") if isinstance(given, dict) and set(given) <= {"type", "values"} else None
     if kind in ("ANY", "NONE"):
         return _Entity(None, denies=kind == "NONE")
+
     values = given.get("values", []) if kind == "SOME" else None
     if not isinstance(values, list) or not all(isinstance(value, str) for value in values):
         raise ValueError(

@@ -1,7 +1,7 @@
 """Starts the background tasks of our servers, and decides what happens when one of them dies.
 
-asyncio keeps the exception of a task that nobody awaits to itself, so the server would look healthy while a part of it
-is gone. Choose one of these instead of `asyncio.create_task`:
+If a task that nobody awaits raises an exception, asyncio does not report it, so the server would look healthy while a
+part of it is gone. Choose one of these functions instead of `asyncio.create_task`:
 
     function              for                                                  after an exception
     keep_running          a loop, or anything else that can begin again        it is logged and restarted
@@ -9,7 +9,7 @@ is gone. Choose one of these instead of `asyncio.create_task`:
     run_until_one_ends    the main parts of a server                           the caller gets the exception
     start_one_off         the work for one request, connection or container    it is logged; the next one is unaffected
 
-`tests/unit/test_background_tasks.py` fails if a server starts a task in another way, and does not read its result.
+`tests/unit/test_background_tasks.py` fails if a server starts a task in another way and never reads its result.
 """
 
 from __future__ import annotations
@@ -29,7 +29,9 @@ FIRST_PAUSE_SECONDS = 1.0
 LONGEST_PAUSE_SECONDS = 60.0
 
 _running: set[asyncio.Task[None]] = set()
-"""The event loop refers to its tasks only weakly, so one that nobody else refers to could vanish halfway."""
+"""References to the running tasks. The event loop holds only weak ones, so a task could otherwise be garbage-collected
+before it has finished.
+"""
 
 
 def keep_running(work: Callable[[], Awaitable[object]]) -> asyncio.Task[None]:
@@ -77,6 +79,8 @@ def skip_on_failure(logger: logging.Logger, action: str) -> Iterator[None]:
 def _start(
     work: Coroutine[Any, Any, None], name: str, on_failure: Callable[[str, BaseException], None]
 ) -> asyncio.Task[None]:
+    """Run `work` as a task, and call `on_failure` with its name and exception if it fails."""
+
     def check_result(task: asyncio.Task[None]) -> None:
         _running.discard(task)
         if not task.cancelled() and (error := task.exception()):
@@ -89,6 +93,10 @@ def _start(
 
 
 async def _restart_after_failures(work: Callable[[], Awaitable[object]]) -> None:
+    """Call `work()` until it returns, with a growing pause after each exception.
+
+    The pause is reset if the work has run for longer than `LONGEST_PAUSE_SECONDS`.
+    """
     this_task = asyncio.current_task()
     assert this_task is not None
 
@@ -99,7 +107,8 @@ async def _restart_after_failures(work: Callable[[], Awaitable[object]]) -> None
             await work()
             return
         except (Exception, asyncio.CancelledError):
-            # A CancelledError also comes from awaiting something that was cancelled. Then this task must go on.
+            # CancelledError is also raised when the work awaits something else that was cancelled. So stop only if this
+            # task itself is being cancelled.
             if this_task.cancelling():
                 raise
             if time.monotonic() - began > LONGEST_PAUSE_SECONDS:

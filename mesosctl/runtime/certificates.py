@@ -1,7 +1,8 @@
-"""Reads the system's certificates when the first connection needs them, not when aiohttp is imported.
+"""Postpones loading the system's CA certificates until a connection needs them, so that servers start faster.
 
 aiohttp creates two TLS contexts when it is imported, and reads all of the system's certificates for each. That takes a
-sixth of the CPU time that a server needs to start, and most servers never use these contexts.
+sixth of the CPU time that a server needs to start, and most servers never use these contexts. So `imports.py` wraps the
+imports in `defer_loading_certificates`.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from typing import Any, Protocol, cast
 
 
 class _Late(ssl.SSLContext):
-    """A TLS context that has not read the system's certificates yet."""
+    """A TLS context that loads the system's certificates on first use, and then becomes a plain `ssl.SSLContext`."""
 
     def wrap_bio(self, *arguments: Any, **options: Any) -> ssl.SSLObject:
         _complete(self)
@@ -25,25 +26,26 @@ class _Late(ssl.SSLContext):
 
 
 class _ContextClass(Protocol):
-    """Stands in for `ssl.SSLContext`, as a class with an attribute that can be replaced."""
+    """Describes the class `ssl.SSLContext` to the type checker, which would not let us replace one of its methods."""
 
     set_default_verify_paths: Callable[[ssl.SSLContext], None]
 
 
 def _complete(context: ssl.SSLContext) -> None:
-    """Read the certificates, and turn the context into a normal one."""
+    """Turn a lazy context into a normal one, and load the system's certificates if it verifies its peers."""
     context.__class__ = ssl.SSLContext
     if context.verify_mode != ssl.CERT_NONE:
         context.set_default_verify_paths()
 
 
 def _postpone(context: ssl.SSLContext) -> None:
+    """Turn a context into a lazy one. This replaces `set_default_verify_paths`, which would load the certificates."""
     context.__class__ = _Late
 
 
 @contextmanager
 def read_when_needed() -> Iterator[None]:
-    """TLS contexts that are created in the body read the system's certificates before their first connection."""
+    """Make the TLS contexts that are created in this block load the system's certificates only when first used."""
     contexts = cast(_ContextClass, ssl.SSLContext)
     contexts.set_default_verify_paths = _postpone
     try:

@@ -1,4 +1,8 @@
-"""The clock of the state machines. It is passed to them, so that tests and simulations can control the time."""
+"""The clock of the master, the agent and Marathon, and helpers that keep long work from blocking the event loop.
+
+The state machines of these servers are given a `Clock`, so that tests and simulations can control the time. A long
+computation is split into "turns" of a few milliseconds, between which the event loop serves other work.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +16,7 @@ from typing import Protocol, TypeVar
 T = TypeVar("T")
 
 TURN_SECONDS = 0.005
-"""How long others wait, roughly, for a part of a long computation."""
+"""The approximate length of one turn of a long computation, during which all other work has to wait."""
 
 
 class Timer(Protocol):
@@ -22,13 +26,17 @@ class Timer(Protocol):
 
 
 class Clock(Protocol):
+    """Tells the time and schedules callbacks."""
+
     def now(self) -> float:
-        """Seconds since the epoch, for values that are stored or shown. It goes back if somebody sets the clock
-        back."""
+        """Return the seconds since the epoch, for times that are stored or shown.
+
+        The value jumps if somebody sets the system's clock.
+        """
         ...
 
     def monotonic(self) -> float:
-        """Seconds since some moment, for intervals. Changes of the system's clock do not affect it."""
+        """Return the seconds since an arbitrary moment, for intervals. Setting the system's clock has no effect."""
         ...
 
     def after(self, seconds: float, callback: Callable[[], None]) -> Timer:
@@ -45,7 +53,7 @@ class LoopClock:
 
     def __init__(self) -> None:
         self._turns: deque[Callable[[], None]] = deque()
-        """The first is running, or scheduled."""
+        """The queue of callbacks from `next_turn`. The first one is already running or scheduled."""
 
     def now(self) -> float:
         return time.time()
@@ -57,12 +65,17 @@ class LoopClock:
         return asyncio.get_running_loop().call_later(seconds, callback)
 
     def next_turn(self, callback: Callable[[], None]) -> None:
-        """A request needs several rounds of the event loop, so each round has one turn, however many are waiting."""
+        """Queue `callback` to run in a later iteration of the event loop.
+
+        Each iteration runs only one queued callback, however many are waiting. Serving a request takes several
+        iterations, and each of them would otherwise wait for all the callbacks.
+        """
         self._turns.append(callback)
         if len(self._turns) == 1:
             asyncio.get_running_loop().call_soon(self._take_turn)
 
     def _take_turn(self) -> None:
+        """Run the first queued callback, and schedule the next one."""
         try:
             self._turns[0]()
         finally:
@@ -74,7 +87,7 @@ class LoopClock:
 def each_in_turn(clock: Clock, act: Callable[[T], object], items: Iterable[T]) -> None:
     """Call `act` with each item. If that takes long, return early and continue in later turns of the event loop.
 
-    With a clock that stands still it never takes long.
+    With a test's clock that stands still, all items are handled before this function returns.
     """
     end = clock.monotonic() + TURN_SECONDS
     left = iter(items)
@@ -86,13 +99,13 @@ def each_in_turn(clock: Clock, act: Callable[[T], object], items: Iterable[T]) -
 
 
 class Turns:
-    """Lets other tasks run now and then, in a coroutine whose backlog would never make it wait."""
+    """Lets other tasks run now and then, in a coroutine that has so much to do that it would never have to wait."""
 
     def __init__(self) -> None:
         self._end = time.monotonic() + TURN_SECONDS
 
     async def give_way(self) -> None:
-        """Return at once, unless this turn is over."""
+        """Yield to the event loop if this coroutine has used up its turn. Otherwise return at once."""
         if time.monotonic() > self._end:
             await asyncio.sleep(0)
             self._end = time.monotonic() + TURN_SECONDS

@@ -1,4 +1,4 @@
-"""What master, agent and executors conclude alike from a task's ContainerInfo and limits."""
+"""Reads a task's ContainerInfo and resource limits, so that master, agent and executors interpret them alike."""
 
 from __future__ import annotations
 
@@ -29,7 +29,10 @@ def in_docker(container: ContainerInfo | None) -> bool:
 
 
 def limit_of(limits: Mapping[str, Value.Scalar], name: str) -> float | None:
-    """Return the limit of `cpus` or `mem`, which may be infinite. None: the request is also the limit."""
+    """Return a task's limit for the resource `name` (`cpus` or `mem`), which may be infinite.
+
+    None means that the task sets no separate limit, so it is limited to the amount that it requested.
+    """
     if name not in limits:
         return None
     return math.inf if limits[name].value >= UNLIMITED else limits[name].value

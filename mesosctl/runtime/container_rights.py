@@ -1,12 +1,15 @@
-"""When a Docker container is safe for a `deploy` login: Marathon asks before it runs one, agents before it is entered.
+"""Rules for whether a Docker container is safe to entrust to a `deploy` login.
 
-Root in a container is harmless only while the container shares nothing but its own sandbox with the host. With the
-host's network, a persistent volume or fetched files it could leave a setuid program or a device where a task on the
-host can reach it. Files of secrets are read-only, so they do not count.
+Such a login may run apps, but must not become root on a host. Marathon applies the rules before it runs a container for
+the login, and an agent applies them before it lets the login enter one.
 
-So that its author need not think of this, Marathon marks an app with a volume as "never root". Its task names a
-harmless account of the host, and has a label with the user that it would rather run as. The agent, which can see the
-image, grants that if it is safe.
+Root inside a container is harmless only if the container shares nothing with the host except its own sandbox. With the
+host's network, a persistent volume or fetched files, root could leave a setuid program or a device where a task on the
+host can reach it. Files that hold secrets are read-only, so they do not count as shared.
+
+To spare the author of an app these considerations, Marathon marks an app that has a volume as "never root". The tasks
+of such an app name a harmless account of the host as their user, and carry a Docker label with the user that the app
+would prefer. The agent, which can inspect the image, switches to the preferred user if that is safe.
 """
 
 from __future__ import annotations
@@ -15,9 +18,11 @@ from collections.abc import Iterable
 from pathlib import PurePosixPath
 
 Parameter = tuple[str, str]
+"""An option of `docker run`, as a key and a value."""
 
 STAY_UNPRIVILEGED: Parameter = ("security-opt", "no-new-privileges")
-"""With this and a user, no process of a container is or becomes root, whatever the image."""
+"""If a container has this option and an unprivileged user, none of its processes can become root, whatever the image.
+"""
 _WANTED_USER = "mesosctl.user="
 _HARMLESS = frozenset({"cap-drop", "hostname", "init", "label", "read-only", "shm-size", "stop-signal", "workdir"})
 
@@ -39,11 +44,17 @@ def stays_in_sandbox(host_path: str) -> bool:
 
 
 def never_root(user: str | None) -> tuple[Parameter, Parameter]:
-    """The parameters for a container that wants to run as `user`, or else as its image's."""
+    """Return the Docker parameters that mark a container as "never root".
+
+    `user` is the user that the container would prefer to run as. None stands for the default user of its image.
+    """
     return STAY_UNPRIVILEGED, ("label", f"{_WANTED_USER}{user or ''}")
 
 
 def wanted_user(parameters: Iterable[Parameter]) -> str | None:
-    """The user in the parameters of `never_root`; empty for the image's. None for any other container."""
+    """Return the preferred user of a "never root" container, or None for any other container.
+
+    An empty string stands for the default user of the image.
+    """
     labels = [value for key, value in parameters if key == "label" and value.startswith(_WANTED_USER)]
     return labels[-1].removeprefix(_WANTED_USER) if labels else None

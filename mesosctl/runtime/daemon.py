@@ -1,4 +1,8 @@
-"""The main function of mesos-master, mesos-agent and marathon: flags, help, the log, and exit statuses."""
+"""The main function that mesos-master, mesos-agent and marathon share.
+
+Each of these programs describes itself with a `Daemon`. `main` parses its flags, sets up logging, runs it, and turns
+the exceptions that it expects into a message and an exit status.
+"""
 
 from __future__ import annotations
 
@@ -24,12 +28,12 @@ F = TypeVar("F", bound=Flags)
 _CONTROL = re.compile("[\x00-\x08\x0a-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
 """Control characters other than the tab, Unicode's line breaks, and the marks that change the direction of text."""
 _LOG_BYTES, _OLDER_LOGS = 20 * 2**20, 9
-"""As for ZooKeeper."""
+"""The size at which the log is rotated, and the number of old files to keep. ZooKeeper's log has the same limits."""
 _LEVELS = {
     **dict.fromkeys(("WARNING", "warn"), logging.WARNING),
     **dict.fromkeys(("ERROR", "error", "fatal", "off"), logging.ERROR),
 }
-"""By the names of Mesos and of Marathon. Any other name means INFO."""
+"""The log level for each value of the flag `logging_level`, as Mesos and Marathon spell it. Any other means INFO."""
 
 
 class Failure(msgspec.Struct, frozen=True):
@@ -42,26 +46,35 @@ class Failure(msgspec.Struct, frozen=True):
 
 
 class Daemon(msgspec.Struct, Generic[F], frozen=True):
+    """Describes a server program to `main`."""
+
     name: str
     flags: type[F]
     run: Callable[[F], Coroutine[Any, Any, None]]
     """Runs until a signal ends the program."""
     failures: tuple[Failure, ...]
-    """The first match counts. Any other exception is an error of the program itself."""
+    """The expected failures, of which the first match is used. Any other exception is a bug, and ends in a traceback.
+    """
     bad_flags_status: int = 1
 
 
 def main(daemon: Daemon[F]) -> None:
-    """Run until a signal ends the program, or a failure."""
+    """Parse the flags, set up logging, and run a daemon until it is stopped by a signal or fails.
+
+    With `--help`, only print the usage. Invalid flags, and the exceptions listed in `daemon.failures`, make the process
+    exit with a message instead of a traceback.
+    """
     arguments = sys.argv[1:]
     if "--help" in arguments:
         sys.stdout.write(usage(daemon.flags, daemon.name))
         return
+
     _name_process(daemon.name)
     try:
         flags, warnings = load(daemon.flags, arguments, os.environ)
     except FlagError as error:
         _fail(f"{error}\n\n{usage(daemon.flags, daemon.name)}", daemon.bad_flags_status)
+
     try:
         _log_to(daemon.name, flags)
         log = logging.getLogger(daemon.name)
@@ -76,7 +89,11 @@ def main(daemon: Daemon[F]) -> None:
 
 
 async def _run(daemon: Daemon[F], flags: F) -> None:
-    """Once the program has closed its files and connections, callbacks that are still due may fail on them."""
+    """Run the daemon, and afterwards reduce errors in leftover callbacks to a warning.
+
+    Such errors are expected, because a callback may still be due after the program has closed its files and
+    connections.
+    """
 
     def log_dropped_work(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
         reason = context.get("exception") or context["message"]
@@ -94,26 +111,33 @@ def log_file(program: str, log_dir: str) -> str:
 
 
 def _log_to(program: str, flags: Flags) -> None:
-    """Raises OSError if the file cannot be opened."""
+    """Log to stderr unless `quiet` is set, and to a file if `log_dir` is set.
+
+    Raises OSError if the file cannot be opened.
+    """
     handlers: list[logging.Handler] = []
     if not flags.quiet:
         handlers.append(logging.StreamHandler())
     if flags.log_dir:
         handlers.append(ServerLog(Path(log_file(program, flags.log_dir))))
+
     for handler in handlers:
         handler.setFormatter(PrintableFormatter("%(asctime)s %(levelname).1s %(name)s: %(message)s"))
     logging.basicConfig(level=_LEVELS.get(flags.logging_level, logging.INFO), handlers=handlers, force=True)
 
 
 class ServerLog(RotatingFileHandler):
-    """A log file that becomes `NAME.1` when it is long. Raises OSError if it cannot be opened."""
+    """A log file that is rotated to `NAME.1` when it reaches `size` bytes. Raises OSError if it cannot be opened."""
 
     def __init__(self, path: Path, size: int = _LOG_BYTES) -> None:
         path.parent.mkdir(mode=0o750, parents=True, exist_ok=True)
         super().__init__(path, maxBytes=size, backupCount=_OLDER_LOGS)
 
     def _open(self) -> TextIOWrapper:
-        """Logs hold the audit lines of all logins, so tasks and other accounts must not read them."""
+        """Open the log, and remove all permissions that other users have on it.
+
+        The log holds the audit lines of all logins, so tasks and other accounts must not read it.
+        """
         stream, path = super()._open(), Path(self.baseFilename)
         if path.is_file():  # not a link to /dev/stdout
             with suppress(PermissionError):  # another account owns it
@@ -121,18 +145,28 @@ class ServerLog(RotatingFileHandler):
         return stream
 
     def shouldRollover(self, record: logging.LogRecord) -> bool:
-        """The inherited method formats each line a second time. A link is left alone: somebody else keeps that log."""
+        """Check whether the file has reached its maximum size.
+
+        This replaces the inherited method, which formats each line a second time. A symbolic link is never rotated,
+        because somebody else manages the log that it points to.
+        """
         is_long = self.stream is not None and os.fstat(self.stream.fileno()).st_size >= self.maxBytes
         return is_long and not os.path.islink(self.baseFilename)
 
 
 class PrintableFormatter(logging.Formatter):
-    """Messages quote tasks and clients, who must neither control a terminal nor forge a line, such as an audit line."""
+    """Formats log lines with control characters escaped, and with the credentials in URLs hidden.
+
+    Messages quote text from tasks and clients. That text must not be able to control a terminal, or to forge a line
+    such as an audit line.
+    """
 
     def format(self, record: logging.LogRecord) -> str:
         text = super().format(record)
-        if record.name != "access":  # its JSON holds no URL of ours, and must stay whole
+        # A line of the access log is JSON, which must stay intact. It contains none of the server's own URLs.
+        if record.name != "access":
             text = without_url_credentials(text)
+
         # A traceback keeps its lines, indented.
         return "\n  ".join(_CONTROL.sub(_escaped, line) for line in (text.split("\n") if record.exc_info else [text]))
 

@@ -1,7 +1,8 @@
-"""How frameworks learn that an agent's Docker engine is down, so that they place their containers elsewhere.
+"""The markers that tell frameworks that an agent's Docker engine is down, so that they place containers elsewhere.
 
-The agent tells the master (`Withheld.containers`), which adds `ATTRIBUTE` to the agent's offers. Its resources stay on
-offer, because tasks without an image can still use them. A container that was already on its way fails with `LABEL`.
+The agent reports the outage to the master (`Withheld.containers` in `agent_protocol.py`), and the master adds
+`ATTRIBUTE` to that agent's offers. The agent's resources are still offered, because tasks without an image can use
+them. A task that was already being launched in Docker fails with `LABEL` on its status.
 """
 
 from __future__ import annotations

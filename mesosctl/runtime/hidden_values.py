@@ -1,7 +1,8 @@
-"""What `read` and `deploy` logins do not see of a definition or a task. The rule is the same on all three servers.
+"""Decides which values of an app definition or a task are hidden from `read` and `deploy` logins.
 
-Masters and agents apply it to messages (`http/redaction.py`), Marathon to JSON (`marathon/api/redaction.py`). Those
-only say where each kind of value is in their format.
+Master, agent and Marathon share this rule. The first two apply it to Mesos messages (`http/redaction.py`), and Marathon
+applies it to JSON (`marathon/api/redaction.py`). Those modules only determine the `ValueKind` of each value in their
+format.
 """
 
 from __future__ import annotations
@@ -13,15 +14,17 @@ from mesosctl.runtime.url_credentials import HIDDEN, without_url_credentials
 
 class ValueKind(Enum):
     VARIABLE = auto()
+    """The value of an environment variable."""
     PARAMETER = auto()
-    """Of Docker or of a volume's driver: options such as `env` and `log-opt` carry tokens."""
+    """The value of an option for Docker or for a volume driver. Options such as `env` and `log-opt` can carry tokens.
+    """
     PASSWORD = auto()
     TEXT = auto()
-    """Everything else. It may quote a URL."""
+    """Any other value. It is shown, but it may contain a URL with credentials."""
 
 
 def visible(kind: ValueKind, value: str) -> str:
-    """Return what is shown in place of a value."""
+    """Return what is shown in place of a value: asterisks or, for TEXT, the value without credentials in URLs."""
     if kind is not ValueKind.TEXT:
         return HIDDEN
     return without_url_credentials(value) if "://" in value else value

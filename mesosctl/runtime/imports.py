@@ -1,4 +1,4 @@
-"""Cheaper imports for the start of a program."""
+"""Speeds up the imports at the start of a server program."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from mesosctl.runtime.certificates import read_when_needed
 
 @contextmanager
 def importing() -> Iterator[None]:
-    """Imports in the body neither collect garbage nor read the system's certificates."""
+    """Suspend garbage collection in this block, and postpone loading the system's CA certificates."""
     gc.disable()  # imported objects stay, so the garbage collector can ignore them
     with read_when_needed():
         yield

@@ -1,7 +1,8 @@
-"""How an agent asks a framework which Docker images it still needs, before it removes any.
+"""The messages by which an agent asks a framework which Docker images it still needs, before removing any.
 
-Question and answer are ordinary framework messages, which the master forwards, from and to an executor that does not
-exist. Only a framework with `LABEL` is asked.
+Only frameworks that have `LABEL` in their FrameworkInfo are asked, such as Marathon. The question and the answer are
+both an `ImageList` in JSON. They travel through the master as ordinary framework messages, in which the agent poses as
+`EXECUTOR_ID`, an executor that does not exist.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ LABEL = Label("mesosctl.needed-images", "1")
 
 
 class ImageList(msgspec.Struct, frozen=True):
-    """The images that the agent asks about, or those of them that are needed. They are named as in tasks."""
+    """The images that the agent asks about or, in an answer, those that are needed. They are spelled as in tasks."""
 
     question: str = field(name="question")
     """Identifies the question, so that a late answer is not mistaken for that of the next one."""
@@ -25,12 +26,12 @@ class ImageList(msgspec.Struct, frozen=True):
 
 
 def answers(framework: FrameworkInfo) -> bool:
-    """Check whether a framework can be asked."""
+    """Check whether a framework answers questions about images."""
     return framework.labels is not None and LABEL in framework.labels.labels
 
 
 def read(data: bytes) -> ImageList | None:
-    """Decode a message; None if it is malformed."""
+    """Return the question or answer in a message, or None if the message is malformed."""
     try:
         return msgspec.json.decode(data, type=ImageList)
     except msgspec.MsgspecError:

@@ -1,7 +1,8 @@
-"""Lets several users work in one directory with POSIX access control lists (acl(5)).
+"""Lets several users work in one directory by means of POSIX access control lists (ACLs, see acl(5)).
 
-Linux stores them as extended attributes: a version, then sorted entries of a tag, permissions and an id
-(linux/posix_acl_xattr.h).
+A directory has an access ACL, which applies to itself, and a default ACL, which new files in it inherit. Linux stores
+each as an extended attribute: a version number, followed by sorted entries that consist of a tag, permissions and a
+user or group id (linux/posix_acl_xattr.h).
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ _VERSION = struct.pack("<I", 2)
 _ENTRY = struct.Struct("<HHI")
 _OWNER, _USER, _GROUP, _MASK, _OTHERS = 0x01, 0x02, 0x04, 0x10, 0x20
 _NOBODY = 2**32 - 1
+"""The id in entries that are not about a named user or group."""
 _ALL, _READ = 0o7, 0o5
 
 Entries = dict[tuple[int, int], int]
@@ -24,24 +26,30 @@ Entries = dict[tuple[int, int], int]
 
 
 def admit(directory: Path, uid: int) -> None:
-    """Let a user and the owner read and change a directory, and everything that is created in it from now on.
+    """Let the user `uid` and the directory's owner read and change it, and everything that is created in it later.
 
-    Raises OSError, for example if the file system does not support access control lists.
+    Raises OSError, for example if the file system does not support ACLs.
     """
     owner = directory.stat().st_uid
-    for name in (_DEFAULT, _ACCESS):  # the second changes the mode, from which the first starts
+    # The order matters: setting the access ACL changes the directory's mode, from which a new default ACL is derived.
+    for name in (_DEFAULT, _ACCESS):
         _extend(directory, name, {(_USER, owner): _ALL, (_USER, uid): _ALL, (_MASK, _NOBODY): _ALL})
 
 
 def let_read(directory: Path, uids: Iterable[int]) -> None:
-    """Let users list a directory and pass through it. Those who have rights keep them. Raises OSError."""
+    """Let users list and enter a directory, in addition to any rights that they already have. Raises OSError."""
     present = _read(directory, _ACCESS)
     readers = {(_USER, uid): present.get((_USER, uid), 0) | _READ for uid in uids}
-    mask = directory.stat().st_mode >> 3 & _ALL  # with a list, the group's bits are its mask
+    # On a directory with an ACL, the group bits of the mode hold the ACL's mask.
+    mask = directory.stat().st_mode >> 3 & _ALL
     _extend(directory, _ACCESS, readers | {(_MASK, _NOBODY): mask | _READ})
 
 
 def _extend(directory: Path, name: str, more: Entries) -> None:
+    """Add or replace entries in the ACL that is stored in the extended attribute `name`.
+
+    If the directory has no such ACL yet, it starts from the permissions in the directory's mode.
+    """
     mode = directory.stat().st_mode
     plain = {
         (_OWNER, _NOBODY): mode >> 6 & _ALL,
@@ -49,11 +57,13 @@ def _extend(directory: Path, name: str, more: Entries) -> None:
         (_OTHERS, _NOBODY): mode & _ALL,
     }
     entries = (_read(directory, name) or plain) | more
+
     content = b"".join(_ENTRY.pack(tag, entries[tag, who], who) for tag, who in sorted(entries))
     os.setxattr(directory, name, _VERSION + content)
 
 
 def _read(directory: Path, name: str) -> Entries:
+    """Return the entries of the ACL in the extended attribute `name`. The result is empty if there is no such ACL."""
     with suppress(OSError):  # it has no such list
         content = os.getxattr(directory, name)[len(_VERSION) :]
         return {(tag, who): permissions for tag, permissions, who in _ENTRY.iter_unpack(content)}

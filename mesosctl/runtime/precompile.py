@@ -1,6 +1,8 @@
-"""Leaves the bytecode of the services in its arguments, which more than halves the cost of their first start.
+"""Compiles the modules of services to bytecode, which more than halves the cost of their first start.
 
-They are imported and not run. `compileall` would take twice as long, since a host never loads most modules.
+mesosctl runs `python -m mesosctl.runtime.precompile SERVICE...` on a host when it installs the runtime. The modules are
+only imported, which makes Python cache their bytecode; no service is started. `compileall` would take twice as long,
+because it also compiles the many modules that a host never loads.
 """
 
 from __future__ import annotations

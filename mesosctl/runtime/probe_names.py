@@ -1,6 +1,7 @@
-"""The names by which masters and agents know the probes of `mesosctl doctor` and `verify`.
+"""The names by which masters and agents recognize the test tasks ("probes") of `mesosctl doctor` and `verify`.
 
-Probes may run every few minutes, and must not push users' frameworks out of the histories or fill disks with sandboxes.
+Probes may run every few minutes, so the servers treat them specially. Otherwise they would push the frameworks of users
+out of the histories, and fill the disks with sandboxes.
 """
 
 FRAMEWORK = "mesosctl-probe"

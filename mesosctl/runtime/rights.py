@@ -1,7 +1,11 @@
-"""What each kind of login may do on masters and agents. Whatever is not listed here is for `admin` alone.
+"""The HTTP routes and operator API calls that each kind of login may use on masters and agents.
 
-A route is written as its path if it only reads, and as `METHOD path` otherwise. `authorization.Permit` limits what the
-listed routes and calls show, and `agent/authorized_view.py` the containers that `deploy` may enter.
+Every login (a user name with a password) has a kind, such as `admin`, `deploy` or `read`. An `admin` may use
+everything, and the other kinds only what `RIGHTS` lists for them. A route that only reads is written as its path, and
+any other as `METHOD path`.
+
+Two other modules restrict a login further. `authorization.Permit` limits what the permitted routes and calls show, and
+`agent/authorized_view.py` limits the containers that a `deploy` login may enter.
 """
 
 from __future__ import annotations
@@ -40,8 +44,10 @@ _SESSION_CALLS = _names(
     "LAUNCH_NESTED_CONTAINER_SESSION ATTACH_CONTAINER_INPUT ATTACH_CONTAINER_OUTPUT WAIT_NESTED_CONTAINER "
     "WAIT_CONTAINER KILL_NESTED_CONTAINER KILL_CONTAINER REMOVE_NESTED_CONTAINER REMOVE_CONTAINER"
 )
+"""Calls that run a command in a task's container, and control that command."""
 SCHEDULER_ROUTE = "POST /api/v1/scheduler"
-"""Also stands for the messages of schedulers on libmesos' driver."""
+"""The route of the scheduler API. The right to use it also covers the messages of schedulers that use libmesos' driver.
+"""
 
 RIGHTS: Mapping[LoginKind, Rights] = {
     "deploy": Rights(_READ_ROUTES, READING_CALLS | _SESSION_CALLS),

@@ -1,9 +1,9 @@
-"""The one way in which root opens files and directories in a sandbox.
+"""Opens files and directories in a task's sandbox safely. Code that runs as root must not open them in another way.
 
-A task owns its sandbox, and can at any moment replace anything in it: by a link to a file of the host, by a pipe that
-blocks whoever opens it, or by a device. So a path is opened one name at a time without following links, nothing
-blocks, and what was opened is checked afterwards. `tests/unit/agent/test_sandbox_files.py` finds code that goes
-another way.
+A task owns its sandbox, and can replace anything in it at any moment: by a link to a file of the host, by a pipe that
+blocks whoever opens it, or by a device. So a path is opened one component at a time, without following symbolic links
+and without blocking, and the type of the file is checked once it is open. `tests/unit/agent/test_sandbox_files.py`
+looks for code that bypasses this module.
 """
 
 from __future__ import annotations
@@ -17,14 +17,17 @@ from contextlib import contextmanager, suppress
 from pathlib import Path, PurePosixPath
 
 _SANDBOX = re.compile(r".*?/executors/[^/]+/runs/[^/]+")
-"""An executor's sandbox. Only the agent can replace it; the sandboxes of nested containers are within it."""
+"""Matches the path of an executor's sandbox. Only the agent can replace that directory, so the path can be trusted. The
+sandboxes of nested containers lie inside it, and cannot.
+"""
 
 
 @contextmanager
 def directory_in_sandbox(sandbox: str, path: str = "", *, create: bool = False) -> Iterator[Path]:
-    """Open a directory at a relative path, and yield a path that keeps leading to it. Raises OSError.
+    """Open a directory in a sandbox, and yield a path that leads to it even if the task moves or replaces it.
 
-    That path is for calls that do not follow a link at its end, such as `lstat`, `rename` and `symlink`.
+    `path` is relative to the sandbox. Use the result only with calls that do not follow a link in the last component,
+    such as `lstat`, `rename` and `symlink`. Raises OSError.
     """
     descriptor = _open_directory(sandbox, PurePosixPath(path), create=create)
     try:
@@ -42,20 +45,31 @@ def open_in_sandbox(sandbox: str, path: str, flags: int, mode: int = 0o666) -> i
         file = os.open(relative.name, flags | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_NOCTTY, mode, dir_fd=directory)
     finally:
         os.close(directory)
+
     status = os.fstat(file)
+    # A task could have made a hard link to a file of the host that belongs to root.
     is_foreign_link = status.st_nlink > 1 and status.st_uid == 0 and owner != 0
     if not stat.S_ISREG(status.st_mode) or is_foreign_link:
         os.close(file)
         raise OSError(errno.EINVAL, "Not a regular file of the sandbox", path)
-    os.set_blocking(file, True)  # a task may inherit it
+
+    # O_NONBLOCK was only needed for opening, and a task may inherit the descriptor.
+    os.set_blocking(file, True)
     return file
 
 
 def _open_directory(sandbox: str, path: PurePosixPath, *, create: bool) -> int:
+    """Open a directory in a sandbox without following symbolic links, and return its descriptor.
+
+    With `create`, missing directories are created on the way. Raises OSError, also if the path leads out of the
+    sandbox.
+    """
+    # Start at the executor's sandbox, because a task can replace the sandbox of a nested container.
     outermost = match[0] if (match := _SANDBOX.match(sandbox)) else sandbox
     below = PurePosixPath(sandbox).relative_to(outermost) / path
     if below.is_absolute() or ".." in below.parts:
         raise OSError(errno.EINVAL, "The path leads out of the sandbox", str(path))
+
     directory = os.open(outermost, os.O_RDONLY | os.O_DIRECTORY)
     for name in below.parts:
         parent = directory

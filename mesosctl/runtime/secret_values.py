@@ -1,4 +1,7 @@
-"""Reads the secrets of tasks, and removes them from the messages that masters and agents show."""
+"""Reads the secrets of tasks, and removes them from the messages that masters and agents show.
+
+In this module, a "login" is the `user:password@` part of a URI.
+"""
 
 from __future__ import annotations
 
@@ -15,11 +18,18 @@ from mesosctl.runtime.protocol.wire import WireMessage, fields
 M = TypeVar("M", bound=WireMessage | None)
 
 _LOGIN = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*://)([^/]*|[^/:\[]*:(?![0-9]*/)[^@]*)@")
-"""The second form is a password with a slash that was not escaped: what follows the colon is not a port."""
+"""Matches the scheme and the login of a URI.
+
+The second alternative for the login covers a password with an unescaped slash. It applies only if the text after the
+colon is not a port number.
+"""
 
 
 def secret_data(secret: Secret | None, owner: str) -> bytes:
-    """Return the value of a secret. `owner` names its variable or volume. Raises ValueError."""
+    """Return the value of a secret. Raises ValueError if it has none, or if it refers to a secret store.
+
+    `owner` names the variable or volume that has the secret, for the error message.
+    """
     if secret and secret.reference:
         raise ValueError(f"{owner} refers to the secret '{secret.reference.name}', but an agent has no secret store")
     if secret is None or secret.value is None:
@@ -28,7 +38,7 @@ def secret_data(secret: Secret | None, owner: str) -> bytes:
 
 
 def split_login(uri: str) -> tuple[str, str | None]:
-    """Return a URI without `user:password@`, and that login as it is written."""
+    """Return the URI without its login, and the login as it is written there (None if there is no login)."""
     match = _LOGIN.match(uri)
     return (match[1] + uri[match.end() :], match[2]) if match else (uri, None)
 
@@ -39,7 +49,10 @@ def without_login(uri: str) -> str:
 
 
 def redacted(message: M) -> M:
-    """Return a message without the values of secrets, passwords, and the logins in URIs, at any depth."""
+    """Return a copy of a message without the values of secrets, passwords, and the logins in URIs, at any depth.
+
+    A message that has nothing to remove may be returned as it is.
+    """
     shown: Any = message
     match shown:
         case None:
@@ -51,15 +64,18 @@ def redacted(message: M) -> M:
         case CommandInfo.URI():
             shown = replace(shown, value=without_login(shown.value))
         case _:
+            # Any other message is copied with those fields redacted that can contain something confidential.
             kind: type = type(shown)
             values = ((name, getattr(shown, name)) for name in _confidential_fields(kind))
             if changes := {name: _redacted_field(value) for name, value in values if value}:
                 shown = replace(shown, **changes)
+
     result: M = shown
     return result
 
 
 def _redacted_field(value: Any) -> Any:
+    """Redact the value of a field, which is a message, a tuple of messages, or a dict of them."""
     if isinstance(value, dict):
         return {key: redacted(element) for key, element in value.items()}
     return tuple(map(redacted, value)) if isinstance(value, tuple) else redacted(value)
@@ -67,7 +83,7 @@ def _redacted_field(value: Any) -> Any:
 
 @cache
 def _confidential_fields(message: type[WireMessage]) -> tuple[str, ...]:
-    """Return the fields that can contain something to remove."""
+    """Return the names of a message type's fields that can contain a secret, a credential or a URI, at any depth."""
     return tuple(
         field.name
         for field in fields(message)

@@ -1,4 +1,4 @@
-"""The address that a program listens on, and the address and name that it advertises."""
+"""Works out, from a server's flags, the address that it listens on and the address and host name that it advertises."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class ServerAddress:
-    """The address `listen_ip` to listen on, and what the program advertises."""
+    """Where a server listens (`listen_ip`, `listen_port`), and what it tells others (`ip`, `port`, `hostname`)."""
 
     listen_ip: str
     listen_port: int
@@ -26,10 +26,10 @@ def resolve(
     advertise_ip: str | None = None,
     advertise_port: int | None = None,
 ) -> ServerAddress:
-    """Resolve the address from the flags of the same names. `lookup` is `hostname_lookup`.
+    """Return a server's addresses. The arguments are the flags of the same names, and `lookup` is `hostname_lookup`.
 
-    Without `ip`, listen on all addresses and advertise the address of the host's own name. Raises OSError if that name
-    has no address.
+    Without `ip`, the server listens on all addresses. Unless `advertise_ip` is given, it then advertises the address of
+    the host's own name. Raises OSError if that name has no address.
     """
     known_ip = advertise_ip or ip or socket.gethostbyname(socket.gethostname())
     return ServerAddress(
@@ -42,7 +42,7 @@ def resolve(
 
 
 def all_addresses(advertised: str) -> str:
-    """Return the address that stands for all of the advertised one's family. A name counts as IPv4."""
+    """Return the address for listening on all interfaces: `::` if `advertised` is an IPv6 address, else `0.0.0.0`."""
     return "::" if ":" in advertised else "0.0.0.0"
 
 

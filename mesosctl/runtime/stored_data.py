@@ -1,8 +1,8 @@
-"""Recognizes stored data of a later release by a marker.
+"""Recognizes data that a later release has stored in a newer format, so that a server stops instead of misreading it.
 
-There is one format so far, 1, and its data have no marker. Data of format 2 must begin with a marker `{"format": 2,
-"release": "…"}`, which this release looks for. Format 2 may only be written once an operator has said that no earlier
-release will be needed again. Until then both releases can read everything.
+So far there is only format 1, whose data has no marker. Data in format 2 must begin with the marker `{"format": 2,
+"release": "…"}`, which this release already looks for. A later release may write format 2 only after an operator has
+confirmed that no earlier release will be needed again. Until then, both releases can read everything.
 """
 
 from __future__ import annotations
@@ -20,7 +20,10 @@ class Marker(msgspec.Struct, frozen=True):
 
 
 class UnknownFormatError(Exception):
-    """`place` contains data of a later release. Raised before anything is changed."""
+    """The data in `place`, a file or a ZooKeeper node, has the format of a later release.
+
+    This is raised before anything is changed.
+    """
 
     def __init__(self, place: str, marker: bytes) -> None:
         try:
@@ -28,6 +31,7 @@ class UnknownFormatError(Exception):
             named, release = f"format {decoded.format}", decoded.release
         except msgspec.MsgspecError:
             named, release = f"an unknown format, marked {marker[:100]!r}", ""
+
         remedy = f"mesosctl {release}" if release else "the release of mesosctl that wrote it"
         super().__init__(
             f"{place} is in {named}; this program knows format 1. Nothing was changed."
@@ -36,10 +40,12 @@ class UnknownFormatError(Exception):
 
 
 def read_counter(content: bytes, place: str) -> int:
-    """Read the number in a file or node whose marker follows it. Releases that do not look for a marker expect only the
-    number, and stop there before they change anything.
+    """Return the number that is stored in a file or a ZooKeeper node, or 0 if `content` is empty.
 
-    Raises UnknownFormatError, and ValueError if there is no number.
+    In a counter, a format marker comes after the number. Old releases that know no markers then fail to parse the
+    number, and so they too stop before they change anything.
+
+    Raises UnknownFormatError, which names `place`, if there is a marker, and ValueError if the content is not a number.
     """
     number, _, marker = content.strip().partition(b" ")
     if marker:

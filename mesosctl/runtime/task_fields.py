@@ -1,8 +1,10 @@
-"""What this runtime does with every field of TaskInfo, ExecutorInfo and ContainerInfo: it is implemented, harmless to
-ignore, or refused by name.
+"""Records which fields of a Mesos task this runtime supports, and finds the unsupported ones in a given task.
 
-A test keeps `FIELDS` complete against the protocol, and generates docs/reference/mesos-fields.md. The fields within one
-that is always refused or ignored are not listed.
+`FIELDS` has a rule for every field of TaskInfo, ExecutorInfo, ContainerInfo and the messages inside them. A field is
+implemented, harmless to ignore, or refused with an error that names it. Some are refused only for certain values, or
+depending on where the task runs. If a field is always refused or ignored, the fields nested in it are not listed.
+
+A test checks that `FIELDS` covers the whole protocol, and generates docs/reference/mesos-fields.md from it.
 """
 
 from __future__ import annotations
@@ -26,6 +28,7 @@ class Place(Enum):
     """Where a command runs."""
 
     HOST = auto()
+    """As a plain process on the host."""
     POD = auto()
     """On the host, in a nested container."""
     DOCKER = auto()
@@ -33,6 +36,8 @@ class Place(Enum):
 
 
 class Support(StrEnum):
+    """How far a field is supported, in the words of the reference page."""
+
     IMPLEMENTED = "implemented"
     HARMLESS = "harmless"
     PARTLY = "partly refused"
@@ -40,16 +45,21 @@ class Support(StrEnum):
 
 
 Refuses = Callable[[Any, Place], object]
-"""Gets the message that has the field. True if the field's value cannot be honoured in that place."""
+"""A predicate that gets the message which contains a field, and the place where the task runs. It returns a true value
+if the field cannot be supported there.
+"""
 
 
 class FieldRule(msgspec.Struct, frozen=True):
+    """The support for one field. `note` is shown in the reference page, and is the reason given in a refusal."""
+
     support: Support
     note: str = ""
     refuses: Refuses | None = None
 
 
 def _implemented(*names: str, **notes: str) -> dict[str, FieldRule]:
+    """Return the rules for implemented fields. A field that is given as a keyword gets its value as a note."""
     return {name: FieldRule(Support.IMPLEMENTED, note) for name, note in (dict.fromkeys(names, "") | notes).items()}
 
 
@@ -70,7 +80,7 @@ def _on_host(message: object, place: Place) -> bool:
 
 
 def _contradicts_docker(container: ContainerInfo, place: Place) -> bool:
-    """Check whether the networks of a container of type DOCKER ask for more than its DockerInfo does."""
+    """Check whether `network_infos` asks for a network or a port mapping that the container's DockerInfo lacks."""
     docker = container.docker
     if docker is None:
         return False
@@ -84,6 +94,7 @@ def _contradicts_docker(container: ContainerInfo, place: Place) -> bool:
 
 
 def _lacks_source(source: Volume.Source, place: Place) -> bool:
+    """Check whether a volume has a type of source that cannot be mounted where the task runs."""
     in_engine = source.type is _Source.Type.DOCKER_VOLUME and place is Place.DOCKER
     return not in_engine and source.type not in (_Source.Type.HOST_PATH, _Source.Type.SANDBOX_PATH, _Source.Type.SECRET)
 
@@ -292,26 +303,36 @@ FIELDS: dict[type[WireMessage], dict[str, FieldRule]] = {
 
 
 def place_of(container: ContainerInfo | None) -> Place:
-    """Return where a container runs that is not nested."""
+    """Return where a top-level container runs: in Docker or on the host."""
     return Place.DOCKER if in_docker(container) else Place.HOST
 
 
 def refused_field(message: WireMessage | None, place: Place, path: str) -> str | None:
-    """Name the first field that cannot be honoured, with the reason. `path` is the name of the message."""
+    """Return an error message about the first unsupported field of a message, or None if all are supported.
+
+    `path` is the name by which the error refers to the message itself.
+    """
     refusal = _refusal(message, place) if message else None
     return f"'{path}{refusal[0]}' is not supported: {refusal[1]}" if refusal else None
 
 
 def _refusal(message: WireMessage, place: Place) -> tuple[str, str] | None:
+    """Search a message and those nested in it for an unsupported field.
+
+    Returns the path of the first such field, for example `.volumes[/data].image`, and the reason. Returns None if there
+    is none.
+    """
     for name, rule, descends in _examined(type(message)):
         value = getattr(message, name)
         if value is None or value == ():
             continue
         if rule.refuses and rule.refuses(message, place):
             return f".{name}", rule.note
+
         if descends and isinstance(value, tuple):
             for index, item in enumerate(value):
                 if inner := _refusal(item, place):
+                    # An element of a list is identified by its name or its path, or else by its index.
                     key = getattr(item, "name", None) or getattr(item, "container_path", index)
                     return f".{name}[{key}]{inner[0]}", inner[1]
         elif descends and (inner := _refusal(value, place)):
@@ -321,9 +342,10 @@ def _refusal(message: WireMessage, place: Place) -> tuple[str, str] | None:
 
 @cache
 def _examined(message: type[WireMessage]) -> tuple[tuple[str, FieldRule, bool], ...]:
-    """Return the fields that can lead to a refusal, and for each whether the fields within it can.
+    """Return the fields of a message type that can be refused, or that contain fields which can.
 
-    A task's executor is examined by itself, because it may run in another place.
+    Each entry has the field's name, its rule, and whether its nested fields must be checked. A task's executor is left
+    out. It is checked separately, because it may run in another place than the task.
     """
     rules = FIELDS[message]
     entries = (

@@ -1,6 +1,6 @@
-"""Labels by which Marathon and the bundled agents and executors exchange what Mesos' messages have no field for.
+"""The keys of labels that carry information for which Mesos' messages have no field.
 
-Other executors and frameworks ignore them.
+Marathon exchanges these labels with mesosctl's own agents and executors. Other executors and frameworks ignore them.
 """
 
 from __future__ import annotations
@@ -10,11 +10,13 @@ from mesosctl.runtime.protocol.basics import Labels
 CHECK_HOST = "mesosctl.health-check.host"
 """On a task: the host name that its HTTP health check sends."""
 CHECK_REPORTS_EARLY = "mesosctl.health-check.reports-early"
-"""On a task: failures in the grace period are reported too, in updates that have a message but no `healthy`."""
+"""On a task: health checks that fail during the grace period are reported too. These status updates have a message, but
+no `healthy` field.
+"""
 CHECK_STARTS_EARLY = "mesosctl.health-check.starts-early"
-"""On a task: its health check is also tried during its delay. Only a success counts then."""
+"""On a task: its health check is already tried during the initial delay. Failures in that time are ignored."""
 KILLED_AFTER = "mesosctl.killed-after"
-"""On the last status of a task that did not stop in time: its grace period, in seconds."""
+"""On the last status of a task that had to be killed because it did not stop in time: its grace period, in seconds."""
 HOST_SHUTDOWN = "mesosctl.host-shutdown"
 """On the statuses of a task that its agent stops, or does not start, because the host shuts down."""
 

@@ -1,4 +1,4 @@
-"""Durations in the form of Apache Mesos' metrics: the last one, and statistics of recent ones."""
+"""Collects the durations of an operation, and reports them like the timer metrics of Apache Mesos."""
 
 from __future__ import annotations
 
@@ -10,9 +10,12 @@ _PERCENTILES = {"p50": 0.5, "p90": 0.9, "p95": 0.95, "p99": 0.99, "p999": 0.999,
 
 
 class Timings:
+    """The most recent durations of one operation, such as an allocation or the pull of an image."""
+
     def __init__(self) -> None:
         self.count = 0
-        """Since the start."""
+        """The number of durations that were added since the program started, including those that are no longer kept.
+        """
         self._newest: deque[float] = deque(maxlen=KEPT)
 
     def add(self, seconds: float) -> None:
@@ -20,14 +23,21 @@ class Timings:
         self._newest.append(1000 * max(0.0, seconds))
 
     def metrics(self, name: str) -> Iterator[tuple[str, float]]:
-        """Return the metrics in milliseconds, below this name. Empty if nothing was measured."""
+        """Yield the name and value of each metric, or nothing if no duration has been added.
+
+        `name` itself is the latest duration. `name/count`, `name/min`, `name/max` and percentiles such as `name/p99`
+        describe all that are kept. Durations are in milliseconds.
+        """
         if not self._newest:
             return
+
         ordered = sorted(self._newest)
         yield name, self._newest[-1]
         yield f"{name}/count", float(len(ordered))
         yield f"{name}/min", ordered[0]
         yield f"{name}/max", ordered[-1]
+
+        # A percentile is interpolated between the two nearest samples.
         for label, part in _PERCENTILES.items():
             place = part * (len(ordered) - 1)
             below = int(place)

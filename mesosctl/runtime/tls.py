@@ -1,10 +1,13 @@
-"""TLS settings from the environment of Apache Mesos' programs, `LIBPROCESS_SSL_*` (docs/ssl.md).
+"""Builds the TLS contexts of servers and clients from the environment variables `LIBPROCESS_SSL_*`.
 
-As in Mesos, certificates of servers are verified only with `VERIFY_SERVER_CERT` (or `VERIFY_CERT`), and clients need
-one only with `REQUIRE_CLIENT_CERT` (or `REQUIRE_CERT`). Ciphers are OpenSSL's defaults unless they are given. TLS 1.2
-and 1.3 are supported, older versions are not. With `SUPPORT_DOWNGRADE` servers accept plain HTTP too, and clients use
-it for servers that do not offer TLS. `ZOOKEEPER`, which Mesos does not have, applies the settings of a client to
-ZooKeeper too; neither has it `REVOKED_FILE` (see `tls_revocation`).
+The variables are those of Apache Mesos (its docs/ssl.md), and are written here without the prefix. As in Mesos, a
+server's certificate is verified only with `VERIFY_SERVER_CERT` (or `VERIFY_CERT`), and clients need a certificate only
+with `REQUIRE_CLIENT_CERT` (or `REQUIRE_CERT`). Ciphers are OpenSSL's defaults unless `CIPHERS` is set. Only TLS 1.2 and
+1.3 are supported. With `SUPPORT_DOWNGRADE`, servers also accept plain HTTP, and clients fall back to it if a server
+does not offer TLS.
+
+Two variables do not exist in Mesos. `ZOOKEEPER` applies the client settings to connections to ZooKeeper too.
+`REVOKED_FILE` names a list of revoked certificates (see `tls_revocation.py`).
 """
 
 from __future__ import annotations
@@ -25,8 +28,7 @@ _FOR_EXECUTORS = (
     *("ENABLED", "SUPPORT_DOWNGRADE", "CA_FILE", "CA_DIR", "CIPHERS"),
     *("VERIFY_CERT", "VERIFY_SERVER_CERT", "VERIFY_IPADD"),
 )
-"""Variables that executors need for connections to their agent. They get neither the agent's key nor its
-certificate."""
+"""The variables that executors need to connect to their agent. The agent's key and certificate are not among them."""
 _IDENTITY = ("CERT_FILE", "KEY_FILE")
 _REQUIRE = ("REQUIRE_CERT", "REQUIRE_CLIENT_CERT")
 _OLD = ("ENABLE_SSL_V3", "ENABLE_TLS_V1_0", "ENABLE_TLS_V1_1")
@@ -42,11 +44,13 @@ class Client(msgspec.Struct, frozen=True):
     """Servers that do not offer TLS are contacted without it."""
 
     def name(self, hostname: str | None) -> str | None:
-        """The name that a certificate must have, or None for the address."""
+        """Return the name to expect in the certificate of the server `hostname`, or None if its address is expected."""
         return None if self.by_address else hostname
 
 
 class Tls(msgspec.Struct, frozen=True):
+    """The TLS settings of a server: a context for its own port, and the settings for its connections to others."""
+
     server: ssl.SSLContext
     client: Client
     plain_too: bool = False
@@ -55,19 +59,24 @@ class Tls(msgspec.Struct, frozen=True):
 
 
 def tls(environment: Mapping[str, str]) -> Tls | None:
-    """Return the TLS settings of a server, or None if TLS is off. Raises ValueError, which names the variable."""
+    """Return the TLS settings of a server, or None if TLS is off.
+
+    Raises ValueError, with the name of the variable, if a setting is missing or invalid.
+    """
     settings = _Settings(environment)
     if not settings.enabled:
         return None
     for name in _IDENTITY:
         if not settings.text(name):
             raise ValueError(f"{PREFIX}ENABLED needs {PREFIX}{name}")
+
     server = settings.limited(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
     settings.identify(server)
     if settings.requires_clients:
         server.verify_mode = ssl.CERT_REQUIRED
         client_tls.set_ca_rules(server)
         settings.trust(server)
+
     made = settings.client()
     settings.identify(made.context)
     warnings = () if made.context.verify_mode is ssl.CERT_REQUIRED else (_UNVERIFIED,)
@@ -84,15 +93,16 @@ def client(environment: Mapping[str, str]) -> Client | None:
 
 
 def zookeeper(environment: Mapping[str, str]) -> ssl.SSLContext | None:
-    """Return the context for connections to ZooKeeper, or None for plain ones. Raises ValueError.
+    """Return the TLS context for connections to ZooKeeper, or None if they do not use TLS. Raises ValueError.
 
-    `SUPPORT_DOWNGRADE` does not apply, because every connection begins with the password.
+    `SUPPORT_DOWNGRADE` does not apply, because every connection begins by sending the password.
     """
     settings = _Settings(environment)
     return _identified_client(settings).context if settings.zookeeper else None
 
 
 def _identified_client(settings: _Settings) -> Client:
+    """Return the settings of a client that presents its own certificate, if one is configured."""
     made = settings.client()
     if settings.text("CERT_FILE") and settings.text("KEY_FILE"):
         settings.identify(made.context)
@@ -101,7 +111,7 @@ def _identified_client(settings: _Settings) -> Client:
 
 @cache
 def unverified() -> Client:
-    """Return settings for a client without any, for servers that only accept TLS."""
+    """Return client settings that verify nothing, for a client without TLS settings whose server insists on TLS."""
     return Client(client_tls.create_unverified_context(), by_address=True)
 
 
@@ -110,9 +120,9 @@ def has_certificate(environment: Mapping[str, str]) -> bool:
 
 
 def trust_named(context: ssl.SSLContext, environment: Mapping[str, str]) -> None:
-    """Also trust the authorities of `CA_FILE` and `CA_DIR`, if they are set, and refuse revoked certificates.
+    """Make a context also trust the CAs in `CA_FILE` and `CA_DIR`, if set, and refuse revoked certificates.
 
-    Raises ValueError.
+    Raises ValueError if the CAs cannot be loaded.
     """
     settings = _Settings(environment)
     if settings.text("CA_FILE") or settings.text("CA_DIR"):
@@ -121,8 +131,10 @@ def trust_named(context: ssl.SSLContext, environment: Mapping[str, str]) -> None
 
 
 def executor_variables(environment: Mapping[str, str]) -> dict[str, str]:
-    """Return the variables of an agent's environment that its executors get. If they need a certificate, it is the
-    agent's."""
+    """Return the TLS variables that an agent passes on to its executors. The result is empty if TLS is off.
+
+    If the agent requires client certificates, its executors are given the agent's own certificate and key.
+    """
     settings = _Settings(environment)
     names = (*_FOR_EXECUTORS, *(_IDENTITY if settings.requires_clients else ()))
     variables = {PREFIX + name: settings.text(name) for name in names}
@@ -130,6 +142,11 @@ def executor_variables(environment: Mapping[str, str]) -> dict[str, str]:
 
 
 class _Settings:
+    """Reads the variables, by their names without the prefix, and applies them to TLS contexts.
+
+    The methods raise ValueError for an invalid setting.
+    """
+
     def __init__(self, environment: Mapping[str, str]) -> None:
         self._given = {
             name.removeprefix(PREFIX): value for name, value in environment.items() if name.startswith(PREFIX)
@@ -150,6 +167,7 @@ class _Settings:
         return value in ("1", "true") if value else default
 
     def client(self) -> Client:
+        """Return the settings of a client, without a certificate of its own."""
         if self.switch("VERIFY_CERT") or self.switch("VERIFY_SERVER_CERT") or self.switch("REQUIRE_CERT"):
             with self._naming_the_ca_variables():
                 context = client_tls.create_context(ca_file=self.text("CA_FILE"), ca_folder=self.text("CA_DIR"))
@@ -159,10 +177,11 @@ class _Settings:
         return Client(self.limited(context), self.switch("VERIFY_IPADD"), self.switch("SUPPORT_DOWNGRADE"))
 
     def limited(self, context: ssl.SSLContext) -> ssl.SSLContext:
-        """Restrict a context to the configured versions and ciphers."""
+        """Restrict a context to the configured TLS versions and ciphers, and return it."""
         for name in _OLD:
             if self.switch(name):
                 raise ValueError(f"{PREFIX}{name} is not supported: TLS 1.2 is the oldest")
+
         wanted = [
             version
             for name, version in (
@@ -174,6 +193,7 @@ class _Settings:
         if not wanted:
             raise ValueError(f"{PREFIX}ENABLE_TLS_V1_2 and {PREFIX}ENABLE_TLS_V1_3 are both off")
         context.minimum_version, context.maximum_version = wanted[0], wanted[-1]
+
         if ciphers := self.text("CIPHERS"):
             try:
                 context.set_ciphers(ciphers)
@@ -182,6 +202,7 @@ class _Settings:
         return context
 
     def identify(self, context: ssl.SSLContext) -> None:
+        """Load the program's own certificate and key into a context."""
         cert, key = self.text("CERT_FILE"), self.text("KEY_FILE")
         try:
             context.load_cert_chain(cert, key)
@@ -194,7 +215,7 @@ class _Settings:
             refuse_revoked(context, path)
 
     def trust(self, context: ssl.SSLContext) -> None:
-        """Trust the given authorities, or those of the host."""
+        """Make a context trust the configured CAs, or those of the system if none are configured."""
         file, folder = self.text("CA_FILE"), self.text("CA_DIR")
         with self._naming_the_ca_variables():
             if file or folder:

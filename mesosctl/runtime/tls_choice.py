@@ -1,7 +1,7 @@
-"""Decides whether a connection uses TLS when only some servers do, by probing the server.
+"""Decides whether a connection uses TLS or plain HTTP, in a cluster where only some servers use TLS.
 
-A probe sends a TLS ClientHello or a plain HTTP request. The first byte of the answer shows whether the server
-understood it. Executors import this module, so it is kept small.
+To find out what a server accepts, a probe sends it a TLS ClientHello or a plain HTTP request. The first byte of the
+answer shows whether the server understood it. Executors import this module, so it is kept small.
 """
 
 from __future__ import annotations
@@ -17,45 +17,54 @@ from mesosctl.runtime.tls import Client, unverified
 PATIENCE_SECONDS = 5.0
 """How long a probe waits for the connection, and then for the answer."""
 _TLS_ANSWERS = (b"\x15", b"\x16")
-"""The first bytes of an alert and of a handshake."""
+"""The first byte of a TLS alert record, and of a TLS handshake record."""
 _PLAIN_REQUEST = b"GET /health HTTP/1.0\r\n\r\n"
 
 
 class TlsChoice:
-    """Chooses between TLS and plain HTTP for a client.
+    """Chooses between TLS and plain HTTP for each connection of a client.
 
-    With TLS switched on, it uses TLS, and with `SUPPORT_DOWNGRADE` only for servers that offer it. With TLS switched
-    off, it uses plain HTTP, unless a server accepts only TLS.
+    A client that has TLS enabled uses it. With `LIBPROCESS_SSL_SUPPORT_DOWNGRADE`, it falls back to plain HTTP for
+    servers that do not offer TLS. A client that has TLS disabled uses plain HTTP, unless a server accepts only TLS.
     """
 
     def __init__(
         self, own: Client | None, *, asks_first: bool = True, read_again: Callable[[], Client | None] | None = None
     ) -> None:
-        """`own`: this client's TLS settings, None if TLS is off. `asks_first`: probe servers before the first
-        connection, not only after one has failed. `read_again`: reads the settings again after a failure, because the
-        authorities may have been replaced. It may raise ValueError.
+        """Start with the client's configured settings.
+
+        `own`: the client's TLS settings, or None if it has TLS disabled.
+        `asks_first`: if the client may downgrade, probe a server before the first connection, not only after a failure.
+        `read_again`: reloads the settings after a failure, because the CAs may have been replaced. If it raises
+        ValueError, the old settings are kept.
         """
         self._read_again = read_again
         self._own = own
         self._probes = asks_first and own is not None and own.downgrades
 
     def failed(self) -> bool:
-        """Call this when a server may not have understood a connection: it is probed before the next one. Returns
-        whether the next one may use other settings.
+        """Record that a connection has failed, perhaps because the server expects the other protocol.
+
+        From now on, the server is probed before each connection. Returns True if the next connection may use other
+        settings than the failed one, so that a retry is worthwhile.
         """
         if self._read_again:
             with suppress(ValueError):
                 self._own = self._read_again()
+
         may_change = not self._probes and (self._own is None or self._own.downgrades)
         self._probes = True
         return may_change
 
     async def settings(self, host: str, port: int) -> Client | None:
-        """Return the settings for the next connection to this server, or None for plain HTTP. Raises OSError if
-        nobody listens there."""
+        """Return the TLS settings for the next connection to a server, or None for plain HTTP.
+
+        Raises OSError if the server is probed and cannot be reached.
+        """
         own = self._own
         if not self._probes or (own and not own.downgrades):
             return own
+
         if own:
             return own if await offers_tls(host, port) else None
         only_tls = not await accepts_plain(host, port) and await offers_tls(host, port)
@@ -63,10 +72,10 @@ class TlsChoice:
 
 
 async def scheme_of(host: str, port: int, *, secure: bool) -> str:
-    """Return the scheme for forwarding a request to this server; `secure` says whether it came by HTTPS. The scheme
-    stays the same if possible.
+    """Return "https" or "http", the scheme with which to forward a request to a server.
 
-    Raises OSError if nobody listens there.
+    `secure` says whether the request arrived by HTTPS. Its scheme is kept if the server accepts it. Raises OSError if
+    the server cannot be reached.
     """
     if secure:
         return "https" if await offers_tls(host, port) else "http"
@@ -84,9 +93,10 @@ async def accepts_plain(host: str, port: int) -> bool:
 
 
 async def _first_byte(host: str, port: int, sent: bytes) -> bytes:
-    """Return the first byte of the answer, or nothing if there is none."""
+    """Send a request to a server, and return the first byte of its answer, or b"" if it does not answer."""
     async with asyncio.timeout(PATIENCE_SECONDS):
         reader, writer = await asyncio.open_connection(host, port)
+
     try:
         async with asyncio.timeout(PATIENCE_SECONDS):
             writer.write(sent)
@@ -99,6 +109,7 @@ async def _first_byte(host: str, port: int, sent: bytes) -> bytes:
 
 @cache
 def _client_hello() -> bytes:
+    """Return the bytes with which a TLS client begins its handshake."""
     written = ssl.MemoryBIO()
     with suppress(ssl.SSLWantReadError):
         unverified().context.wrap_bio(ssl.MemoryBIO(), written).do_handshake()

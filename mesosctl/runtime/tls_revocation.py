@@ -1,7 +1,7 @@
-"""Makes TLS clients refuse the certificates that a file lists by their SHA-256 fingerprints, one per line.
+"""Makes TLS clients refuse revoked certificates, which a file lists by their SHA-256 fingerprints, one per line.
 
-The file is read at every handshake, so a certificate is revoked without a restart. A revocation list of OpenSSL cannot
-be replaced in a context that is in use, and needs the key of the authority.
+The file is read at every handshake, so revoking a certificate needs no restart. A standard revocation list (CRL) would
+not do: OpenSSL cannot replace one in a context that is in use, and issuing one needs the key of the CA.
 """
 
 from __future__ import annotations
@@ -12,8 +12,10 @@ from pathlib import Path
 
 
 def refuse_revoked(context: ssl.SSLContext, path: str) -> None:
-    """Let the connections of a client's context fail if the file lists the server's certificate. A missing file lists
-    none."""
+    """Make every handshake of a client's context fail if the file at `path` lists the server's certificate.
+
+    A missing file counts as empty.
+    """
 
     def check(certificate: bytes | None) -> None:
         try:

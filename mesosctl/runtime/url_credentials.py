@@ -10,5 +10,8 @@ _QUERY = re.compile(r"""(://[^\s?'"]{0,2000}\?)[^\s'"]+""")
 
 
 def without_url_credentials(text: str) -> str:
-    """Hide the logins of all URLs in a text, and their queries, which hold the signature of a presigned one."""
+    """Replace `user:password` and the query string of every URL in a text by asterisks.
+
+    The query is hidden because a presigned URL carries its signature there.
+    """
     return _QUERY.sub(rf"\1{HIDDEN}", _LOGIN.sub(f"{HIDDEN}@", text))

@@ -9,7 +9,7 @@ VERSION = "1.11.0"
 
 
 def about() -> dict[str, str | float]:
-    """Return the answer of `/version`. The build is the installation of this package."""
+    """Return the JSON object of the endpoint `/version`. Its build date is the time when this package was installed."""
     installed = datetime.fromtimestamp(Path(__file__).stat().st_mtime, UTC)
     return {
         "build_date": installed.strftime("%Y-%m-%d %H:%M:%S"),
