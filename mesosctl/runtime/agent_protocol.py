@@ -253,12 +253,12 @@ class Versions(msgspec.Struct, frozen=True):
 _versions = msgspec.json.Decoder(Versions)
 
 
-def check_agent(first: bytes) -> None:
+def check_agent(first_message: bytes) -> None:
     """Check in an agent's first message that the agent supports version 1 of the protocol.
 
     Raises IncompatibleError if it does not, and msgspec.MsgspecError if the message is malformed.
     """
-    oldest = _versions.decode(first).oldest_protocol
+    oldest = _versions.decode(first_message).oldest_protocol
     if oldest > 1:
         raise IncompatibleError(
             f"The agent needs version {oldest} or later of the agent protocol, but this master has version 1: "

@@ -190,56 +190,57 @@ def users_of_task(task: TaskInfo, framework: FrameworkInfo) -> list[str]:
     There can be more than one, because Docker's parameter `user` overrides the user of the task.
     """
     containers = (task.container, task.executor and task.executor.container)
-    parameters = (
-        parameter
-        for container in containers
-        if container and container.docker
-        for parameter in container.docker.parameters
-    )
-    overrides = (
-        parameter.value.partition(":")[0] for parameter in parameters if parameter.key.lstrip("-") in ("user", "u")
-    )
-    return [user_of_task(task, framework), *overrides]
+    docker_users: list[str] = []
+    for container in containers:
+        if not (container and container.docker):
+            continue
+        for parameter in container.docker.parameters:
+            if parameter.key.lstrip("-") in ("user", "u"):
+                docker_users.append(parameter.value.partition(":")[0])  # the value is USER or USER:GROUP
+
+    return [user_of_task(task, framework), *docker_users]
 
 
 def parse_acls(text: str) -> Acls:
     """Parse the flag `acls`. Raises ValueError for anything unknown, because a misspelt rule would forbid nothing."""
     try:
-        given = json.loads(text)
+        document = json.loads(text)
     except ValueError as error:
         raise ValueError(f"ACLs are not JSON: {error}") from None
-    if not isinstance(given, dict):
+    if not isinstance(document, dict):
         raise ValueError("ACLs are not a JSON object")
 
-    permissive = given.get("permissive", True)
+    permissive = document.get("permissive", True)
     if not isinstance(permissive, bool):
         raise ValueError("'permissive' of ACLs is neither true nor false")
 
-    rules = {action: _rules(action, entries) for action, entries in given.items() if action != "permissive"}
+    rules = {action: _rules(action, entries) for action, entries in document.items() if action != "permissive"}
     return Acls(text, permissive, rules)
 
 
-def _rules(action: str, given: Any) -> tuple[tuple[_Entity, _Entity], ...]:
+def _rules(action: str, raw_rules: Any) -> tuple[tuple[_Entity, _Entity], ...]:
     """Parse the JSON list of an action's rules into pairs of principals and objects. Raises ValueError."""
     if action not in OBJECTS:
         raise ValueError(f"'{action}' is not an ACL action; use one of {', '.join(sorted(OBJECTS))}")
 
-    names = {"principals", OBJECTS[action]}
-    if not isinstance(given, list) or not all(isinstance(rule, dict) and set(rule) == names for rule in given):
+    required_keys = {"principals", OBJECTS[action]}
+    if not isinstance(raw_rules, list) or not all(
+        isinstance(rule, dict) and set(rule) == required_keys for rule in raw_rules
+    ):
         raise ValueError(f"'{action}' of ACLs is not a list of objects with 'principals' and '{OBJECTS[action]}'")
 
-    return tuple((_entity(action, rule["principals"]), _entity(action, rule[OBJECTS[action]])) for rule in given)
+    return tuple((_entity(action, rule["principals"]), _entity(action, rule[OBJECTS[action]])) for rule in raw_rules)
 
 
-def _entity(action: str, given: Any) -> _Entity:
+def _entity(action: str, raw: Any) -> _Entity:
     """Parse one side of a rule, such as `{"values": ["web"]}` or `{"type": "ANY"}`. Raises ValueError."""
-    kind = given.get("type", "SOME") if isinstance(given, dict) and set(given) <= {"type", "values"} else None
+    kind = raw.get("type", "SOME") if isinstance(raw, dict) and set(raw) <= {"type", "values"} else None
     if kind in ("ANY", "NONE"):
         return _Entity(None, denies=kind == "NONE")
 
-    values = given.get("values", []) if kind == "SOME" else None
+    values = raw.get("values", []) if kind == "SOME" else None
     if not isinstance(values, list) or not all(isinstance(value, str) for value in values):
         raise ValueError(
-            f"'{action}' of ACLs: {json.dumps(given)} is neither a list of 'values' nor of the 'type' ANY or NONE"
+            f"'{action}' of ACLs: {json.dumps(raw)} is neither a list of 'values' nor of the 'type' ANY or NONE"
         )
     return _Entity(frozenset(values))

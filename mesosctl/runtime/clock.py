@@ -89,12 +89,12 @@ def each_in_turn(clock: Clock, act: Callable[[T], object], items: Iterable[T]) -
 
     With a test's clock that stands still, all items are handled before this function returns.
     """
-    end = clock.monotonic() + TURN_SECONDS
-    left = iter(items)
-    for item in left:
+    turn_end = clock.monotonic() + TURN_SECONDS
+    remaining = iter(items)
+    for item in remaining:
         act(item)
-        if clock.monotonic() > end:
-            clock.next_turn(partial(each_in_turn, clock, act, left))
+        if clock.monotonic() > turn_end:
+            clock.next_turn(partial(each_in_turn, clock, act, remaining))
             return
 
 

@@ -168,7 +168,8 @@ class PrintableFormatter(logging.Formatter):
             text = without_url_credentials(text)
 
         # A traceback keeps its lines, indented.
-        return "\n  ".join(_CONTROL.sub(_escaped, line) for line in (text.split("\n") if record.exc_info else [text]))
+        lines = text.split("\n") if record.exc_info else [text]
+        return "\n  ".join(_CONTROL.sub(_escaped, line) for line in lines)
 
 
 def _escaped(character: re.Match[str]) -> str:

@@ -38,27 +38,27 @@ def admit(directory: Path, uid: int) -> None:
 
 def let_read(directory: Path, uids: Iterable[int]) -> None:
     """Let users list and enter a directory, in addition to any rights that they already have. Raises OSError."""
-    present = _read(directory, _ACCESS)
-    readers = {(_USER, uid): present.get((_USER, uid), 0) | _READ for uid in uids}
+    current_entries = _read(directory, _ACCESS)
+    readers = {(_USER, uid): current_entries.get((_USER, uid), 0) | _READ for uid in uids}
     # On a directory with an ACL, the group bits of the mode hold the ACL's mask.
     mask = directory.stat().st_mode >> 3 & _ALL
     _extend(directory, _ACCESS, readers | {(_MASK, _NOBODY): mask | _READ})
 
 
-def _extend(directory: Path, name: str, more: Entries) -> None:
+def _extend(directory: Path, name: str, new_entries: Entries) -> None:
     """Add or replace entries in the ACL that is stored in the extended attribute `name`.
 
     If the directory has no such ACL yet, it starts from the permissions in the directory's mode.
     """
     mode = directory.stat().st_mode
-    plain = {
+    entries_of_mode = {
         (_OWNER, _NOBODY): mode >> 6 & _ALL,
         (_GROUP, _NOBODY): mode >> 3 & _ALL,
         (_OTHERS, _NOBODY): mode & _ALL,
     }
-    entries = (_read(directory, name) or plain) | more
+    entries = (_read(directory, name) or entries_of_mode) | new_entries
 
-    content = b"".join(_ENTRY.pack(tag, entries[tag, who], who) for tag, who in sorted(entries))
+    content = b"".join(_ENTRY.pack(tag, entries[tag, entry_id], entry_id) for tag, entry_id in sorted(entries))
     os.setxattr(directory, name, _VERSION + content)
 
 
@@ -66,5 +66,5 @@ def _read(directory: Path, name: str) -> Entries:
     """Return the entries of the ACL in the extended attribute `name`. The result is empty if there is no such ACL."""
     with suppress(OSError):  # it has no such list
         content = os.getxattr(directory, name)[len(_VERSION) :]
-        return {(tag, who): permissions for tag, permissions, who in _ENTRY.iter_unpack(content)}
+        return {(tag, entry_id): permissions for tag, permissions, entry_id in _ENTRY.iter_unpack(content)}
     return {}

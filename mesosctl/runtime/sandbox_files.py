@@ -65,13 +65,13 @@ def _open_directory(sandbox: str, path: PurePosixPath, *, create: bool) -> int:
     sandbox.
     """
     # Start at the executor's sandbox, because a task can replace the sandbox of a nested container.
-    outermost = match[0] if (match := _SANDBOX.match(sandbox)) else sandbox
-    below = PurePosixPath(sandbox).relative_to(outermost) / path
-    if below.is_absolute() or ".." in below.parts:
+    trusted_root = match[0] if (match := _SANDBOX.match(sandbox)) else sandbox
+    untrusted_path = PurePosixPath(sandbox).relative_to(trusted_root) / path
+    if untrusted_path.is_absolute() or ".." in untrusted_path.parts:
         raise OSError(errno.EINVAL, "The path leads out of the sandbox", str(path))
 
-    directory = os.open(outermost, os.O_RDONLY | os.O_DIRECTORY)
-    for name in below.parts:
+    directory = os.open(trusted_root, os.O_RDONLY | os.O_DIRECTORY)
+    for name in untrusted_path.parts:
         parent = directory
         try:
             if create:

@@ -31,13 +31,13 @@ def resolve(
     Without `ip`, the server listens on all addresses. Unless `advertise_ip` is given, it then advertises the address of
     the host's own name. Raises OSError if that name has no address.
     """
-    known_ip = advertise_ip or ip or socket.gethostbyname(socket.gethostname())
+    advertised_ip = advertise_ip or ip or socket.gethostbyname(socket.gethostname())
     return ServerAddress(
-        listen_ip=ip or all_addresses(known_ip),
+        listen_ip=ip or all_addresses(advertised_ip),
         listen_port=port,
-        ip=known_ip,
+        ip=advertised_ip,
         port=advertise_port or port,
-        hostname=hostname or (_name(known_ip) if lookup else known_ip),
+        hostname=hostname or (_name(advertised_ip) if lookup else advertised_ip),
     )
 
 

@@ -28,13 +28,13 @@ class UnknownFormatError(Exception):
     def __init__(self, place: str, marker: bytes) -> None:
         try:
             decoded = msgspec.json.decode(marker, type=Marker)
-            named, release = f"format {decoded.format}", decoded.release
+            format_text, release = f"format {decoded.format}", decoded.release
         except msgspec.MsgspecError:
-            named, release = f"an unknown format, marked {marker[:100]!r}", ""
+            format_text, release = f"an unknown format, marked {marker[:100]!r}", ""
 
         remedy = f"mesosctl {release}" if release else "the release of mesosctl that wrote it"
         super().__init__(
-            f"{place} is in {named}; this program knows format 1. Nothing was changed."
+            f"{place} is in {format_text}; this program knows format 1. Nothing was changed."
             f" Install {remedy}, or a newer one."
         )
 

@@ -84,13 +84,15 @@ def _contradicts_docker(container: ContainerInfo, place: Place) -> bool:
     docker = container.docker
     if docker is None:
         return False
+
     published = {(mapping.host_port, mapping.container_port) for mapping in docker.port_mappings}
-    implied = (None, "", BRIDGE_NETWORK) if docker.network is _Network.BRIDGE else (None, "")
-    return any(
-        (docker.network is not _Network.USER and network.name not in implied)
-        or any((mapping.host_port, mapping.container_port) not in published for mapping in network.port_mappings)
-        for network in container.network_infos
-    )
+    implied_names = (None, "", BRIDGE_NETWORK) if docker.network is _Network.BRIDGE else (None, "")
+    for network in container.network_infos:
+        if docker.network is not _Network.USER and network.name not in implied_names:
+            return True
+        if any((mapping.host_port, mapping.container_port) not in published for mapping in network.port_mappings):
+            return True
+    return False
 
 
 def _lacks_source(source: Volume.Source, place: Place) -> bool:
@@ -348,9 +350,12 @@ def _examined(message: type[WireMessage]) -> tuple[tuple[str, FieldRule, bool], 
     out. It is checked separately, because it may run in another place than the task.
     """
     rules = FIELDS[message]
-    entries = (
-        (field.name, rules[field.name], field.type in FIELDS and bool(_examined(field.type)))
-        for field in fields(message)
-        if field.type is not ExecutorInfo
-    )
-    return tuple((name, rule, descends) for name, rule, descends in entries if rule.refuses or descends)
+    entries: list[tuple[str, FieldRule, bool]] = []
+    for field in fields(message):
+        if field.type is ExecutorInfo:
+            continue
+        rule = rules[field.name]
+        descends = field.type in FIELDS and bool(_examined(field.type))
+        if rule.refuses or descends:
+            entries.append((field.name, rule, descends))
+    return tuple(entries)

@@ -38,8 +38,8 @@ class Timings:
         yield f"{name}/max", ordered[-1]
 
         # A percentile is interpolated between the two nearest samples.
-        for label, part in _PERCENTILES.items():
-            place = part * (len(ordered) - 1)
-            below = int(place)
+        for label, fraction in _PERCENTILES.items():
+            position = fraction * (len(ordered) - 1)
+            below = int(position)
             above = min(below + 1, len(ordered) - 1)
-            yield f"{name}/{label}", ordered[below] + (place - below) * (ordered[above] - ordered[below])
+            yield f"{name}/{label}", ordered[below] + (position - below) * (ordered[above] - ordered[below])

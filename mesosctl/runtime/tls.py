@@ -77,10 +77,10 @@ def tls(environment: Mapping[str, str]) -> Tls | None:
         client_tls.set_ca_rules(server)
         settings.trust(server)
 
-    made = settings.client()
-    settings.identify(made.context)
-    warnings = () if made.context.verify_mode is ssl.CERT_REQUIRED else (_UNVERIFIED,)
-    return Tls(server, made, made.downgrades, warnings)
+    client_settings = settings.client()
+    settings.identify(client_settings.context)
+    warnings = () if client_settings.context.verify_mode is ssl.CERT_REQUIRED else (_UNVERIFIED,)
+    return Tls(server, client_settings, client_settings.downgrades, warnings)
 
 
 _UNVERIFIED = f"The certificates of servers are not verified: set {PREFIX}VERIFY_SERVER_CERT=true and {PREFIX}CA_FILE"
@@ -103,10 +103,10 @@ def zookeeper(environment: Mapping[str, str]) -> ssl.SSLContext | None:
 
 def _identified_client(settings: _Settings) -> Client:
     """Return the settings of a client that presents its own certificate, if one is configured."""
-    made = settings.client()
+    client_settings = settings.client()
     if settings.text("CERT_FILE") and settings.text("KEY_FILE"):
-        settings.identify(made.context)
-    return made
+        settings.identify(client_settings.context)
+    return client_settings
 
 
 @cache
@@ -182,7 +182,7 @@ class _Settings:
             if self.switch(name):
                 raise ValueError(f"{PREFIX}{name} is not supported: TLS 1.2 is the oldest")
 
-        wanted = [
+        enabled_versions = [
             version
             for name, version in (
                 ("ENABLE_TLS_V1_2", ssl.TLSVersion.TLSv1_2),
@@ -190,9 +190,9 @@ class _Settings:
             )
             if self.switch(name, default=True)
         ]
-        if not wanted:
+        if not enabled_versions:
             raise ValueError(f"{PREFIX}ENABLE_TLS_V1_2 and {PREFIX}ENABLE_TLS_V1_3 are both off")
-        context.minimum_version, context.maximum_version = wanted[0], wanted[-1]
+        context.minimum_version, context.maximum_version = enabled_versions[0], enabled_versions[-1]
 
         if ciphers := self.text("CIPHERS"):
             try:
@@ -206,7 +206,7 @@ class _Settings:
         cert, key = self.text("CERT_FILE"), self.text("KEY_FILE")
         try:
             context.load_cert_chain(cert, key)
-        except OSError as error:  # what OpenSSL says among them
+        except OSError as error:  # this includes ssl.SSLError
             reason = error.strerror or error
             raise ValueError(f"Cannot load {PREFIX}CERT_FILE {cert} with {PREFIX}KEY_FILE {key}: {reason}") from None
 

@@ -92,14 +92,14 @@ async def accepts_plain(host: str, port: int) -> bool:
     return await _first_byte(host, port, _PLAIN_REQUEST) == b"H"
 
 
-async def _first_byte(host: str, port: int, sent: bytes) -> bytes:
+async def _first_byte(host: str, port: int, request: bytes) -> bytes:
     """Send a request to a server, and return the first byte of its answer, or b"" if it does not answer."""
     async with asyncio.timeout(PATIENCE_SECONDS):
         reader, writer = await asyncio.open_connection(host, port)
 
     try:
         async with asyncio.timeout(PATIENCE_SECONDS):
-            writer.write(sent)
+            writer.write(request)
             return await reader.read(1)
     except OSError:
         return b""
