@@ -1,9 +1,11 @@
-"""The flags of Marathon and their syntax. Names and defaults are those of Marathon 1.5 (its command-line-flags.md).
+"""Declares the command-line flags of Marathon, and parses them with Marathon's own syntax.
 
-`--name value`, `--name=value`; a switch is `--name`, or `--disable_name` to turn it off. `MARATHON_NAME` is `--name`,
-or a switch if it is empty. `MARATHON_APP_…` is ignored, because a Marathon that runs this one as an app sets it. A flag
-that is unknown, given twice, or given in both ways is an error. Durations are in milliseconds, except
-`failover_timeout` (seconds).
+Names and defaults are those of Marathon 1.5 (its command-line-flags.md). Durations are in milliseconds, except for
+`failover_timeout`, which is in seconds.
+
+A flag is written `--name value` or `--name=value`. A switch is turned on with `--name`, and off with `--disable_name`.
+The environment variable `MARATHON_NAME` sets the flag `--name`, and turns a switch on if it is empty. It is an error to
+give an unknown flag, to give one twice, or to give it both on the command line and in the environment.
 """
 
 from __future__ import annotations
@@ -29,10 +31,13 @@ from mesosctl.shared.marathon_model.field_table import MARATHON_LIMITS
 
 ENVIRONMENT_PREFIX = "MARATHON_"
 _FOREIGN_PREFIX = "MARATHON_APP_"
+"""Variables with this prefix are ignored. If another Marathon runs this one as an app, it sets them."""
 _DISABLE = "disable_"
 
 
 class MarathonStyle:
+    """Marathon's syntax for flags, and its error messages. This implements `base.Style`."""
+
     def given(
         self, declared: Mapping[str, Declaration], arguments: Sequence[str], environment: Mapping[str, str]
     ) -> tuple[dict[str, str], list[str]]:
@@ -57,17 +62,21 @@ class MarathonStyle:
 
 
 def _from_environment(declared: Mapping[str, Declaration], environment: Mapping[str, str]) -> Iterator[tuple[str, str]]:
+    """Yield the name and the unparsed value of each flag that a MARATHON_ variable sets. Raises FlagError."""
     seen: set[str] = set()
     variables = {name.lower(): declaration for name, declaration in declared.items()}
+
     for variable, text in sorted(environment.items()):
         if not variable.startswith(ENVIRONMENT_PREFIX) or variable.startswith(_FOREIGN_PREFIX):
             continue
+
         name, value = _switched(variables, variable.removeprefix(ENVIRONMENT_PREFIX).lower(), variable)
         declaration = declared[name]
         if value is None:
             value = text or ("true" if declaration.kind.is_switch else None)
         if value is None:
             raise FlagError(f"{variable} has no value")
+
         if name in seen:
             raise FlagError(f"Flag '{name}' is given more than once")
         seen.add(name)
@@ -75,14 +84,17 @@ def _from_environment(declared: Mapping[str, Declaration], environment: Mapping[
 
 
 def _from_arguments(declared: Mapping[str, Declaration], arguments: Sequence[str]) -> Iterator[tuple[str, str]]:
+    """Yield the name and the unparsed value of each flag on the command line. Raises FlagError."""
     rest = iter(arguments)
     for argument in rest:
         if not argument.startswith("--"):
             raise FlagError(f"Unexpected argument '{argument}': flags are written --name value")
+
         written, equals, text = argument.removeprefix("--").partition("=")
         name, value = _switched(declared, written, f"--{written}")
         if equals and value is not None:
             raise FlagError(f"--{written} takes no value")
+
         if equals:
             value = text
         elif value is None and declared[name].kind.is_switch:
@@ -95,7 +107,11 @@ def _from_arguments(declared: Mapping[str, Declaration], arguments: Sequence[str
 
 
 def _switched(declared: Mapping[str, Declaration], written: str, where: str) -> tuple[str, str | None]:
-    """Return the named flag, with "false" for a switch that is turned off. Raises FlagError."""
+    """Return the declared name of a flag, and the value that its spelling implies.
+
+    That value is "false" for `disable_NAME`, and None otherwise. Raises FlagError for an unknown flag, and mentions
+    `where` in the message.
+    """
     if written in declared:
         return declared[written].name, None
     name = written.removeprefix(_DISABLE)
@@ -204,11 +220,13 @@ _ACCEPTED = {
     **unsupported("the bridge network is always called mesos-bridge", mesos_bridge_name="mesos-bridge"),
     **unsupported("all groups use --mesos_role; run one Marathon for each role", new_group_enforce_role="off"),
 }
+"""The flags of the original Marathon that are accepted but have no effect here, with the reasons."""
 _FEATURES = {
     **harmless("labels of ports are always passed on to Mesos", "vips"),
     **harmless("--secret_keys turns secrets on", "secrets"),
     **unsupported("definitions with external volumes are refused", "external_volumes"),
 }
+"""The values in `--enable_features` that have no effect."""
 
 
 class MarathonFlags(Flags):
@@ -342,4 +360,5 @@ class MarathonFlags(Flags):
 
     @property
     def features(self) -> tuple[str, ...]:
+        """The names listed in `--enable_features`, sorted."""
         return tuple(sorted(feature.strip() for feature in (self.enable_features or "").split(",") if feature.strip()))

@@ -1,4 +1,8 @@
-"""The flags of mesos-master. Names and defaults are Apache Mesos' (docs/configuration/master.md)."""
+"""Declares the command-line flags of mesos-master, with their types, defaults and help texts.
+
+Names and defaults follow Apache Mesos (docs/configuration/master.md). `base` explains the declarations, and `mesos` has
+the flags that master and agent share.
+"""
 
 from __future__ import annotations
 
@@ -47,6 +51,7 @@ _ACCEPTED = {
     **harmless("Apache Mesos no longer uses it either", registry_strict="false"),
     **harmless("the web pages are built in", webui_dir="/usr/local/share/mesos/webui"),
 }
+"""The flags of Apache's master that are accepted but have no effect here, with the reasons."""
 
 
 class MasterFlags(MesosFlags):

@@ -1,7 +1,9 @@
-"""The flags that mesos-master and mesos-agent share, and the syntax of their flags, with Mesos' rules and messages.
+"""Parses flags with the syntax and error messages of Apache Mesos, and declares those that master and agent share.
 
-`--name=value`, `--name value`, and `--name` and `--no-name` for switches. `MESOS_name` in any case; the command line
-takes precedence. `file:///path` is read from that file. An unknown flag is an error, an unknown variable a warning.
+A flag is written `--name=value` or `--name value`, and a switch `--name` or `--no-name`. The environment variable
+`MESOS_NAME` also sets a flag, with the name in upper or lower case, but the command line takes precedence. A value of
+the form `file:///path` is read from that file. An unknown flag is an error, while an unknown variable only causes a
+warning.
 """
 
 from __future__ import annotations
@@ -24,9 +26,12 @@ ACCEPTED_BY_BOTH = {
     **harmless("it configures the logging library of Apache Mesos", initialize_driver_logging="true", logbufsecs="0"),
     **harmless("it serves the developers of Apache Mesos", memory_profiling="false"),
 }
+"""The flags of both Apache's master and its agent that are accepted but have no effect here, with the reasons."""
 
 
 class MesosStyle:
+    """Mesos' syntax for flags, and its error messages. This implements `base.Style`."""
+
     def given(
         self, declared: Mapping[str, Declaration], arguments: Sequence[str], environment: Mapping[str, str]
     ) -> tuple[dict[str, str], list[str]]:
@@ -53,6 +58,7 @@ class MesosStyle:
 def _from_environment(
     declared: Mapping[str, Declaration], environment: Mapping[str, str]
 ) -> tuple[dict[str, str], list[str]]:
+    """Return the unparsed values of the flags that MESOS_ variables set, and a warning for each unknown variable."""
     given: dict[str, str] = {}
     warnings = []
     for variable, text in sorted(environment.items()):
@@ -67,6 +73,7 @@ def _from_environment(
 
 
 def _from_arguments(declared: Mapping[str, Declaration], arguments: Sequence[str]) -> dict[str, str]:
+    """Return the unparsed values of the flags on the command line, by name. Raises FlagError."""
     given: dict[str, str] = {}
     for written, text in _split(declared, arguments):
         name, negated = _known(declared, written)
@@ -77,7 +84,10 @@ def _from_arguments(declared: Mapping[str, Declaration], arguments: Sequence[str
 
 
 def _split(declared: Mapping[str, Declaration], arguments: Sequence[str]) -> Iterator[tuple[str, str | None]]:
-    """Return the names as written, with their values or None. Stops at `--`."""
+    """Yield each flag's name as it was written, in lower case, and its value or None. Stops at `--`.
+
+    A flag without `=` takes the next argument as its value, unless it is a switch or that argument begins with `--`.
+    """
     rest = iter(range(len(arguments)))
     for index in rest:
         argument = arguments[index]
@@ -85,6 +95,7 @@ def _split(declared: Mapping[str, Declaration], arguments: Sequence[str]) -> Ite
             return
         if not argument.startswith("--"):
             raise FlagError(f"Unexpected argument '{argument}': flags are written --name=value")
+
         name, equals, text = argument.removeprefix("--").partition("=")
         name = name.lower()
         following = arguments[index + 1] if index + 1 < len(arguments) else "--"
@@ -98,7 +109,7 @@ def _split(declared: Mapping[str, Declaration], arguments: Sequence[str]) -> Ite
 
 
 def _known(declared: Mapping[str, Declaration], written: str) -> tuple[str, bool]:
-    """Return the named flag, and whether it has the prefix `no-`."""
+    """Return the declared name of a flag, and whether it was written with the prefix `no-`. Raises FlagError."""
     if written in declared:
         return declared[written].name, False
     positive = written.removeprefix("no-")
@@ -108,11 +119,16 @@ def _known(declared: Mapping[str, Declaration], written: str) -> tuple[str, bool
 
 
 def _switch_text(declaration: Declaration, text: str | None, negated: bool) -> str:
+    """Return the unparsed value of a flag: `text`, or "true" for a bare `--name`, or "false" for `--no-name`.
+
+    Raises FlagError if a flag that is not boolean is written like a switch, or if `--no-name` has a value.
+    """
     name = declaration.name
     if negated and not declaration.kind.is_switch and declaration.default not in ("true", "false"):
         raise FlagError(f"Failed to load non-boolean flag '{name}' via 'no-{name}'")
     if negated and text:
         raise FlagError(f"Failed to load boolean flag '{name}' via 'no-{name}' with value '{text}'")
+
     if negated:
         return "false"
     if text is not None:
@@ -131,6 +147,8 @@ def _file(path: str) -> str:
 
 
 class MesosFlags(Flags):
+    """The flags that mesos-master and mesos-agent have in common."""
+
     STYLE = MesosStyle()
 
     ip: str | None = optional(TEXT, "Address to listen on. Default: the address that the host's name resolves to.")
@@ -139,7 +157,7 @@ class MesosFlags(Flags):
     logging_level: str = flag(TEXT, "INFO", "Lowest level to log: INFO, WARNING or ERROR.")
     quiet: bool = flag(SWITCH, "false", "Do not log to standard error.")
 
-    # Master and agent each describe these themselves.
+    # The master and the agent each declare these, with their own help texts and defaults.
     advertise_ip: str | None
     advertise_port: int | None
     hostname: str | None

@@ -1,9 +1,10 @@
-"""A library for schedulers and executors. They work with this runtime and with Apache Mesos 1.x, over the v1 HTTP APIs.
+"""A library for writing Mesos schedulers and executors in Python.
 
-`scheduler.Scheduler` and `executor.Executor` are asynchronous clients; `docs/framework.md` shows how to use them, and
-`example` is a small framework. `errors` has the exceptions. The other modules belong to the scheduler: `session`,
-`reconciliation` and `backoff` decide without I/O, and `connection` speaks HTTP.
+It uses the v1 HTTP APIs, so it works with this runtime and with Apache Mesos 1.x. `scheduler.Scheduler` and
+`executor.Executor` are the asynchronous clients. `docs/framework.md` shows how to use them, `example` is a small
+framework, and `errors` has the exceptions. The other modules are parts of the scheduler: `connection` speaks HTTP,
+while `session`, `reconciliation` and `backoff` hold its logic and do no I/O.
 
-Every module and name here is public, so modules are never merged or renamed. This module imports none of them, so that
-executors start without loading the scheduler's HTTP library.
+Every module and name here is public API, so modules are never merged or renamed. This file imports none of them, so
+that an executor starts without loading the scheduler's HTTP library.
 """

@@ -1,4 +1,7 @@
-"""Random waits between attempts, up to a limit that doubles, so that not all clients reconnect at the same time."""
+"""Exponential backoff with jitter, for clients that reconnect to a server.
+
+Each wait is random, so that not all clients reconnect at the same moment.
+"""
 
 from __future__ import annotations
 
@@ -6,6 +9,8 @@ import random
 
 
 class Backoff:
+    """Produces random waits between zero and a limit, which doubles after each attempt up to `max_seconds`."""
+
     def __init__(self, first_seconds: float, max_seconds: float) -> None:
         self._first_seconds = first_seconds
         self._max_seconds = max_seconds
@@ -18,5 +23,5 @@ class Backoff:
         return seconds
 
     def reset(self, first_seconds: float | None = None) -> None:
-        """Start again with the first limit, or this time with another one."""
+        """Go back to the initial limit, or to `first_seconds` for this round only."""
         self._limit = self._first_seconds if first_seconds is None else first_seconds

@@ -1,4 +1,9 @@
-"""HTTP connections to masters, with aiohttp: subscriptions, their events, and calls."""
+"""The HTTP connection of a Mesos scheduler to a master, built on aiohttp.
+
+In Mesos' v1 scheduler API, a scheduler posts a SUBSCRIBE call, and the response stays open as a stream of events. That
+is the subscription. Every other call is a separate request that carries the stream's id. `scheduler.Scheduler` uses
+this module, and decides which master to connect to and when to try again.
+"""
 
 from __future__ import annotations
 
@@ -29,26 +34,30 @@ CALL_SECONDS = 60.0
 MAX_REDIRECTS = 3
 
 _LOST = ("Framework cannot be found", "stream ID")
-"""Parts of masters' messages, with status 400, for a call on a subscription that has ended."""
+"""Parts of the messages that a master sends, with status 400, for a call whose subscription has ended."""
 
 
 class LostError(ConnectionError):
-    """There is no subscription (any more): the master did not accept the call."""
+    """The master did not accept a call because there is no working subscription. Subscribing again may help."""
 
 
 class MasterConnection:
-    """A connection with one subscription at a time. Raises RefusedError, ConnectionError and its subclasses, and
-    aiohttp.ClientError."""
+    """A connection to the masters that holds one subscription at a time.
+
+    Its methods raise RefusedError, ConnectionError and its subclasses, and aiohttp.ClientError.
+    """
 
     def __init__(self, credential: Credential | None, tls: Client | None, media_type: MediaType) -> None:
         self._tls = TlsChoice(tls)
         self._has_unprotected_secret = credential is not None and tls is None
         self._has_warned = False
+
         self._media_type = media_type
         self._stream: tuple[URL, Client | None, str] | None = None
-        """The master of the subscription, and its stream id."""
+        """The URL, the TLS settings and the stream id of the current subscription, if there is one."""
         self._waiting: set[asyncio.Timeout] = set()
-        """One for each unanswered call."""
+        """The timeout of each call that has not been answered yet."""
+
         headers = {hdrs.CONTENT_TYPE: media_type.value, hdrs.ACCEPT: media_type.value}
         if credential:
             headers[hdrs.AUTHORIZATION] = basic_header(credential)
@@ -59,7 +68,7 @@ class MasterConnection:
 
     @property
     def endpoint(self) -> tuple[URL, Client | None] | None:
-        """The master of the subscription, and the TLS settings for it."""
+        """The URL of the subscribed master and the TLS settings for it, or None without a subscription."""
         return None if self._stream is None else (self._stream[0].origin(), self._stream[1])
 
     async def __aenter__(self) -> Self:
@@ -69,14 +78,15 @@ class MasterConnection:
         await self._session.close()
 
     async def subscribe(self, master: str, call: Call, *, is_elected: bool) -> AsyncGenerator[Event, None]:
-        """Yield the events of a subscription at `master` (host:port), or at the master that it redirects to, until the
-        stream ends.
+        """Subscribe at `master` (host:port), and yield its events until the stream ends.
 
-        `is_elected`: ZooKeeper says that it leads. If it redirects nevertheless, it has not noticed its election yet,
-        and names the former leader, which may hang. Then this raises LostError.
+        A redirect to another master is followed, unless `is_elected` is set, which means that ZooKeeper names this
+        master as the leader. If such a master redirects, it has not noticed its election yet and points to the former
+        leader, which may hang. This method raises LostError in that case.
         """
         url = URL(f"http://{master}{PATH}")
         body = encode(call, self._media_type)
+
         for _ in range(MAX_REDIRECTS + 1):
             tls = await self._tls_for(url.host or "", url.port or 0)
             url = url.with_scheme("https" if tls else "http")
@@ -85,6 +95,7 @@ class MasterConnection:
                     url = url.join(URL(answer.headers[hdrs.LOCATION])) if hdrs.LOCATION in answer.headers else url
                     continue
                 await _check(answer)
+
                 self._stream = url, tls, answer.headers.get(STREAM_ID, "")
                 try:
                     records = RecordDecoder()
@@ -97,12 +108,18 @@ class MasterConnection:
         raise LostError(f"{master} redirects in a loop")
 
     async def call(self, call: Call) -> None:
-        """Make a call other than SUBSCRIBE. Raises LostError as well, also after `give_up`."""
+        """Send a call other than SUBSCRIBE to the subscribed master.
+
+        Raises LostError if there is no subscription, if the master does not answer in time, or if `give_up` is called
+        meanwhile.
+        """
         if self._stream is None:
             raise LostError("Not subscribed")
+
         url, tls, stream_id = self._stream
         headers = {STREAM_ID: stream_id} if stream_id else {}
         body = encode(call, self._media_type)
+
         limit = asyncio.timeout(CALL_SECONDS)
         self._waiting.add(limit)
         try:
@@ -114,7 +131,11 @@ class MasterConnection:
             self._waiting.discard(limit)
 
     async def _tls_for(self, host: str, port: int) -> Client | None:
-        """Without TLS settings, a secret is sent in the clear only to a master that accepts nothing else."""
+        """Return the TLS settings to use for a master, or None for plain HTTP.
+
+        A scheduler that has a credential but no TLS settings uses HTTPS without verification where the master offers
+        it, and logs a warning once. Its secret is sent in clear text only to a master that accepts nothing else.
+        """
         if not self._has_unprotected_secret:
             return await self._tls.settings(host, port)
 
@@ -142,20 +163,25 @@ class MasterConnection:
         except aiohttp.ClientConnectorError:
             raise
         except aiohttp.ClientError:
+            # The master may not have understood the connection, so find out again whether it speaks TLS.
             self._tls.failed()
             raise
 
     def give_up(self) -> None:
-        """Stop waiting for answers: a master that hangs would delay the calls to the next one."""
+        """Make all unanswered calls fail at once, so that a hanging master does not delay calls to the next one."""
         for limit in self._waiting:
             if not limit.expired():
                 limit.reschedule(0)
 
 
 async def _check(answer: aiohttp.ClientResponse) -> None:
-    """Raise if a call was not accepted: RefusedError if it never will be, LostError otherwise."""
+    """Raise an error unless the master accepted a call.
+
+    The error is LostError if another attempt may succeed, and RefusedError if the call will never be accepted.
+    """
     if answer.status in (200, 202):
         return
+
     text = (await answer.text(errors="replace")).strip()
     gone = answer.status == 403 and "not subscribed" in text
     if answer.status >= 500 or answer.status in (307, 408, 429) or gone or any(part in text for part in _LOST):

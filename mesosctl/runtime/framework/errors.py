@@ -1,4 +1,4 @@
-"""Errors that end a client of the scheduler API."""
+"""The errors that `scheduler.Scheduler` raises when reconnecting to the Mesos master would not help."""
 
 from __future__ import annotations
 
@@ -8,12 +8,17 @@ class FrameworkError(Exception):
 
 
 class AbortedError(FrameworkError):
-    """The master sent an ERROR event: the framework was removed, another scheduler took over, or its info is
-    invalid."""
+    """The master sent an ERROR event.
+
+    The framework was removed, another scheduler took it over, or its FrameworkInfo is not valid.
+    """
 
 
 class RefusedError(FrameworkError):
-    """The master refused a call: it is malformed, or not allowed. `status` is that of HTTP, `text` the body."""
+    """The master refused a call because it is malformed or not allowed.
+
+    `status` is the HTTP status of the response, and `text` its body.
+    """
 
     def __init__(self, status: int, text: str) -> None:
         self.status = status

@@ -1,11 +1,11 @@
-"""A complete framework, to read and to try: runs commands on the cluster's offers, each until it has finished.
+"""A small but complete Mesos framework that runs each given shell command once on the cluster. Read it, or try it:
 
     python -m mesosctl.runtime.framework.example zk://zk1:2181/mesos 'echo hello' 'sleep 5' true
 
 A secured cluster also needs `--principal`, that principal's secret in the variable MESOS_SECRET, and `--ca`.
 
-A failed task is tried again, up to three times in all. Tasks keep running when a master or this program's connection is
-lost. Exits with 0 if all commands have finished, otherwise with 1.
+A command that fails is tried again, up to three times in all. Tasks keep running when a master fails or this program
+loses its connection. The exit status is 0 if all commands have succeeded, and 1 otherwise.
 """
 
 from __future__ import annotations
@@ -33,6 +33,7 @@ from mesosctl.shared import client_tls
 
 ATTEMPTS = 3
 NEEDS = {"cpus": 0.1, "mem": 32.0}
+"""The resources that each task needs."""
 ENDED_BADLY = {
     TaskState.TASK_FAILED,
     TaskState.TASK_KILLED,
@@ -47,11 +48,13 @@ ENDED_BADLY = {
 
 @dataclass
 class Job:
+    """One command to run, and the state of its current attempt."""
+
     command: str
     number: int
     attempt: int = 1
     agent_id: AgentID | None = None
-    """The agent that it was launched on; None while it waits for an offer."""
+    """The agent on which the task was launched, or None while the job waits for an offer."""
     state: TaskState | None = None
 
     @property
@@ -60,22 +63,24 @@ class Job:
 
     @property
     def done(self) -> bool:
+        """Whether the command has succeeded, or has failed in its last attempt."""
         return self.state is TaskState.TASK_FINISHED or (self.state in ENDED_BADLY and self.attempt == ATTEMPTS)
 
 
 class Commands:
-    """The framework: handles events."""
+    """The framework's logic: launches the commands on offers, and tracks the status updates of their tasks."""
 
     def __init__(self, scheduler: Scheduler, commands: Sequence[str]) -> None:
         self._scheduler = scheduler
         self._jobs = [Job(command, number) for number, command in enumerate(commands, 1)]
 
     async def run(self) -> bool:
-        """Run until the end, and return whether all commands have finished."""
+        """Handle events until all jobs are done, and return whether every command succeeded."""
         async for event in self._scheduler:
             match event:
                 case Event.Subscribed():
-                    # Launches on the lost connection may or may not have arrived: ask the master.
+                    # A launch that was sent just before the connection was lost may not have arrived, so ask the
+                    # master.
                     launched = [job for job in self._jobs if job.agent_id and not job.done]
                     await self._scheduler.reconcile((job.task_id, job.agent_id) for job in launched)
                 case Event.Offers(offers=offers):
@@ -88,7 +93,7 @@ class Commands:
         return all(job.state is TaskState.TASK_FINISHED for job in self._jobs)
 
     async def _use(self, offer: Offer) -> None:
-        """Launch as many of the waiting commands as fit, and decline the rest."""
+        """Launch as many waiting commands as fit into an offer, or decline the offer if none does."""
         left = {name: _total(offer, name) for name in NEEDS}
         tasks = []
         for job in self._jobs:
@@ -96,15 +101,18 @@ class Commands:
                 left = {name: left[name] - needed for name, needed in NEEDS.items()}
                 job.agent_id = offer.agent_id
                 tasks.append(_task(job, offer.agent_id))
+
         if tasks:
             await self._scheduler.accept([offer], tasks)
         else:
             await self._scheduler.decline([offer])
 
     async def _updated(self, status: TaskStatus) -> None:
+        """Record and print the new state of a task. Queue its command again if it failed and has attempts left."""
         job = next((job for job in self._jobs if job.task_id == status.task_id), None)
         if job is None or job.done:
             return
+
         job.state = status.state
         _say(f"{job.command!r} (attempt {job.attempt}): {status.state.value} {status.message or ''}".rstrip())
         if status.state in ENDED_BADLY and job.attempt < ATTEMPTS:
@@ -141,6 +149,7 @@ async def run(
     credential: Credential | None = None,
     tls: ssl.SSLContext | None = None,
 ) -> bool:
+    """Register a framework with `master`, run the commands, and return whether all of them succeeded."""
     info = FrameworkInfo(user=user or getpass.getuser(), name="example", failover_timeout=60.0, checkpoint=True)
     async with Scheduler(master, info, credential=credential, tls=tls) as scheduler:
         return await Commands(scheduler, commands).run()
@@ -166,7 +175,10 @@ def main() -> None:
 
 
 def _credential(principal: str | None) -> Credential | None:
-    """The secret comes from the environment, because every user of a machine can see a program's arguments."""
+    """Return the credential of `principal`, or None if there is no principal.
+
+    The secret comes from the environment, because every user of a machine can see a program's arguments.
+    """
     if not principal:
         return None
     if not os.environ.get("MESOS_SECRET"):

@@ -1,5 +1,7 @@
-"""A client for custom executors: stays subscribed to the agent that started it, yields its events, and repeats statuses
-until they are acknowledged.
+"""A client library for writing a custom Mesos executor.
+
+`Executor` stays subscribed to the agent that started the process, yields the agent's events, and resends each status
+update until it is acknowledged:
 
     async with Executor() as executor:
         async for event in executor:
@@ -7,7 +9,8 @@ until they are acknowledged.
                 case Event.Launch(task=task):
                     executor.update(TaskStatus(task_id=task.task_id, state=TaskState.TASK_RUNNING))
 
-With a checkpointing framework it survives restarts of the agent, for as long as the agent's recovery timeout.
+If the framework uses checkpointing, the executor survives a restart of the agent. It waits for the agent for as long
+as the agent's recovery timeout.
 """
 
 from __future__ import annotations
@@ -31,9 +34,10 @@ ACKNOWLEDGE_SECONDS = 5.0
 
 
 class Shutdown(msgspec.Struct, frozen=True):
-    """End all tasks, report their end, and exit: the agent kills the rest after `grace_seconds`. It is the last event.
+    """The last event, which tells the executor to stop its tasks, report their final statuses and exit.
 
-    Sent when the agent requests it, or when the agent is gone for good.
+    It comes when the agent asks for a shutdown, or when the agent is gone for good. After `grace_seconds`, the agent
+    kills whatever still runs.
     """
 
     grace_seconds: float
@@ -43,15 +47,22 @@ Received = Event.Subscribed | Event.Launch | Event.LaunchGroup | Event.Kill | Ev
 
 
 class Executor:
+    """An executor's connection to its agent. Enter it with `async with`, and iterate over it to get the events."""
+
     def __init__(self, environment: Mapping[str, str] = os.environ) -> None:
-        """Raises KeyError and ValueError if this environment does not come from an agent."""
+        """Read the agent's address and the executor's ids from the environment.
+
+        Raises KeyError or ValueError if the environment was not set up by an agent.
+        """
         self._link = AgentLink(environment)
         self._reports = Reports(self._link.identity, LoopClock(), self._link.send)
         self._tasks: dict[str, TaskInfo] = {}
-        """Tasks without any acknowledged status."""
+        """The tasks of which no status has been acknowledged yet, by id."""
         self._events: deque[Received] = deque()
         self._arrived = asyncio.Event()
+        """Set when an event or an acknowledgement has arrived."""
         self._over = False
+        """Whether `Shutdown` has been queued. No event follows it."""
         self._serving: asyncio.Task[None] | None = None
 
     async def __aenter__(self) -> Self:
@@ -87,12 +98,14 @@ class Executor:
             Call(identity.executor_id, identity.framework_id, Call.Type.MESSAGE, message=Call.Message(data))
         )
 
-    # For the link.
+    # The following methods are called by the `AgentLink`, not by users of the library.
 
     def subscription(self) -> Call:
+        """Return the SUBSCRIBE call for a new connection to the agent."""
         return self._reports.subscription(self._tasks.values())
 
     def event(self, event: Event) -> None:
+        """Handle an event from the agent, and queue it for the user's code if it concerns that code."""
         match event.type:
             case Event.Type.LAUNCH if event.launch:
                 self._tasks[event.launch.task.task_id.value] = event.launch.task
@@ -113,9 +126,10 @@ class Executor:
                     self._tell(payload)
 
     def disconnected(self) -> None:
-        """Tasks keep running, and statuses wait."""
+        """Do nothing when the connection is lost: tasks keep running, and statuses are kept until it is back."""
 
     def abandoned(self) -> None:
+        """Queue the final `Shutdown` event, because the agent has asked for that or is gone for good."""
         if not self._over:
             self._tell(Shutdown(self._link.shutdown_grace_seconds))
             self._over = True
@@ -126,6 +140,7 @@ class Executor:
             self._arrived.set()
 
     async def _acknowledgements(self) -> None:
+        """Wait until the agent has acknowledged all statuses, but at most `ACKNOWLEDGE_SECONDS`."""
         try:
             async with asyncio.timeout(ACKNOWLEDGE_SECONDS):
                 while self._reports.waiting:

@@ -1,7 +1,8 @@
-"""Explicit reconciliation: asks the master about tasks repeatedly, at growing intervals, until each has an answer.
+"""Explicit task reconciliation for a scheduler: asks the master for the state of tasks until each has an answer.
 
-It follows docs/reconciliation.md of Apache Mesos: answers may be missing for a while, for example until agents have
-reregistered with a new master. Without I/O.
+The question is repeated at growing intervals, as docs/reconciliation.md of Apache Mesos recommends. Answers may be
+missing for a while, for example until the agents have reregistered with a new master. `session.Session` uses this
+module, which does no I/O.
 """
 
 from __future__ import annotations
@@ -19,8 +20,10 @@ Asked = Call.Reconcile.Task
 
 
 class Reconciliation:
+    """Tracks the tasks whose state is in question, and repeats the RECONCILE call for them."""
+
     def __init__(self, clock: Clock, ask: Callable[[tuple[Asked, ...]], None]) -> None:
-        """`ask` sends a RECONCILE call for these tasks."""
+        """Start without tasks, and disconnected. `ask` must send a RECONCILE call for the tasks that it is given."""
         self._clock = clock
         self._ask = ask
         self._tasks: dict[TaskID, AgentID | None] = {}
@@ -30,27 +33,30 @@ class Reconciliation:
 
     @property
     def tasks(self) -> frozenset[TaskID]:
-        """The tasks without an answer."""
+        """The tasks for which no status has arrived yet."""
         return frozenset(self._tasks)
 
     def add(self, tasks: Iterable[tuple[TaskID, AgentID | None]]) -> None:
-        """Ask about these tasks as well, at once if a master is connected."""
+        """Add tasks to reconcile. If a master is connected, ask it at once."""
         self._tasks.update(tasks)
         self._restart()
 
     def answered(self, task_id: TaskID) -> None:
-        """There is a status of this task."""
+        """Stop asking about a task, because a status of it has arrived."""
         self._tasks.pop(task_id, None)
 
     def connected(self) -> None:
+        """Start asking, now that the scheduler is subscribed to a master."""
         self._connected = True
         self._restart()
 
     def disconnected(self) -> None:
+        """Stop asking until `connected` is called again."""
         self._connected = False
         self._stop()
 
     def _restart(self) -> None:
+        """Go back to the shortest interval, and ask at once if a master is connected."""
         self._stop()
         self._seconds = FIRST_SECONDS
         if self._connected:
@@ -58,7 +64,8 @@ class Reconciliation:
 
     def _ask_again(self) -> None:
         if not self._tasks:
-            return  # a call without tasks would ask for all tasks
+            # A RECONCILE call without tasks would ask about all tasks.
+            return
         self._timer = self._clock.after(self._seconds, self._ask_again)
         self._seconds = min(self._seconds * 2, MAX_SECONDS)
         self._ask(tuple(Asked(task_id, agent_id) for task_id, agent_id in self._tasks.items()))

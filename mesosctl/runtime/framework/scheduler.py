@@ -1,4 +1,6 @@
-"""A client for schedulers: stays subscribed to the leading master, yields its events, and makes calls.
+"""A client library for writing a Mesos scheduler.
+
+`Scheduler` finds the leading master, stays subscribed to it across failovers, yields its events, and sends calls:
 
     async with Scheduler("zk://zk1:2181,zk2:2181/mesos", info) as scheduler:
         async for event in scheduler:
@@ -6,8 +8,8 @@
                 case Event.Offers(offers=offers):
                     await scheduler.accept(offers, tasks)
 
-Calls may get lost, as with every Mesos. A call returns True if a master accepted it. Updates report what became of a
-task, and `reconcile` asks for missing ones.
+As always with Mesos, a call may get lost. The methods that send one return True if a master accepted it. Status updates
+report what became of a task, and `reconcile` asks for updates that are missing.
 """
 
 from __future__ import annotations
@@ -45,7 +47,7 @@ log = logging.getLogger(__name__)
 FIRST_RETRY_SECONDS = 0.5
 MAX_RETRY_SECONDS = 15.0
 NEW_LEADER_RETRY_SECONDS = 0.05
-"""A new leader is asked at once, and may need a moment to notice its election."""
+"""The first retry limit for a new leader, which is contacted at once and may need a moment to notice its election."""
 
 _Type = Call.Type
 _PASSING = (aiohttp.ClientError, OSError, TimeoutError, ValueError)
@@ -53,16 +55,22 @@ _PASSING = (aiohttp.ClientError, OSError, TimeoutError, ValueError)
 
 
 class Scheduler:
-    """A scheduler, subscribed from `async with` on. Leaving it closes the connection, and the framework stays
-    registered for its `failover_timeout` (`teardown` ends it at once). Iterating yields events; raises AbortedError and
-    RefusedError.
+    """A framework's connection to the Mesos masters.
 
-    `master`: host:port, zk://… or file://…. Set `info.id` to continue as an existing framework. `credential` is used
-    for HTTP basic authentication (its principal becomes that of `info`). With `tls`, masters are reached by HTTPS (a
-    `Client` of `mesosctl.runtime.tls` has more settings). Without it, a credential still goes by HTTPS if the master
-    offers that, but nothing verifies the master, and a warning is logged. With `acknowledge`, an update is acknowledged
-    when the next event is requested. `guard` is awaited before every subscription and call: a scheduler that is elected
-    among several waits there unless it is certain to lead, because its subscription would displace its successor's.
+    Entering it with `async with` subscribes in the background. Iterating over it yields the events, and may raise
+    AbortedError or RefusedError. Leaving it closes the connection, but the framework stays registered for its
+    `failover_timeout`. Call `teardown` to remove the framework at once.
+
+    Arguments:
+    - `master` is host:port, zk://… or file://….
+    - `info` describes the framework. Set `info.id` to continue as an existing one.
+    - `credential` is sent by HTTP basic authentication. Its principal is used if `info` has none.
+    - `tls` makes the connection use HTTPS. A `Client` of `mesosctl.runtime.tls` has more settings than an SSL context.
+      Without `tls`, a credential is still sent by HTTPS if the master offers that, but the master is not verified, and
+      a warning is logged.
+    - With `acknowledge`, each status update is acknowledged when the next event is requested.
+    - `guard` is awaited before every subscription and call. A scheduler that is elected among several replicas should
+      block there unless it is sure that it leads, because its subscription would displace that of its successor.
     """
 
     def __init__(
@@ -78,26 +86,39 @@ class Scheduler:
     ) -> None:
         if credential and info.principal is None:
             info = msgspec.structs.replace(info, principal=credential.principal)
+
         self._master = master
         self._credential = credential
         self._tls = Client(tls, by_address=False) if isinstance(tls, ssl.SSLContext) else tls
         self._media_type = media_type
         self._acknowledges = acknowledge
         self._guard = guard
+
         self._session = Session(info, LoopClock(), self)
         self._backoff = Backoff(FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
         self._connection: MasterConnection
+
         self._leader: MasterInfo | None = None
         self._leader_changed = asyncio.Event()
         self._stream: asyncio.Task[None] | None = None
+        """The asyncio task that reads the event stream of the current subscription."""
         self._reason = ""
+        """Why `reconnect` cancelled the current stream, if it did."""
+
         self._work: set[asyncio.Task[None]] = set()
+        """All background tasks, which are cancelled on exit."""
         self._events: deque[tuple[int, Received]] = deque()
+        """The events that have not been yielded yet, each with the value of `_subscriptions` at its arrival."""
         self._subscriptions = 0
+        """A counter that changes whenever a subscription begins or ends, so that outdated offers can be recognized."""
         self._arrived = asyncio.Event()
+
         self._end: Exception | None = None
+        """The exception that the iteration raises once the queued events have been yielded."""
         self._leaving = False
+        """Whether a TEARDOWN call is under way or was accepted."""
         self._unacknowledged: TaskStatus | None = None
+        """The status update that was yielded last, if it still has to be acknowledged."""
 
     @property
     def framework_id(self) -> FrameworkID | None:
@@ -115,7 +136,7 @@ class Scheduler:
 
     @property
     def reconciling(self) -> frozenset[TaskID]:
-        """The tasks given to `reconcile` that have no answer yet."""
+        """The tasks passed to `reconcile` for which no status has arrived yet."""
         return self._session.reconciling
 
     async def __aenter__(self) -> Self:
@@ -140,15 +161,18 @@ class Scheduler:
         return self
 
     async def __anext__(self) -> Received:
+        """Acknowledge the previous status update, and return the next event as soon as there is one."""
         await self._acknowledge_last()
         while True:
             while self._events:
                 subscription, event = self._events.popleft()
                 if subscription != self._subscriptions and isinstance(event, Event.Offers | Event.InverseOffers):
-                    continue  # no longer valid
+                    # Offers are valid only within the subscription that received them.
+                    continue
                 if isinstance(event, Event.Update) and self._acknowledges and event.status.uuid:
                     self._unacknowledged = event.status
                 return event
+
             if self._end:
                 raise self._end
             self._arrived.clear()
@@ -157,11 +181,15 @@ class Scheduler:
     # Calls.
 
     async def call(self, call: Call) -> bool:
-        """Make any call except SUBSCRIBE; `framework_id` is filled in. Returns whether a master accepted it. Raises
-        RefusedError."""
+        """Send any call except SUBSCRIBE, and return whether a master accepted it.
+
+        `framework_id` is filled in. If the call is lost, the scheduler subscribes again. Raises RefusedError if the
+        master rejects the call.
+        """
         call = msgspec.structs.replace(call, framework_id=self.framework_id)
         if self._guard:
             await self._guard()
+
         taken = True
         try:
             await self._connection.call(call)
@@ -170,13 +198,17 @@ class Scheduler:
             if self.subscribed:
                 self.reconnect(f"A call failed: {_said(error)}")
             taken = False
+
         self._session.called(call)
         return taken
 
     async def accept(
         self, offers: Sequence[Offer], tasks: Iterable[TaskInfo], *, refuse_seconds: float | None = None
     ) -> bool:
-        """Launch tasks (whose `agent_id` is that of the offers) with the resources of these offers of one agent."""
+        """Launch tasks with the resources of `offers`.
+
+        All offers must come from one agent, and the tasks' `agent_id` must name that agent.
+        """
         launch = Offer.Operation(type=Offer.Operation.Type.LAUNCH, launch=Offer.Operation.Launch(tuple(tasks)))
         return await self.operate(offers, [launch], refuse_seconds=refuse_seconds)
 
@@ -190,16 +222,16 @@ class Scheduler:
         )
 
     async def decline(self, offers: Iterable[Offer], *, refuse_seconds: float | None = None) -> bool:
-        """Decline offers. Their resources are not offered again for `refuse_seconds` (None: 5)."""
+        """Decline offers. Their resources are not offered again for `refuse_seconds`, by default 5."""
         ids = tuple(offer.id for offer in offers)
         return await self.call(Call(type=_Type.DECLINE, decline=Call.Decline(ids, _filters(refuse_seconds))))
 
     async def revive(self, roles: Iterable[str] = ()) -> bool:
-        """Request offers (again) for these roles, or for all roles, including declined resources."""
+        """Ask for offers again, for the given roles or else for all. This includes resources that were declined."""
         return await self.call(Call(type=_Type.REVIVE, revive=Call.Revive(tuple(roles))))
 
     async def suppress(self, roles: Iterable[str] = ()) -> bool:
-        """Request no offers for these roles, or for all, until `revive`. This also holds after a reconnection."""
+        """Stop offers until `revive`, for the given roles or else for all roles. This outlasts a reconnection."""
         return await self.call(Call(type=_Type.SUPPRESS, suppress=Call.Suppress(tuple(roles))))
 
     async def kill(
@@ -208,16 +240,16 @@ class Scheduler:
         return await self.call(Call(type=_Type.KILL, kill=Call.Kill(task_id, agent_id, kill_policy)))
 
     async def acknowledge(self, status: TaskStatus) -> bool:
-        """Acknowledge a status. Returns True as well if it needs no acknowledgement."""
+        """Acknowledge a status update. Also returns True if the update needs no acknowledgement."""
         if status.uuid is None or status.agent_id is None:
             return True
         acknowledge = Call.Acknowledge(status.agent_id, status.task_id, status.uuid)
         return await self.call(Call(type=_Type.ACKNOWLEDGE, acknowledge=acknowledge))
 
     async def reconcile(self, tasks: Iterable[tuple[TaskID, AgentID | None]] | None = None) -> None:
-        """Ask for the state of these tasks, repeatedly until an update of each has arrived.
+        """Ask for the state of the given tasks, repeatedly until an update of each has arrived.
 
-        Without tasks: ask once for all tasks that the master knows and that have not ended.
+        If `tasks` is None, ask once for all tasks that the master knows and that have not ended.
         """
         if tasks is None:
             await self.call(Call(type=_Type.RECONCILE, reconcile=Call.Reconcile()))
@@ -229,11 +261,14 @@ class Scheduler:
         return await self.call(Call(type=_Type.MESSAGE, message=Call.Message(agent_id, executor_id, data)))
 
     async def shutdown(self, executor_id: ExecutorID, agent_id: AgentID) -> bool:
-        """End an executor and its tasks."""
+        """Shut down an executor and its tasks."""
         return await self.call(Call(type=_Type.SHUTDOWN, shutdown=Call.Shutdown(executor_id, agent_id)))
 
     async def teardown(self) -> bool:
-        """End the framework for good, and kill its tasks. If a master accepts it, the events end."""
+        """Remove the framework for good, and kill its tasks.
+
+        If a master accepts this call, the iteration over events ends.
+        """
         await self._acknowledge_last()
         self._leaving = True
         taken = await self.call(Call(type=_Type.TEARDOWN))
@@ -244,17 +279,19 @@ class Scheduler:
         return taken
 
     async def update_framework(self, info: FrameworkInfo, suppressed_roles: Iterable[str] = ()) -> bool:
-        """Change the parts of the framework's info that may change. Raises RefusedError for others."""
+        """Replace the framework's info. Raises RefusedError if it changes a field that must stay the same."""
         info = msgspec.structs.replace(info, id=self.framework_id)
         update = Call.UpdateFramework(info, tuple(suppressed_roles))
         return await self.call(Call(type=_Type.UPDATE_FRAMEWORK, update_framework=update))
 
-    # For the session.
+    # The following methods are called by the `Session`.
 
     def send(self, call: Call) -> None:
+        """Send a call in the background, without waiting for its result."""
         self._spawn(self._guarded(self._call(call)))
 
     def reconnect(self, reason: str) -> None:
+        """Close the current subscription, so that the scheduler subscribes again. `reason` is logged and reported."""
         if self._stream and not self._stream.done():
             self._reason = reason
             self._stream.cancel()
@@ -262,18 +299,20 @@ class Scheduler:
     # The connection.
 
     async def _guarded(self, work: Coroutine[Any, Any, None]) -> None:
-        """Run it. An error ends the events."""
+        """Run background work. If it raises an error, the iteration over events ends with that error."""
         try:
             await work
         except Exception as error:
             self._finish(error)
 
     async def _stay_subscribed(self) -> None:
+        """Subscribe to the leading master, and do so again whenever the subscription ends."""
         while self._end is None:
             self._leader_changed.clear()
             if self._leader is None:
                 await self._leader_changed.wait()
                 continue
+
             self._subscriptions += 1
             self._reason = ""
             self._stream = self._spawn(self._subscribe(self._leader))
@@ -282,13 +321,16 @@ class Scheduler:
             await self._back_off()
 
     async def _back_off(self) -> None:
-        """Wait before the next attempt, unless that goes to another master."""
+        """Wait before the next attempt to subscribe. A change of the leader ends the wait early."""
         with suppress(TimeoutError):
             async with asyncio.timeout(self._backoff.next()):
                 await self._leader_changed.wait()
 
     async def _follow(self) -> None:
-        """Follow the leader. Raises ValueError and OSError if `master` cannot be parsed."""
+        """Track which master leads, and reconnect when that changes.
+
+        Raises ValueError or OSError if the `master` argument cannot be parsed.
+        """
         async with aclosing(detect(self._master)) as leaders:
             async for leader in leaders:
                 self._leader = leader
@@ -298,12 +340,13 @@ class Scheduler:
                 self.reconnect("The leading master has changed" if leader else "No master leads")
 
     def _address(self, leader: MasterInfo) -> str:
-        """The master's name if a certificate must match it, otherwise its IP address."""
+        """Return a master's host:port, with its host name if a certificate must match that, and else its IP address."""
         port = leader.address.port if leader.address else leader.port
         by_name = self._tls and not self._tls.by_address
         return address_text(leader.hostname, port) if by_name and leader.hostname else endpoint(leader)
 
     async def _subscribe(self, leader: MasterInfo) -> None:
+        """Subscribe to `leader`, and queue its events until the stream ends. Raises AbortedError for an ERROR event."""
         if self._guard:
             await self._guard()
         master, call = self._address(leader), self._session.connecting()
@@ -322,15 +365,23 @@ class Scheduler:
         await self.call(call)
 
     def _lost(self, stream: asyncio.Task[None]) -> None:
-        """The stream has ended. Raises if that is for good."""
+        """Clean up after a subscription or an attempt to subscribe has ended, and queue a `Disconnected` event.
+
+        The event is queued only if the framework was subscribed. If the stream ended with an error that another attempt
+        would not fix, that error is raised.
+        """
         was_subscribed = self.subscribed
         self._session.disconnected()
+
         error = None if stream.cancelled() else stream.exception()
         if error and not isinstance(error, _PASSING):
             raise error
+
         reason = self._reason or (_said(error) if error else "The master closed the connection")
         if self._leaving:
-            return  # a master closes the stream before it answers a TEARDOWN
+            # A master closes the stream before it answers a TEARDOWN, so that call must be left to finish.
+            return
+
         self._connection.give_up()
         log.warning("Lost the master: %s", reason)
         if was_subscribed:
@@ -342,12 +393,13 @@ class Scheduler:
         self._arrived.set()
 
     async def _acknowledge_last(self) -> None:
+        """Acknowledge the status update that was yielded last, if that has not happened yet."""
         status, self._unacknowledged = self._unacknowledged, None
         if status:
             await self.acknowledge(status)
 
     def _finish(self, end: Exception) -> None:
-        """End the events after those that are waiting."""
+        """Make the iteration raise `end` once the queued events have been yielded."""
         self._end = self._end or end
         self._arrived.set()
 
@@ -359,7 +411,7 @@ class Scheduler:
 
 
 def _is_elected(leader: MasterInfo) -> bool:
-    """Whether the leader is known from ZooKeeper, and not just an address."""
+    """Check whether the leader was found through ZooKeeper, as opposed to being given as a fixed address."""
     return bool(leader.id)
 
 

@@ -1,4 +1,9 @@
-"""A scheduler's state from one subscription to the next, and its handling of events. Synchronous and without I/O."""
+"""The state that a Mesos scheduler keeps across its subscriptions to masters.
+
+A `Session` remembers the framework's id, its suppressed roles and the tasks being reconciled, so that a reconnection
+restores them. It also notices when a master's heartbeats stop. `scheduler.Scheduler` feeds it events and does the
+networking. This module is synchronous and does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -14,14 +19,16 @@ from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.scheduler import Call, Event, OfferConstraints
 
 HEARTBEAT_SECONDS = 15.0
-"""Assumed until a master has sent its heartbeat interval."""
+"""The heartbeat interval that is assumed until a master has announced its own."""
 MISSED_HEARTBEATS = 3
 """After this many intervals without any event, the connection counts as lost."""
 
 
 class Disconnected(msgspec.Struct, frozen=True):
-    """The connection to the master is lost for now: offers are no longer valid, and calls are not accepted. Another
-    `Event.Subscribed` will follow."""
+    """An event which says that the connection to the master is lost for now.
+
+    Earlier offers are no longer valid, and calls are not accepted. Another `Event.Subscribed` will follow.
+    """
 
     reason: str
 
@@ -39,10 +46,11 @@ Received = (
     | Event.Error
     | Disconnected
 )
+"""The events that a scheduler yields to the framework's code."""
 
 
 class Outside(Protocol):
-    """The effects through which a session acts."""
+    """The network operations that a session needs. `Scheduler` implements them."""
 
     def send(self, call: Call) -> None:
         """Make a call without waiting for its result."""
@@ -52,8 +60,10 @@ class Outside(Protocol):
 
 
 class Session:
-    """The state of a scheduler. Call `connecting`, `received` for every event, and `disconnected`, in this order,
-    repeatedly."""
+    """The state of a scheduler across its connections.
+
+    For each connection, call `connecting` first, then `received` for every event, and finally `disconnected`.
+    """
 
     def __init__(self, info: FrameworkInfo, clock: Clock, outside: Outside) -> None:
         self.info = info
@@ -61,9 +71,11 @@ class Session:
         self._clock = clock
         self._outside = outside
         self._suppressed: set[str] = set()
+        """The roles for which the framework wants no offers."""
         self._offer_constraints: OfferConstraints | None = None
         self._heartbeat_seconds = HEARTBEAT_SECONDS
         self._watchdog: Timer | None = None
+        """The timer that forces a reconnection if the master sends nothing for too long."""
         self._reconciliation = Reconciliation(clock, self._reconcile)
 
     @property
@@ -73,18 +85,21 @@ class Session:
 
     @property
     def reconciling(self) -> frozenset[TaskID]:
-        """The tasks that were asked for and have no answer yet."""
+        """The tasks passed to `reconcile` for which no status has arrived yet."""
         return self._reconciliation.tasks
 
     def connecting(self) -> Call:
-        """A connection is being opened. Returns the call to subscribe with."""
+        """Prepare for a new connection, and return its SUBSCRIBE call."""
         self._heartbeat_seconds = HEARTBEAT_SECONDS
         self._expect_event()
         subscribe = Call.Subscribe(self.info, tuple(sorted(self._suppressed)), self._offer_constraints)
         return Call(type=Call.Type.SUBSCRIBE, framework_id=self.info.id, subscribe=subscribe)
 
     def received(self, event: Event) -> Received | None:
-        """Handle an event of the master. Returns the events for the framework."""
+        """Update the state from an event of the master, and return the event's payload for the framework.
+
+        Returns None for an event that does not concern the framework, such as a heartbeat.
+        """
         if event.subscribed:
             self.info = msgspec.structs.replace(self.info, id=event.subscribed.framework_id)
             self._heartbeat_seconds = event.subscribed.heartbeat_interval_seconds or HEARTBEAT_SECONDS
@@ -92,6 +107,7 @@ class Session:
             self._reconciliation.connected()
         elif event.update:
             self._reconciliation.answered(event.update.status.task_id)
+
         self._expect_event()
         return (
             event.subscribed
@@ -107,13 +123,17 @@ class Session:
         )
 
     def disconnected(self) -> None:
+        """Record that the connection has ended, and stop the timers."""
         self.subscribed = False
         self._reconciliation.disconnected()
         if self._watchdog:
             self._watchdog.cancel()
 
     def called(self, call: Call) -> None:
-        """A call was made, and perhaps lost. Its changes also apply to later subscriptions."""
+        """Remember what a call changes about suppressed roles or the framework's info.
+
+        Later subscriptions repeat these settings, so they take effect even if the call itself was lost.
+        """
         match call.type:
             case Call.Type.SUPPRESS:
                 self._suppressed.update((call.suppress and call.suppress.roles) or self._roles())
@@ -127,7 +147,7 @@ class Session:
                 pass
 
     def reconcile(self, tasks: Iterable[tuple[TaskID, AgentID | None]]) -> None:
-        """Ask for these tasks until each has an answer."""
+        """Ask the master about these tasks until a status of each has arrived."""
         self._reconciliation.add(tasks)
 
     def _roles(self) -> tuple[str, ...]:
@@ -137,6 +157,7 @@ class Session:
         self._outside.send(Call(type=Call.Type.RECONCILE, framework_id=self.info.id, reconcile=Call.Reconcile(tasks)))
 
     def _expect_event(self) -> None:
+        """Start the timer anew that reconnects if the master misses too many heartbeats."""
         if self._watchdog:
             self._watchdog.cancel()
         seconds = self._heartbeat_seconds * MISSED_HEARTBEATS
