@@ -63,61 +63,61 @@ class MarathonStyle:
 
 def _from_environment(declared: Mapping[str, Declaration], environment: Mapping[str, str]) -> Iterator[tuple[str, str]]:
     """Yield the name and the unparsed value of each flag that a MARATHON_ variable sets. Raises FlagError."""
-    seen: set[str] = set()
-    variables = {name.lower(): declaration for name, declaration in declared.items()}
+    seen_names: set[str] = set()
+    by_lowercase_name = {name.lower(): declaration for name, declaration in declared.items()}
 
     for variable, text in sorted(environment.items()):
         if not variable.startswith(ENVIRONMENT_PREFIX) or variable.startswith(_FOREIGN_PREFIX):
             continue
 
-        name, value = _switched(variables, variable.removeprefix(ENVIRONMENT_PREFIX).lower(), variable)
+        name, value = _switched(by_lowercase_name, variable.removeprefix(ENVIRONMENT_PREFIX).lower(), variable)
         declaration = declared[name]
         if value is None:
             value = text or ("true" if declaration.kind.is_switch else None)
         if value is None:
             raise FlagError(f"{variable} has no value")
 
-        if name in seen:
+        if name in seen_names:
             raise FlagError(f"Flag '{name}' is given more than once")
-        seen.add(name)
+        seen_names.add(name)
         yield name, value
 
 
 def _from_arguments(declared: Mapping[str, Declaration], arguments: Sequence[str]) -> Iterator[tuple[str, str]]:
     """Yield the name and the unparsed value of each flag on the command line. Raises FlagError."""
-    rest = iter(arguments)
-    for argument in rest:
+    remaining = iter(arguments)
+    for argument in remaining:
         if not argument.startswith("--"):
             raise FlagError(f"Unexpected argument '{argument}': flags are written --name value")
 
-        written, equals, text = argument.removeprefix("--").partition("=")
-        name, value = _switched(declared, written, f"--{written}")
+        written_name, equals, text = argument.removeprefix("--").partition("=")
+        name, value = _switched(declared, written_name, f"--{written_name}")
         if equals and value is not None:
-            raise FlagError(f"--{written} takes no value")
+            raise FlagError(f"--{written_name} takes no value")
 
         if equals:
             value = text
         elif value is None and declared[name].kind.is_switch:
             value = "true"
         elif value is None:
-            value = next(rest, None)
+            value = next(remaining, None)
         if value is None:
-            raise FlagError(f"--{written} needs a value")
+            raise FlagError(f"--{written_name} needs a value")
         yield name, value
 
 
-def _switched(declared: Mapping[str, Declaration], written: str, where: str) -> tuple[str, str | None]:
+def _switched(declared: Mapping[str, Declaration], written_name: str, where: str) -> tuple[str, str | None]:
     """Return the declared name of a flag, and the value that its spelling implies.
 
     That value is "false" for `disable_NAME`, and None otherwise. Raises FlagError for an unknown flag, and mentions
     `where` in the message.
     """
-    if written in declared:
-        return declared[written].name, None
-    name = written.removeprefix(_DISABLE)
-    if name != written and name in declared and declared[name].kind.is_switch:
+    if written_name in declared:
+        return declared[written_name].name, None
+    name = written_name.removeprefix(_DISABLE)
+    if name != written_name and name in declared and declared[name].kind.is_switch:
         return declared[name].name, "false"
-    raise FlagError(f"Unknown flag '{written}' ({where})")
+    raise FlagError(f"Unknown flag '{written_name}' ({where})")
 
 
 _ACCEPTED = {

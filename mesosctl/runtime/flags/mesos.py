@@ -75,8 +75,8 @@ def _from_environment(
 def _from_arguments(declared: Mapping[str, Declaration], arguments: Sequence[str]) -> dict[str, str]:
     """Return the unparsed values of the flags on the command line, by name. Raises FlagError."""
     given: dict[str, str] = {}
-    for written, text in _split(declared, arguments):
-        name, negated = _known(declared, written)
+    for written_name, text in _split(declared, arguments):
+        name, negated = _known(declared, written_name)
         if name in given:
             raise FlagError(f"Failed to load duplicate flag '{name}'")
         given[name] = _switch_text(declared[name], text, negated)
@@ -88,8 +88,8 @@ def _split(declared: Mapping[str, Declaration], arguments: Sequence[str]) -> Ite
 
     A flag without `=` takes the next argument as its value, unless it is a switch or that argument begins with `--`.
     """
-    rest = iter(range(len(arguments)))
-    for index in rest:
+    indexes = iter(range(len(arguments)))
+    for index in indexes:
         argument = arguments[index]
         if argument == "--":
             return
@@ -98,24 +98,24 @@ def _split(declared: Mapping[str, Declaration], arguments: Sequence[str]) -> Ite
 
         name, equals, text = argument.removeprefix("--").partition("=")
         name = name.lower()
-        following = arguments[index + 1] if index + 1 < len(arguments) else "--"
+        next_argument = arguments[index + 1] if index + 1 < len(arguments) else "--"
         if equals:
             yield name, text
-        elif name in declared and not declared[name].kind.is_switch and not following.startswith("--"):
-            next(rest)
-            yield name, following
+        elif name in declared and not declared[name].kind.is_switch and not next_argument.startswith("--"):
+            next(indexes)
+            yield name, next_argument
         else:
             yield name, None
 
 
-def _known(declared: Mapping[str, Declaration], written: str) -> tuple[str, bool]:
+def _known(declared: Mapping[str, Declaration], written_name: str) -> tuple[str, bool]:
     """Return the declared name of a flag, and whether it was written with the prefix `no-`. Raises FlagError."""
-    if written in declared:
-        return declared[written].name, False
-    positive = written.removeprefix("no-")
-    if positive not in declared:
-        raise FlagError(f"Failed to load unknown flag '{written}'")
-    return declared[positive].name, True
+    if written_name in declared:
+        return declared[written_name].name, False
+    plain_name = written_name.removeprefix("no-")
+    if plain_name not in declared:
+        raise FlagError(f"Failed to load unknown flag '{written_name}'")
+    return declared[plain_name].name, True
 
 
 def _switch_text(declaration: Declaration, text: str | None, negated: bool) -> str:

@@ -90,16 +90,16 @@ class MasterConnection:
         for _ in range(MAX_REDIRECTS + 1):
             tls = await self._tls_for(url.host or "", url.port or 0)
             url = url.with_scheme("https" if tls else "http")
-            async with await self._post(url, tls, body) as answer:
-                if answer.status == 307 and not is_elected:
-                    url = url.join(URL(answer.headers[hdrs.LOCATION])) if hdrs.LOCATION in answer.headers else url
+            async with await self._post(url, tls, body) as response:
+                if response.status == 307 and not is_elected:
+                    url = url.join(URL(response.headers[hdrs.LOCATION])) if hdrs.LOCATION in response.headers else url
                     continue
-                await _check(answer)
+                await _check(response)
 
-                self._stream = url, tls, answer.headers.get(STREAM_ID, "")
+                self._stream = url, tls, response.headers.get(STREAM_ID, "")
                 try:
                     records = RecordDecoder()
-                    async for chunk in answer.content.iter_any():
+                    async for chunk in response.content.iter_any():
                         for record in records.feed(chunk):
                             yield decode(Event, record, self._media_type)
                     return
@@ -120,15 +120,15 @@ class MasterConnection:
         headers = {STREAM_ID: stream_id} if stream_id else {}
         body = encode(call, self._media_type)
 
-        limit = asyncio.timeout(CALL_SECONDS)
-        self._waiting.add(limit)
+        timeout = asyncio.timeout(CALL_SECONDS)
+        self._waiting.add(timeout)
         try:
-            async with limit, await self._post(url, tls, body, headers) as answer:
-                await _check(answer)
+            async with timeout, await self._post(url, tls, body, headers) as response:
+                await _check(response)
         except TimeoutError as error:
             raise LostError(f"{url.authority} is not responding") from error
         finally:
-            self._waiting.discard(limit)
+            self._waiting.discard(timeout)
 
     async def _tls_for(self, host: str, port: int) -> Client | None:
         """Return the TLS settings to use for a master, or None for plain HTTP.
@@ -169,21 +169,22 @@ class MasterConnection:
 
     def give_up(self) -> None:
         """Make all unanswered calls fail at once, so that a hanging master does not delay calls to the next one."""
-        for limit in self._waiting:
-            if not limit.expired():
-                limit.reschedule(0)
+        for timeout in self._waiting:
+            if not timeout.expired():
+                timeout.reschedule(0)
 
 
-async def _check(answer: aiohttp.ClientResponse) -> None:
+async def _check(response: aiohttp.ClientResponse) -> None:
     """Raise an error unless the master accepted a call.
 
     The error is LostError if another attempt may succeed, and RefusedError if the call will never be accepted.
     """
-    if answer.status in (200, 202):
+    if response.status in (200, 202):
         return
 
-    text = (await answer.text(errors="replace")).strip()
-    gone = answer.status == 403 and "not subscribed" in text
-    if answer.status >= 500 or answer.status in (307, 408, 429) or gone or any(part in text for part in _LOST):
-        raise LostError(f"{answer.url.authority} answers {answer.status}: {text}")
-    raise RefusedError(answer.status, text)
+    text = (await response.text(errors="replace")).strip()
+    is_unsubscribed = response.status == 403 and "not subscribed" in text
+    is_temporary = response.status >= 500 or response.status in (307, 408, 429)
+    if is_temporary or is_unsubscribed or any(part in text for part in _LOST):
+        raise LostError(f"{response.url.authority} answers {response.status}: {text}")
+    raise RefusedError(response.status, text)

@@ -94,11 +94,11 @@ class Commands:
 
     async def _use(self, offer: Offer) -> None:
         """Launch as many waiting commands as fit into an offer, or decline the offer if none does."""
-        left = {name: _total(offer, name) for name in NEEDS}
+        available = {name: _total(offer, name) for name in NEEDS}
         tasks = []
         for job in self._jobs:
-            if job.agent_id is None and all(left[name] >= needed for name, needed in NEEDS.items()):
-                left = {name: left[name] - needed for name, needed in NEEDS.items()}
+            if job.agent_id is None and all(available[name] >= needed for name, needed in NEEDS.items()):
+                available = {name: available[name] - needed for name, needed in NEEDS.items()}
                 job.agent_id = offer.agent_id
                 tasks.append(_task(job, offer.agent_id))
 

@@ -190,17 +190,17 @@ class Scheduler:
         if self._guard:
             await self._guard()
 
-        taken = True
+        was_accepted = True
         try:
             await self._connection.call(call)
         except _PASSING as error:
             log.warning("Lost a call, %s: %s", call.type and call.type.value, _said(error))
             if self.subscribed:
                 self.reconnect(f"A call failed: {_said(error)}")
-            taken = False
+            was_accepted = False
 
         self._session.called(call)
-        return taken
+        return was_accepted
 
     async def accept(
         self, offers: Sequence[Offer], tasks: Iterable[TaskInfo], *, refuse_seconds: float | None = None
@@ -271,12 +271,12 @@ class Scheduler:
         """
         await self._acknowledge_last()
         self._leaving = True
-        taken = await self.call(Call(type=_Type.TEARDOWN))
-        self._leaving = taken
-        if taken:
+        was_accepted = await self.call(Call(type=_Type.TEARDOWN))
+        self._leaving = was_accepted
+        if was_accepted:
             self._events.clear()
             self._finish(StopAsyncIteration())
-        return taken
+        return was_accepted
 
     async def update_framework(self, info: FrameworkInfo, suppressed_roles: Iterable[str] = ()) -> bool:
         """Replace the framework's info. Raises RefusedError if it changes a field that must stay the same."""
@@ -352,14 +352,14 @@ class Scheduler:
         master, call = self._address(leader), self._session.connecting()
         async with aclosing(self._connection.subscribe(master, call, is_elected=_is_elected(leader))) as events:
             async for event in events:
-                outcome = self._session.received(event)
+                payload = self._session.received(event)
                 if event.subscribed:
                     log.info("Subscribed to %s as %s", master, event.subscribed.framework_id.value)
                     self._backoff.reset()
                 if event.error:
                     raise AbortedError(event.error.message)
-                if outcome:
-                    self._tell(outcome)
+                if payload:
+                    self._tell(payload)
 
     async def _call(self, call: Call) -> None:
         await self.call(call)
