@@ -20,9 +20,10 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.record import read_cached
 from mesosctl.model.report import Result, Status
 from mesosctl.model.state import ClusterState
-from mesosctl.operations import completion, proxy_gate, record
+from mesosctl.operations import proxy_gate, record
 from mesosctl.operations.dependents.listing import may_run
 from mesosctl.operations.parts import package_removals
+from mesosctl.operations.preparation import prepare_cluster_for_run
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.setup import proxy
 from mesosctl.problems.accepted import Accepted
@@ -198,7 +199,7 @@ class HostComponents:
         def complete() -> Cluster:
             survey = self.gate.survey(admission)
             with _alone(admission.cluster, self.gate.writes):
-                cluster = completion.for_run(survey, names, store=self.gate.writes)
+                cluster = prepare_cluster_for_run(survey, names, store=self.gate.writes)
             return _with_tls_phase(cluster, survey.all_facts, with_next_phase=with_next_phase)
 
         return memory.once(f"cluster for {list(names)} {with_next_phase}", complete)
@@ -302,7 +303,7 @@ def _keep_record(admission: Admission) -> bool:
 
 def _with_tls_phase(cluster: Cluster, facts: Mapping[str, Facts], *, with_next_phase: bool) -> Cluster:
     """A playbook restarts ZooKeeper once, so it takes a running ensemble only one phase towards its TLS."""
-    cluster = tls.as_found(cluster, facts)
+    cluster = tls.keep_current_phase(cluster, facts)
     phases = tls.phases(cluster, facts) if with_next_phase else []
     return tls.in_phase(cluster, phases[0]) if phases else cluster
 

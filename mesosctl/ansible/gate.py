@@ -145,7 +145,7 @@ class Gate:
             vault.keep(cluster)
 
         cache.remember(cluster)
-        for note in filter(None, (naming.claim(cluster), edition_choice.write(cluster, facts))):
+        for note in filter(None, (naming.claim(cluster), edition_choice.write_to_inventory(cluster, facts))):
             self.warn(note)
 
 

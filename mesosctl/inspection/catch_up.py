@@ -6,13 +6,14 @@ from collections.abc import Mapping, Sequence
 
 from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
+from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster, Host
 from mesosctl.model.record import Record, read_cached
 from mesosctl.model.state import ClusterState
 from mesosctl.support.addresses import is_address
 from mesosctl.support.text import some
 from mesosctl.tasks import identity
-from mesosctl.tasks.record import cache, folder, recall
+from mesosctl.tasks.record import cache, folder
 from mesosctl.tasks.safety_checks import identity as identity_checks
 
 
@@ -34,7 +35,7 @@ def catch_up(cluster: Cluster) -> Record | None:
     facts = _ask(cluster, identity.servers(cluster))
     if not facts:
         return None
-    cluster = recall.recalled(cache.under_recorded_name(cluster, facts) or cluster, facts)
+    cluster = resolve_cluster(cache.under_recorded_name(cluster, facts) or cluster, facts, refresh_only=True)
     if identity_checks.refusals(cluster, facts):
         return None
     cache.refresh(cluster, facts)

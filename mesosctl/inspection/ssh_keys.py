@@ -11,11 +11,11 @@ from pathlib import Path
 from mesosctl.engine.run import Run
 from mesosctl.engine.scripts import answer_to
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster, Host
 from mesosctl.model.report import HostFailure
 from mesosctl.model.state import ClusterState
 from mesosctl.support.frozen import frozen
-from mesosctl.tasks.record.recall import recalled
 from mesosctl.tasks.ssh import accounts
 from mesosctl.tasks.ssh.keys import key_of, revoked_lines
 
@@ -85,7 +85,7 @@ class KeyList:
 def list_keys(run: Run) -> KeyList:
     """This machine's keys, followed by all others that the hosts have."""
     run.gather()  # a colleague's revocations are only in the servers' record
-    revoked = revoked_lines(recalled(run.cluster, run.facts))
+    revoked = revoked_lines(resolve_cluster(run.cluster, run.facts, refresh_only=True))
     found = search(run, revoked)
 
     revoked_keys = {key_of(line) for line in revoked.splitlines()}

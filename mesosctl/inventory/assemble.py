@@ -160,7 +160,7 @@ def _secured(cluster: Cluster, reader: SettingsReader) -> Cluster:
     except MesosctlError as error:
         reader.complain(("secure",), error.what, expected=error.fix or "")
         return cluster
-    return secured(cluster, vault.completed(stored, cluster, cluster.settings(Ingress).domains))
+    return secured(cluster, vault.add_missing_secrets(stored, cluster, cluster.settings(Ingress).domains))
 
 
 def _with_operators(mesos: Mesos, who: str) -> Mesos:

@@ -18,14 +18,14 @@ from mesosctl.model.state import ClusterState
 from mesosctl.tasks.record import edition
 
 
-def is_open(cluster: Cluster) -> bool:
+def is_undecided(cluster: Cluster) -> bool:
     """Whether this machine has never seen the cluster, so that every host has to say if it is new."""
     return cluster.origins.omits_edition and not ClusterState(cluster.state_dir).record.exists()
 
 
 def describe_assumption(cluster: Cluster) -> str:
     """Return a note for commands that ask no host, if `bootstrap` may choose another edition than they show; or ""."""
-    if not is_open(cluster) or cluster.defaults == LATEST:
+    if not is_undecided(cluster) or cluster.defaults == LATEST:
         return ""
     return (
         f"this shows edition {cluster.defaults} of the defaults, but `bootstrap` gives a new cluster edition {LATEST}. "
@@ -33,7 +33,7 @@ def describe_assumption(cluster: Cluster) -> str:
     )
 
 
-def chosen(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
+def choose_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     """The cluster in the edition that these facts decide on."""
     if not cluster.origins.omits_edition:
         return cluster
@@ -42,7 +42,7 @@ def chosen(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     return cluster if number == cluster.defaults else in_edition(cluster, number)
 
 
-def write(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
+def write_to_inventory(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
     """Write a new cluster's edition into its inventory. Returns what the operator should know, or "".
 
     `facts` are those from before the run. Several processes may call this at once. Raises MesosctlError if the

@@ -1,6 +1,6 @@
 """Completes a cluster with what only its hosts can tell: their addresses, ZooKeeper's ids, and unsupported roles.
 
-`mesosctl.tasks.settle` reads that from the hosts' facts. The control machine keeps a copy for commands that collect no
+`resolve_cluster` reads that from the hosts' facts. The control machine keeps a copy for commands that collect no
 facts, such as `status` and `render`.
 """
 

@@ -3,7 +3,7 @@
 An operation (`base.Operation`) does two things. `plan` looks at the cluster and returns data; it cannot write. `apply`
 carries out that plan. Both reach the hosts and the cluster's APIs through a `context.Context`.
 
-`runner.perform` does the rest, under one lock and in one audit record: survey, complete (`completion`), plan, check
+`runner.perform` does the rest, under one lock and in one audit record: survey, `resolve_cluster`, plan, check
 (`gate`, `dependents`), ask, apply, confirm. No step is applied without passing the gate.
 
 So an operation that is refused has changed nothing. A command in `cli/` builds the operation from its options, passes

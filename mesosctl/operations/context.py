@@ -16,10 +16,12 @@ from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.inventory import edit, exported
 from mesosctl.inventory.load import read_bytes
+from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster, Host, Keys, learned
 from mesosctl.model.report import HostFailure, HostReport, Report, ReportListener, Result, StageResult, Status
-from mesosctl.operations import completion, gate, record, workflow
+from mesosctl.operations import gate, record, workflow
 from mesosctl.operations.events import Events
+from mesosctl.operations.preparation import prepare_cluster_for_run
 from mesosctl.operations.refusals import refuse
 from mesosctl.problems.accepted import Accepted
 from mesosctl.resources.program import Mode
@@ -119,8 +121,8 @@ class Context:
         return self.with_cluster(cluster).completed()
 
     def completed(self) -> Context:
-        """With what the surveyed hosts add to the inventory; see `completion.completed`."""
-        cluster, survey = completion.completed(self.cluster, self.facts), self.ledger.survey
+        """With what the surveyed hosts add to the inventory; see `resolve_cluster`."""
+        cluster, survey = resolve_cluster(self.cluster, self.facts), self.ledger.survey
         if survey and survey.cluster == self.cluster:
             survey.cluster = cluster
         selected = tuple(cluster.host(host.name) for host in self.limit.hosts)
@@ -253,7 +255,7 @@ class Context:
             run, steps, revert=mode.revert, servers=servers, accepted=self.accepted, source=self.source, earlier=earlier
         )
         survey = self.ledger.verdict.survey
-        cluster = completion.for_run(survey, components, store=mode.write, makes_ssh_keys=self.makes_ssh_keys)
+        cluster = prepare_cluster_for_run(survey, components, store=mode.write, makes_ssh_keys=self.makes_ssh_keys)
         return cluster, survey.all_facts
 
     def _fetch_tarballs(self, *, download: bool) -> None:

@@ -10,6 +10,7 @@ from mesosctl.engine.claim_conflicts import with_occupants
 from mesosctl.engine.run import Run
 from mesosctl.engine.step import Step
 from mesosctl.facts.extras import Extra
+from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Host
 from mesosctl.operations import hooks
 from mesosctl.operations.parts import package_removals
@@ -18,7 +19,6 @@ from mesosctl.problems import Problem
 from mesosctl.problems.accepted import Accepted
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks import Effect, safety_checks
-from mesosctl.tasks.record.recall import recalled
 from mesosctl.tasks.safety_checks.check import SafetyCheck, SurveyedRun
 
 if TYPE_CHECKING:
@@ -77,7 +77,7 @@ def admit(
     else:
         survey = SurveyedRun(
             # An earlier run of the same operation may have changed the record, or given hosts their certificates.
-            cluster=recalled(run.cluster, outside | run.facts),
+            cluster=resolve_cluster(run.cluster, outside | run.facts, refresh_only=True),
             hosts=run.hosts,
             facts=facts,
             servers=outside,

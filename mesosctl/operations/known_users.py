@@ -17,4 +17,4 @@ def current_users(context: Context) -> Users:
         run.gather()
     if not run.facts:
         context.events.warn("warning: no server can be reached, so changes from other control machines are missing")
-    return recall.with_users(cluster, run.facts).users
+    return recall.merge_server_users(cluster, run.facts)

@@ -79,7 +79,7 @@ def _survey(operation: Operation[P, R], context: Context) -> None:
     """Lock the operation's hosts, and gather their facts and those of the cluster's servers."""
     cluster = context.cluster
     makes_secrets = cluster.vault and not authority.has_secrets(cluster)  # then no host at all may have any
-    may_be_new = makes_secrets or edition_choice.is_open(cluster)
+    may_be_new = makes_secrets or edition_choice.is_undecided(cluster)
     witnesses = [host for host in cluster.hosts if may_be_new or host.is_server]
     context.gather(operation.hosts(context), [host for host in witnesses if host.name not in operation.lost()])
 
@@ -226,7 +226,7 @@ def _remember(context: Context) -> None:
     try:
         cache.remember(cluster)
         named = naming.claim(cluster, is_new=context.cluster.origins.is_unnamed)
-        for note in filter(None, (named, edition_choice.write(cluster, context.facts))):
+        for note in filter(None, (named, edition_choice.write_to_inventory(cluster, context.facts))):
             context.events.warn(f"note: {note}")
     except MesosctlError as error:  # it must not hide the operation's own result
         context.events.warn(f"warning: {error}")

@@ -149,7 +149,7 @@ def needed(cluster: Cluster, domains: tuple[str, ...]) -> Iterator[Needed]:
             yield for_names(host, ingress_principal(host.name), *domains)
 
 
-def completed(vault: Vault | None, cluster: Cluster, domains: tuple[str, ...] = ()) -> Vault:
+def add_missing_secrets(vault: Vault | None, cluster: Cluster, domains: tuple[str, ...] = ()) -> Vault:
     """The secrets with all that is missing: a first generation, and certificates for hosts that have none or whose
     certificate ends soon, as far as this machine can issue them. Hosts that have left are revoked."""
     now = datetime.now(UTC)
@@ -167,7 +167,7 @@ def completed(vault: Vault | None, cluster: Cluster, domains: tuple[str, ...] = 
     return replace(vault, hosts=certified, revoked=revoked, issued=unrevoked(issued, revoked))
 
 
-def renamed(vault: Vault, names: Mapping[str, str]) -> Vault:
+def rename_holders(vault: Vault, names: Mapping[str, str]) -> Vault:
     """The vault in which hosts hold their certificates under new names, given by the former ones.
 
     Otherwise the former name would count as a host that has left, and the certificate in use would be revoked.

@@ -8,8 +8,8 @@ host and contacts none. A stage is finished on all its hosts before the next beg
     further host settings    firewall/, network/, packages/, system/
     protection of data       safety_checks/, record/, identity.py, earlier_releases/
 
-The rest describes components (`component.py`, `components.py`, `ports.py`, `status.py`, `sections/`), completes the
-inventory for them (`settle.py`), or is shared by them (`common/`).
+The rest describes components (`component.py`, `components.py`, `ports.py`, `status.py`, `sections/`), leaves out
+those that a host cannot run (`optional_roles.py`), or is shared by them (`common/`).
 """
 
 from __future__ import annotations

@@ -20,9 +20,10 @@ from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Secret
 from mesosctl.model.report import Action, HostReport, Result, Status, Verb
-from mesosctl.operations import completion, workflow
+from mesosctl.operations import workflow
 from mesosctl.operations.bundles.offline import adds_repository
 from mesosctl.operations.context import Context
+from mesosctl.operations.preparation import prepare_cluster_for_run
 from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Block, Directory, File, FileReverted, Link, Resource, SettingLine
@@ -133,7 +134,7 @@ def _compare_by_dry_run(context: Context) -> dict[str, FileComparison]:
     selected = {host.name: context.facts[host.name] for host in context.limit.hosts}
     servers = {name: facts for name, facts in context.facts.items() if name not in selected}
     survey = SurveyedRun(cluster=context.cluster, hosts=context.limit.hosts, facts=selected, servers=servers)
-    cluster = completion.for_run(survey, COMPONENTS, store=False)
+    cluster = prepare_cluster_for_run(survey, COMPONENTS, store=False)
 
     steps = workflow.steps_for(context.limit)
     selector = _FileSelector(cluster)

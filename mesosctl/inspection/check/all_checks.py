@@ -25,7 +25,7 @@ from mesosctl.inspection.check import (
     zookeeper_tls,
 )
 from mesosctl.inspection.check import host as host_checks
-from mesosctl.inventory import edition_choice
+from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.model.report import HostFailure
@@ -33,7 +33,6 @@ from mesosctl.problems import Problem, Severity
 from mesosctl.support.text import either
 from mesosctl.tasks.components import open_ports
 from mesosctl.tasks.monitoring import certificate_expiry
-from mesosctl.tasks.settle import settled
 
 
 def findings(
@@ -48,7 +47,7 @@ def findings(
     neither were not asked. `unchecked` are the facts of hosts that are not checked, but share data with those that are.
     """
     all_facts = {**unchecked, **facts}
-    cluster = edition_choice.chosen(settled(cluster, all_facts), all_facts)
+    cluster = resolve_cluster(cluster, all_facts)
     results = list(_of_hosts(cluster, facts, failures, _host_findings))
     results.append(_authentication(cluster))
     results += clock.judge_control_machine(facts)
@@ -66,7 +65,7 @@ def findings(
 
 def faults(cluster: Cluster, facts: Mapping[str, Facts], failures: Mapping[str, HostFailure]) -> list[Problem]:
     """The findings of those checks that can explain a fault of a running cluster. They need no `PREREQUISITES`."""
-    return list(_of_hosts(settled(cluster, facts), facts, failures, _host_faults))
+    return list(_of_hosts(resolve_cluster(cluster, facts), facts, failures, _host_faults))
 
 
 def _of_hosts(

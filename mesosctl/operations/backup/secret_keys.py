@@ -25,7 +25,7 @@ def fetch(context: Context, data: Data) -> None:
         return
     with context.on(*marathons).run() as run:
         run.gather()
-    if not secret_key_file.completed(context.cluster, run.facts, store=True).secret_keys:
+    if not secret_key_file.add_secret_keys(context.cluster, run.facts, store=True).secret_keys:
         context.events.warn(
             "Neither this machine nor a reachable host of Marathon has the key of the apps' secrets. This backup "
             "cannot bring them back without it."

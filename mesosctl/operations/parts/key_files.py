@@ -61,7 +61,7 @@ def ensure(cluster: Cluster) -> Keys:
         return _keys(state)
 
 
-def completed(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool) -> Keys:
+def choose_keys_for_run(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool) -> Keys:
     """The keys for a run that is not about keys. Only a cluster's first control machine gets an operator's key unasked:
     a CI job would leave a new one behind each time."""
     keys = cluster.keys

@@ -46,7 +46,7 @@ def keep(state: ClusterState, keys: SecretKeys, *, create: bool = False) -> Secr
     return merged
 
 
-def completed(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool, create: bool = False) -> Cluster:
+def add_secret_keys(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool, create: bool = False) -> Cluster:
     """The cluster with the keys of this machine and of its servers. Root on an agent must not add one.
 
     With `store` they are kept here before any host gets or loses one. Raises MesosctlError.

@@ -92,7 +92,7 @@ def _other_changes(context: Context, pending: set[tuple[str, str]]) -> str:
     cluster = context.cluster
     if upgrade.beyond_versions(cluster, context.facts):
         return "roles, members, directories or what agents offer"
-    if tls.phases(tls.as_found(cluster, context.facts), context.facts) or any(
+    if tls.phases(tls.keep_current_phase(cluster, context.facts), context.facts) or any(
         _changes_shared(context, host, pending) for host in context.limit.hosts
     ):
         return "addresses, ports, passwords or TLS, which all hosts must agree on"

@@ -15,8 +15,8 @@ from mesosctl.model import Cluster, Role, SharedLogin
 from mesosctl.tasks.mesos import logins
 
 
-def as_found(cluster: Cluster, facts: Mapping[str, Facts], updated: Collection[str]) -> Cluster:
-    """The cluster as far as a run on the hosts `updated` can move it. Masters restart before agents."""
+def keep_while_needed(cluster: Cluster, facts: Mapping[str, Facts], updated: Collection[str]) -> Cluster:
+    """Return the cluster as far as a run on the hosts `updated` can move it. Masters restart before agents."""
     if not logins.agents_have_own(cluster):
         return cluster
     waiting = _waiting(cluster, facts, updated)

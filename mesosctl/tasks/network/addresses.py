@@ -1,19 +1,20 @@
-"""Settles where the other hosts reach each host. Flags, certificates, checks and clients all use this answer.
+"""Decides at which address the other hosts reach each host. Flags, certificates, checks and clients all use the answer.
 
-An entry that is one of the host's own IP addresses is that place. For any other, the first of these decides:
+The inventory lists a host by its *entry*: whatever one types after `ssh`. An entry that is one of the host's own IP
+addresses is used as it is. For a name, an alias or a public address, the first of these rules that applies decides:
 
-1. `address` in `host_settings`
-2. the own address to which the other hosts resolve the entry, so that a host follows its name
-3. the address that the host already has in the cluster
-4. its only address that the other hosts can reach
+1. The `address` in `host_settings`.
+2. The host's own address to which the other hosts resolve the entry, so that a host follows its DNS name.
+3. The address that the host already has in the cluster.
+4. Its only address that the other hosts can reach.
 
-If several remain, the host keeps its entry, and `safety_checks.network` refuses to install it.
+If several addresses remain, the host keeps its entry, and `safety_checks.network` refuses to install it.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 from ipaddress import ip_address
@@ -28,205 +29,258 @@ from mesosctl.tasks.earlier_releases import named_hosts
 from mesosctl.tasks.identity import own_addresses
 
 
-def placed(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """The cluster with the addresses that these facts show. For hosts without facts, what was learned still holds."""
-    site = Site(cluster, facts)
-    places = {place.entry: place for place in _of_deleted_members(cluster)}
-    for host in cluster.hosts:
-        if place := site.place_of(host):
-            places[host.entry] = place
+def resolve_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
+    """Return the cluster with the address of each host. A host without facts keeps the one that is known.
 
-    known = replace(cluster.origins.learned, places=tuple(places[entry] for entry in sorted(places)))
+    One host's address can decide another's. If a host has two network cards, the right one is on the network that the
+    other hosts use, and that may only be known after the first pass. So passes are repeated until one changes nothing.
+    """
+    # Remembering every result, and not only the last one, ends the loop even if contradictory facts lead in a circle.
+    seen = set()
+    while cluster.origins.learned.places not in seen:
+        seen.add(cluster.origins.learned.places)
+        cluster = _resolve_each_host_once(cluster, facts)
+    return cluster
+
+
+def forget_addresses_of_former_members(cluster: Cluster) -> Cluster:
+    """Return the cluster without the addresses of hosts that neither the inventory nor the record lists.
+
+    A member that was only deleted from the inventory keeps its address, because `remove` and `replace` need it.
+    """
+    members = {host.entry for host in cluster.hosts}
+    if cluster.record:
+        members.update(cluster.record.roles)
+    return _set_addresses(cluster, (place for place in cluster.origins.learned.places if place.entry in members))
+
+
+def _resolve_each_host_once(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
+    listed = {host.entry for host in cluster.hosts}
+    places = {place.entry: place for place in cluster.origins.learned.places if place.entry not in listed}
+
+    finder = AddressFinder(cluster, facts)
+    for host in cluster.hosts:
+        if place := finder.find_address(host):
+            places[host.entry] = place
+    return _set_addresses(cluster, places.values())
+
+
+def _set_addresses(cluster: Cluster, places: Iterable[Place]) -> Cluster:
+    known = replace(cluster.origins.learned, places=tuple(sorted(places, key=lambda place: place.entry)))
     return cluster if known == cluster.origins.learned else learned.applied(cluster, known)
 
 
-def _of_deleted_members(cluster: Cluster) -> Iterator[Place]:
-    """`remove` and `replace` need the address of a member that was deleted from the inventory too early."""
-    listed = {host.entry for host in cluster.hosts}
-    recorded = cluster.record.roles if cluster.record else {}
-    for place in cluster.origins.learned.places:
-        if place.entry in recorded and place.entry not in listed:
-            yield place
-
-
-class Site:
-    """The hosts' networks, as far as the survey has seen them."""
+class AddressFinder:
+    """Applies the rules above to one host at a time, given the facts of all hosts and their addresses so far."""
 
     def __init__(self, cluster: Cluster, facts: Mapping[str, Facts]) -> None:
         self._cluster = cluster
         self._facts = {host.name: facts[host.name] for host in cluster.hosts if host.name in facts}
-        self._is_alone = len(cluster.hosts) == 1
+        self._is_single_host = len(cluster.hosts) == 1
 
-    def place_of(self, host: Host) -> Place | None:
-        """None if the entry is the address, or if nothing better is known."""
+    def find_address(self, host: Host) -> Place | None:
+        """Return the host's address, or None if its entry is the address or nothing better is known."""
         if host.place and host.place.kind is PlaceKind.GIVEN:
-            return self._as_its_agent_listens(host, host.place)
+            return self._note_how_agent_listens(host, host.place)
 
         facts = self._facts.get(host.name)
         if facts is None:
-            return host.place or self._by_hearsay(host)
-        if self._needs_no_place(host, facts):
+            return host.place or self._resolve_through_peers(host)
+        if self._must_use_entry(host, facts):
             return None
         if self._keeps_name(host):
-            return self._by_name(host, [*self._resolved_by_others(host), *facts.network.lookups.get(host.entry, ())])
+            return self._keep_name(host, [*self._merge_peer_lookups(host), *facts.network.lookups.get(host.entry, ())])
 
-        place = self._by_resolving(host, facts) or self._as_before(host, facts) or self._without_choice(host, facts)
-        return place and self._as_its_agent_listens(host, place)
+        place = (
+            self._resolve_entry(host, facts)
+            or self._keep_current_address(host, facts)
+            or self._take_only_candidate(host, facts)
+        )
+        return place and self._note_how_agent_listens(host, place)
 
-    def choices(self, host: Host) -> list[str]:
-        """The addresses of a surveyed host that the others may reach, the one at which we logged in first."""
+    def list_candidates(self, host: Host) -> list[str]:
+        """Return the addresses at which the others may reach a host with facts. The one we logged in at comes first."""
         network = self._facts[host.name].network
-        if not network.interfaces:  # it lacks the program `ip`
+        if not network.interfaces:  # the host lacks the program `ip`
             return [ip for ip in (network.login_address,) if ip and not is_loopback(ip)]
 
-        interfaces = self._usable[host.name]
+        interfaces = self._usable_interfaces[host.name]
         on_shared_network = [interface for interface in interfaces if self._has_peer(host, interface)]
 
         addresses = [interface.ip for interface in on_shared_network or interfaces]
         of_family = [address for address in addresses if (":" in address) == self._uses_ipv6]
         return sorted(of_family or addresses, key=lambda address: address != network.login_address)
 
-    def _needs_no_place(self, host: Host, facts: Facts) -> bool:
-        """Whether the entry has to be taken as it is."""
+    def _must_use_entry(self, host: Host, facts: Facts) -> bool:
+        """Return whether the entry is an IP address that has to be used as it is."""
         if not is_address(host.entry):
             return False
         if is_loopback(host.entry):
-            return self._is_alone
+            return self._is_single_host
 
         own = facts.network.addresses
-        if not own or host.entry in own or host.ssh.address:
+        may_be_own = not own or host.entry in own
+        # With `ssh.address` the login goes elsewhere, so the entry can only be meant for the other hosts.
+        if may_be_own or host.ssh.address:
             return True
 
         # The operator has made a foreign address work, such as a floating one.
-        is_accepted = not host.place and own_addresses(facts) == {host.entry}
-        return is_accepted or listens_elsewhere(self._cluster, host)
+        is_installed_with_it = not host.place and own_addresses(facts) == {host.entry}
+        return is_installed_with_it or listens_elsewhere(self._cluster, host)
 
-    def _keeps_name(self, host: Host) -> bool:
-        if not named_hosts.works_by_name(self._cluster, host, self._facts[host.name]):
-            return False
-        # Masters with IP addresses make all programs verify certificates by address.
-        return host.has(Role.MASTER) or not self._cluster.mesos.tls or self._has_master_by_name
+    # Rules 2 to 4
 
-    @cached_property
-    def _has_master_by_name(self) -> bool:
-        masters = self._cluster.with_role(Role.MASTER)
-        return not masters or any(
-            self._keeps_name(master) if master.name in self._facts else self._is_still_named(master)
-            for master in masters
-        )
-
-    def _is_still_named(self, host: Host) -> bool:
-        """Whether the surveyed hosts are configured with the name of one that was not surveyed."""
-        return not is_address(host.address) and host.entry in self._configured
-
-    def _by_hearsay(self, host: Host) -> Place | None:
-        """For a host that has not been reached. Its own facts overrule this."""
-        resolved = self._resolved_by_others(host)
-        if self._is_still_named(host):
-            return self._by_name(host, resolved)
-        return Place(entry=host.entry, ip=resolved[0], kind=PlaceKind.RESOLVED) if resolved else None
-
-    def _by_name(self, host: Host, resolved: Sequence[str]) -> Place | None:
-        addresses = sorted({ip for ip in resolved if not is_loopback(ip)}, key=lambda ip: (":" in ip, ip))
-        if not addresses:  # the name server may be down
-            return host.place if host.place and host.place.kind is PlaceKind.NAME else None
-        return Place(entry=host.entry, ip=addresses[0], further_ips=tuple(addresses[1:]), kind=PlaceKind.NAME)
-
-    def _by_resolving(self, host: Host, facts: Facts) -> Place | None:
-        if self._is_alone and is_loopback(host.entry):
+    def _resolve_entry(self, host: Host, facts: Facts) -> Place | None:
+        """Return the host's own address to which its entry resolves, if there is one."""
+        if self._is_single_host and is_loopback(host.entry):
             return Place(entry=host.entry, ip="127.0.0.1", kind=PlaceKind.RESOLVED)
         if host.place and host.place.kind is PlaceKind.FOUND:
-            return None  # the others would only repeat our own line of /etc/hosts
+            return None  # the other hosts would only repeat the line that we wrote into their /etc/hosts
 
-        # Debian resolves a host's own name to 127.0.1.1, so the host is the last one to ask.
-        resolved = self._resolved_by_others(host) or facts.network.lookups.get(host.entry, ())
+        # Debian resolves a host's own name to 127.0.1.1, so the host itself is the last one to ask.
+        resolved = self._merge_peer_lookups(host) or facts.network.lookups.get(host.entry, ())
         own = facts.network.addresses
         matches = [ip for ip in resolved if not is_loopback(ip) and (ip in own or not own)]
         if not matches:
             return None
 
-        chosen = min(matches, key=lambda ip: (ip != host.ip, (":" in ip) != self._uses_ipv6, ip))
-        is_known_to_all = all(chosen in answer for answer in self._answers_of_others(host))
-        return Place(
-            entry=host.entry, ip=chosen, kind=PlaceKind.RESOLVED if is_known_to_all else self._kind_of(host, facts)
-        )
+        # Prefer the present address, and then the IP version that the cluster uses.
+        best = min(matches, key=lambda ip: (ip != host.ip, (":" in ip) != self._uses_ipv6, ip))
+        is_known_to_all = all(best in answer for answer in self._list_peer_lookups(host))
+        kind = PlaceKind.RESOLVED if is_known_to_all else self._choose_kind(host, facts)
+        return Place(entry=host.entry, ip=best, kind=kind)
 
-    def _as_before(self, host: Host, facts: Facts) -> Place | None:
-        """A second network card, or a name server that is down, must not move a host."""
+    def _keep_current_address(self, host: Host, facts: Facts) -> Place | None:
+        """Return the address that the host already uses. A new network card or a DNS outage must not move a host."""
         usable = {ip for ip in facts.network.addresses if not is_loopback(ip)}
         in_use = {host.ip} & usable or own_addresses(facts) & usable
-        return Place(entry=host.entry, ip=min(in_use), kind=self._kind_of(host, facts)) if len(in_use) == 1 else None
+        if len(in_use) != 1:
+            return None
+        return Place(entry=host.entry, ip=in_use.pop(), kind=self._choose_kind(host, facts))
 
-    def _without_choice(self, host: Host, facts: Facts) -> Place | None:
-        choices = self.choices(host)
-        is_evident = len(choices) == 1 or (self._is_alone and facts.network.login_address in choices)
-        return Place(entry=host.entry, ip=choices[0], kind=self._kind_of(host, facts)) if is_evident else None
+    def _take_only_candidate(self, host: Host, facts: Facts) -> Place | None:
+        """Return the host's only candidate. A host without peers may also use the address that we logged in at."""
+        candidates = self.list_candidates(host)
+        can_use_login_address = self._is_single_host and facts.network.login_address in candidates
+        if len(candidates) != 1 and not can_use_login_address:
+            return None
+        return Place(entry=host.entry, ip=candidates[0], kind=self._choose_kind(host, facts))
 
-    def _kind_of(self, host: Host, facts: Facts) -> PlaceKind:
-        """A name that has once led to the host is never pinned in /etc/hosts, where it would outlive a change."""
+    def _resolve_through_peers(self, host: Host) -> Place | None:
+        """Return the address of a host without facts, as the others resolve it. Its own facts overrule this later."""
+        resolved = self._merge_peer_lookups(host)
+        if self._is_named_by_peers(host):
+            return self._keep_name(host, resolved)
+        return Place(entry=host.entry, ip=resolved[0], kind=PlaceKind.RESOLVED) if resolved else None
+
+    def _choose_kind(self, host: Host, facts: Facts) -> PlaceKind:
+        """Return the kind of an address that not all hosts get from DNS at the moment.
+
+        A `FOUND` address is written into /etc/hosts, where it would outlive a change in DNS. So a name that has once
+        led to the host stays `RESOLVED`.
+        """
         was_own = not is_loopback(host.ip) and host.ip in (*facts.network.addresses, *own_addresses(facts))
         return PlaceKind.RESOLVED if was_own and is_in_dns(host) else PlaceKind.FOUND
 
-    def _as_its_agent_listens(self, host: Host, place: Place) -> Place:
+    # Hosts that an earlier release has configured by name
+
+    def _keeps_name(self, host: Host) -> bool:
+        """Return whether the services of a host with facts go on using its name instead of an IP address."""
+        if not named_hosts.works_by_name(self._cluster, host, self._facts[host.name]):
+            return False
+        if host.has(Role.MASTER) or not self._cluster.mesos.tls:
+            return True
+
+        # If all masters have IP addresses, every program verifies certificates by address, and a name would fail.
+        return self._has_master_by_name
+
+    @cached_property
+    def _has_master_by_name(self) -> bool:
+        masters = self._cluster.with_role(Role.MASTER)
+        return not masters or any(
+            self._keeps_name(master) if master.name in self._facts else self._is_named_by_peers(master)
+            for master in masters
+        )
+
+    def _is_named_by_peers(self, host: Host) -> bool:
+        """Return whether the hosts with facts are configured with the name of this one, which has none."""
+        return not is_address(host.address) and host.entry in self._configured_peers
+
+    @cached_property
+    def _configured_peers(self) -> set[str]:
+        return {address for facts in self._facts.values() for address in named_hosts.configured_peers(facts)}
+
+    def _keep_name(self, host: Host, resolved: Sequence[str]) -> Place | None:
+        """Return the host's name as its address, together with the IP addresses that it resolves to."""
+        addresses = _sort_without_loopback(resolved)
+        if not addresses:  # the name server may be down
+            return host.place if host.place and host.place.kind is PlaceKind.NAME else None
+        return Place(entry=host.entry, ip=addresses[0], further_ips=tuple(addresses[1:]), kind=PlaceKind.NAME)
+
+    def _note_how_agent_listens(self, host: Host, place: Place) -> Place:
         facts = self._facts.get(host.name)
         return replace(place, agent_listens_on_all=named_hosts.agent_listens_on_all(facts)) if facts else place
 
-    def _answers_of_others(self, host: Host) -> list[tuple[str, ...]]:
-        return [answer for witness, answer in self._answers.get(host.entry, ()) if witness != host.name]
+    # What the hosts report about each other
 
-    def _resolved_by_others(self, host: Host) -> list[str]:
-        """IPv4 first, as with the programs that resolve the name themselves."""
-        addresses = {ip for answer in self._answers_of_others(host) for ip in answer if not is_loopback(ip)}
-        return sorted(addresses, key=lambda ip: (":" in ip, ip))
+    def _list_peer_lookups(self, host: Host) -> list[tuple[str, ...]]:
+        """Return the answer that each other host got when it looked up this host's entry."""
+        return [answer for peer, answer in self._lookups.get(host.entry, ()) if peer != host.name]
+
+    def _merge_peer_lookups(self, host: Host) -> list[str]:
+        """Return every address to which another host resolves this host's entry."""
+        return _sort_without_loopback(ip for answer in self._list_peer_lookups(host) for ip in answer)
 
     @cached_property
-    def _answers(self) -> Mapping[str, list[tuple[str, tuple[str, ...]]]]:
+    def _lookups(self) -> Mapping[str, list[tuple[str, tuple[str, ...]]]]:
         """For each name, the hosts that have looked it up, with their answers."""
         answers: dict[str, list[tuple[str, tuple[str, ...]]]] = {}
-        for witness, facts in self._facts.items():
+        for peer, facts in self._facts.items():
             for name, addresses in facts.network.lookups.items():
-                answers.setdefault(name, []).append((witness, addresses))
+                answers.setdefault(name, []).append((peer, addresses))
         return answers
 
     @cached_property
-    def _configured(self) -> set[str]:
-        return {address for facts in self._facts.values() for address in named_hosts.configured_peers(facts)}
-
-    @cached_property
-    def _usable(self) -> Mapping[str, list[Interface]]:
-        """Without addresses that several machines have, such as that of VirtualBox's NAT adapter."""
+    def _usable_interfaces(self) -> Mapping[str, list[Interface]]:
+        """Each host's outward interfaces, except those whose address several machines have, like VirtualBox's NAT."""
         machines = {facts.network.machine or name: facts for name, facts in self._facts.items()}
         holders = Counter(ip for facts in machines.values() for ip in set(facts.network.addresses))
-        return {
-            name: [one for one in facts.network.interfaces if one.faces_outward and holders[one.ip] <= 1]
-            for name, facts in self._facts.items()
-        }
+
+        def is_usable(interface: Interface) -> bool:
+            return interface.faces_outward and holders[interface.ip] <= 1
+
+        return {name: list(filter(is_usable, facts.network.interfaces)) for name, facts in self._facts.items()}
 
     def _has_peer(self, host: Host, interface: Interface) -> bool:
-        """Whether another host is on the interface's network. Addresses that are in use count before possible ones."""
-        in_use = [ip for name, ip in self._in_use.items() if name != host.name]
-        possible = (one.ip for name, usable in self._usable.items() if name != host.name for one in usable)
+        """Return whether another host is on the interface's network.
+
+        Once any other host's address is certain, only certain addresses count. Until then, all possible ones do.
+        """
+        certain = [ip for name, ip in self._certain_addresses.items() if name != host.name]
+        possible = (
+            other.ip for name, usable in self._usable_interfaces.items() if name != host.name for other in usable
+        )
         network = interface.network
-        return any(ip_address(ip) in network for ip in in_use or possible)
+        return any(ip_address(ip) in network for ip in certain or possible)
 
     @cached_property
-    def _in_use(self) -> Mapping[str, str]:
-        """The addresses that are beyond doubt, by host."""
-        in_use = {}
+    def _certain_addresses(self) -> Mapping[str, str]:
+        """The addresses that are beyond doubt, by host name."""
+        certain = {}
         for host in self._cluster.hosts:
             facts = self._facts.get(host.name)
             is_own = host.ip in facts.network.addresses if facts else host.place is not None
             if is_own and not is_loopback(host.ip):
-                in_use[host.name] = host.ip
-        return in_use
+                certain[host.name] = host.ip
+        return certain
 
     @cached_property
     def _uses_ipv6(self) -> bool:
-        return bool(self._in_use) and all(":" in ip for ip in self._in_use.values())
+        return bool(self._certain_addresses) and all(":" in ip for ip in self._certain_addresses.values())
 
 
 def listens_elsewhere(cluster: Cluster, host: Host) -> bool:
-    """Whether the inventory tells every service of the host where to listen."""
+    """Return whether the inventory tells every service of the host where to listen."""
     overrides = {
         Role.ZOOKEEPER: cluster.zookeeper.settings.get("quorumListenOnAllIPs") == "true",
         Role.MASTER: "ip" in cluster.mesos.master.flags,
@@ -234,3 +288,8 @@ def listens_elsewhere(cluster: Cluster, host: Host) -> bool:
     }
     of_host = [is_overridden for role, is_overridden in overrides.items() if host.has(role)]
     return bool(of_host) and all(of_host)
+
+
+def _sort_without_loopback(addresses: Iterable[str]) -> list[str]:
+    """Return the addresses with IPv4 first, which is the order of the programs that resolve a name themselves."""
+    return sorted({ip for ip in addresses if not is_loopback(ip)}, key=lambda ip: (":" in ip, ip))

@@ -25,14 +25,14 @@ from mesosctl.model.record import (
 )
 from mesosctl.model.state import ClusterState, lines_of, namesakes
 from mesosctl.security import users, vault
-from mesosctl.tasks.record import recall
+from mesosctl.tasks.record import certificates, recall
 
 
 def refresh(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
-    """Keep what the servers of a recalled cluster have now, and nothing that a run only plans."""
-    if not recall.on_servers(cluster, facts):
+    """Keep what the servers of a resolved cluster have now, and nothing that a run only plans."""
+    if not recall.list_server_records(cluster, facts):
         return
-    state, copies = ClusterState(cluster.state_dir), recall.copies(cluster, facts)
+    state, copies = ClusterState(cluster.state_dir), recall.list_known_records(cluster, facts)
     if not diverged(copies):  # the cached copy may be the only evidence of that
         keep(cluster, max(copies, key=lambda copy: (len(copy.changes), copy.revision)))
     users.keep(cluster)
@@ -40,7 +40,7 @@ def refresh(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
     if cluster.vault and (not trusted or trusted & set(cluster.vault.authorities)):
         with state_folder(state):
             stored = vault.read(state)
-            current = recall.current_vault(cluster, stored, facts)
+            current = certificates.merge_current_vault(cluster, stored, facts)
             if current and current != stored:
                 vault.write(state, current)
 
@@ -60,7 +60,7 @@ def keep(cluster: Cluster, record: Record) -> None:
 def under_recorded_name(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster | None:
     """For an inventory without a name that lists exactly the servers of a cluster: the same with that one's name and
     folder. Once the record is kept there, reading the inventory finds the name."""
-    found = recall.on_servers(cluster, facts) if cluster.origins.is_unnamed else []
+    found = recall.list_server_records(cluster, facts) if cluster.origins.is_unnamed else []
     record = merge_records(found) if found else None
     if not record or record.name == cluster.name or record.routes != folders.server_routes(cluster):
         return None
@@ -73,7 +73,7 @@ def under_recorded_name(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster
 
 
 def remember(cluster: Cluster) -> None:
-    """Keep what a settled cluster has learned for later commands. Raises MesosctlError."""
+    """Keep what a resolved cluster has learned for later commands. Raises MesosctlError."""
     state = ClusterState(cluster.state_dir)
     if learned.read(state) != cluster.origins.learned:
         with state_folder(state):

@@ -22,9 +22,9 @@ def declared(cluster: Cluster) -> int:
 
 def recorded(cluster: Cluster, facts: Mapping[str, Facts]) -> int:
     """The edition that the cluster has had so far. Agents are only believed if no server was asked."""
-    copies = recall.copies(cluster, facts)
+    copies = recall.list_known_records(cluster, facts)
     in_record = merge_records(copies).edition if copies else _UNRECORDED
-    marks = (host.identity.record for host in recall.servers(cluster, facts) or facts.values())
+    marks = (host.identity.record for host in recall.select_server_facts(cluster, facts) or facts.values())
     return max((in_record, *(mark.edition for mark in marks if mark)))
 
 
@@ -40,7 +40,7 @@ def is_new(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     """
     if ClusterState(cluster.state_dir).imported.exists() or not facts or not all(map(is_blank, facts.values())):
         return False
-    witnesses = cluster.hosts if recall.copies(cluster, facts) else identity.servers(cluster)
+    witnesses = cluster.hosts if recall.list_known_records(cluster, facts) else identity.servers(cluster)
     return all(host.name in facts for host in witnesses)
 
 

@@ -49,7 +49,7 @@ def is_rebuilt(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
 def must_move(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     """Whether the folder is another cluster's. A rebuilt one inherits it, unless it belongs to other inventories."""
     state = ClusterState(cluster.state_dir)
-    if not (recall.servers(cluster, facts) and other_servers(cluster, facts)):
+    if not (recall.select_server_facts(cluster, facts) and other_servers(cluster, facts)):
         return False
     cached, silent = read_cached(state), folders.routes(host for host in cluster.hosts if host.name not in facts)
     if cached and any(member.route in silent for member in cached.members):
@@ -93,4 +93,4 @@ def _taken_along(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Path]
 
 def _ids(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:
     ids = {host.identity.record.id for host in facts.values() if host.identity.record}
-    return ids | {copy.id for copy in recall.on_servers(cluster, facts)}
+    return ids | {copy.id for copy in recall.list_server_records(cluster, facts)}

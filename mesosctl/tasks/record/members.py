@@ -123,7 +123,7 @@ def moved(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
     return {member.address: host.entry for member, host in successors(cluster, facts)}
 
 
-def renamed(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
+def find_new_names(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
     """The present names of members, by their former ones."""
     members = cluster.record.members if cluster.record else ()
     # A host that was reinstalled has nothing of its predecessor's.
@@ -133,7 +133,7 @@ def renamed(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
     return {member.name: host.name for member, host in pairs if not cluster.has_host(member.name)}
 
 
-def former_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:
+def find_former_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:
     """Everything by which the servers may still know the inventory's hosts."""
     marked = (own_addresses(facts[host.name]) for host in cluster.hosts if host.name in facts)
     return set(moved(cluster, facts)).union(*marked)

@@ -42,7 +42,7 @@ def revised(cluster: Cluster, facts: Mapping[str, Facts], author: Author, *, con
         issued = _issued(cluster.vault, facts, {member.name for member in record.members})
         record = replace(record, issued=tuple(sorted(issued)), revoked=cluster.vault.revoked)
 
-    latest = [copy for copy in recall.copies(cluster, facts) if copy.revision == record.revision]
+    latest = [copy for copy in recall.list_known_records(cluster, facts) if copy.revision == record.revision]
     essential = _without_incidentals(record, latest[0]) if latest else record
     is_stored = latest and all(copy == essential for copy in latest)
     return essential if is_stored else replace(record, revision=record.revision + 1)

@@ -15,7 +15,6 @@ from mesosctl.problems import Problem
 from mesosctl.tasks import Effect
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
-from mesosctl.tasks.record.recall import recalled
 from mesosctl.tasks.safety_checks import (
     agents,
     authority,
@@ -61,12 +60,10 @@ def _first_secrets(survey: SurveyedRun) -> Iterable[Problem]:
 
 
 def _certificates(survey: SurveyedRun) -> Iterable[Problem]:
-    """Commands that only report do not know the hosts' certificates until the cluster is recalled."""
     vault = survey.cluster.vault
     if not vault or vault.signer:
         return ()
-    cluster = survey.cluster if survey.cluster.record else recalled(survey.cluster, survey.all_facts)
-    return authority.without_key(cluster, survey.facts)
+    return authority.without_key(survey.cluster, survey.facts)
 
 
 def _remaining_quorum(survey: SurveyedRun) -> Iterable[Problem]:

@@ -106,7 +106,7 @@ def _foreign_groups(cluster: Cluster, facts: Mapping[str, Facts], names: Mapping
     listed = [group for group in groups if any(cluster.has_host(server) for server in group.servers)]
     own = max(listed, key=lambda group: (len(group.servers & declared), len(group.hosts)), default=None)
     # A host that was down while all servers were replaced names none of the present ones, but has their id.
-    recorded = {copy.id for copy in recall.on_servers(cluster, facts)}
+    recorded = {copy.id for copy in recall.list_server_records(cluster, facts)}
     others = (group for group in groups if group is not own)
     return [group for group in others if not all(_id_of(facts[name]) in recorded for name in group.hosts)]
 
@@ -173,7 +173,7 @@ def _other_members(
 
 def _mixed_up(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Swapped forwarded ports, aliases or DNS records lead to the machine of another member."""
-    record = cluster.record or next(iter(recall.on_servers(cluster, facts)), None)
+    record = cluster.record or next(iter(recall.list_server_records(cluster, facts)), None)
     entries = {member.name: member.address for member in record.members} if record else {}
     names = {entry: name for name, entry in entries.items()}
 

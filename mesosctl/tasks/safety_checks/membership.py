@@ -28,7 +28,7 @@ def refusals(
     """`of_unlisted` has the facts of the unlisted members that answered. `leaving` are being removed properly."""
     if not cluster.record or not any(host.identity.record or host.enabled for host in facts.values()):
         return  # nothing is installed yet, or any more
-    heads = diverged(recall.copies(cluster, facts))
+    heads = diverged(recall.list_known_records(cluster, facts))
     if heads:
         yield _diverged(heads)
     undone = [] if heads else members.undone(cluster, cluster.record, facts, cache.machine(cluster))

@@ -11,7 +11,7 @@ from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.support.text import some
 from mesosctl.tasks.docker import bridge
 from mesosctl.tasks.earlier_releases import named_hosts
-from mesosctl.tasks.network.addresses import Site, listens_elsewhere
+from mesosctl.tasks.network.addresses import AddressFinder, listens_elsewhere
 
 HOST_ADDRESS = "host-address"
 OTHER_NETWORK = f'set "bip" in {bridge.DAEMON_JSON} to a network that is not in use, such as "10.213.0.1/16"'
@@ -33,10 +33,10 @@ def wrong_address(cluster: Cluster, host: Host, facts: Facts) -> str:
 
 def lines_to_write(cluster: Cluster, hosts: Sequence[Host], facts: Mapping[str, Facts]) -> str:
     """The advice that settles the addresses of these hosts."""
-    site = Site(cluster, facts)
+    finder = AddressFinder(cluster, facts)
     lines = []
     for host in hosts:
-        first, *others = (host.name in facts and site.choices(host)) or ["ADDRESS"]
+        first, *others = (host.name in facts and finder.list_candidates(host)) or ["ADDRESS"]
         first = f'"{first}"' if ":" in first else first
         comment = f"  # or {', '.join(others)}" if others else ""
         lines.append(f"      {host.name}: {{address: {first}}}{comment}")

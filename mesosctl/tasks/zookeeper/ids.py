@@ -22,8 +22,16 @@ Claim = tuple[int, str]
 """An id, and the address of a server that has it."""
 
 
-def given_out(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
-    """The ids once the declared servers are the ensemble. Raises RefusedError if there is none left for a new one."""
+def assign_zookeeper_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
+    """Return the cluster in which each ZooKeeper server keeps its id, and each new one has an id that none has had.
+
+    Raises RefusedError if no id is left for a new server.
+    """
+    return learned.applied(cluster, replace(cluster.origins.learned, zookeeper=_plan_ids(cluster, facts)))
+
+
+def _plan_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
+    """Return the ids that are in use and those that are retired, once the declared servers are the ensemble."""
     records = [host.identity.record.zookeeper for host in facts.values() if host.identity.record]
     records.append(cluster.origins.learned.zookeeper)
     retired = {number for record in records for number in record.retired}
@@ -37,8 +45,8 @@ def given_out(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
     if not cluster.origins.has_lists:
         return ZooKeeperIds(retired=tuple(sorted(used - {host.zookeeper_id for host in cluster.hosts})))
 
-    own = _own_ids(cluster, facts, [*configured, *recorded])
-    known = ZooKeeperIds(servers=_first_claims(cluster, [*own, *configured, *recorded]), retired=tuple(used))
+    own = _read_own_ids(cluster, facts, [*configured, *recorded])
+    known = ZooKeeperIds(servers=_pick_first_claims(cluster, [*own, *configured, *recorded]), retired=tuple(used))
     members = learned.applied(cluster, replace(cluster.origins.learned, zookeeper=known)).with_role(Role.ZOOKEEPER)
     servers = {host.zookeeper_id or 0: host.address for host in members}
 
@@ -50,26 +58,29 @@ def given_out(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
     return ZooKeeperIds(servers=tuple(sorted(servers.items())), retired=tuple(sorted(used - servers.keys())))
 
 
-def _own_ids(cluster: Cluster, facts: Mapping[str, Facts], claims: list[Claim]) -> Iterator[Claim]:
-    """The `myid` of each server, unless the ensemble knows another machine by that id."""
+def _read_own_ids(cluster: Cluster, facts: Mapping[str, Facts], claims: list[Claim]) -> Iterator[Claim]:
+    """Yield the `myid` of each server, unless the ensemble knows another machine by that id."""
     for host in cluster.with_role(Role.ZOOKEEPER):
         if host.name not in facts:
             continue
         zookeeper = facts[host.name].zookeeper
         myid = zookeeper.directory(zookeeper.data_dir or cluster.zookeeper.data_dir).myid
         holders = {address for number, address in claims if str(number) == myid}
-        if myid and (not holders or holders & _aliases(cluster, host, facts[host.name])):
+        if myid and (not holders or holders & _list_aliases(cluster, host, facts[host.name])):
             yield int(myid), host.address
 
 
-def _aliases(cluster: Cluster, host: Host, facts: Facts) -> set[str]:
-    """A server that has moved is still known by its previous address. If a host is still there, this one is a clone."""
+def _list_aliases(cluster: Cluster, host: Host, facts: Facts) -> set[str]:
+    """Return everything by which the ensemble may know a server, including its address before a move.
+
+    If another host is still at that address, this one is a clone of it, and the address does not count.
+    """
     previous = identity.own_addresses(facts) - {own for other in cluster.hosts for own in (other.address, other.entry)}
     return {*host.aliases, *previous}
 
 
-def _first_claims(cluster: Cluster, claims: list[Claim]) -> tuple[Claim, ...]:
-    """For each declared server, the first claim to an id that no other server has."""
+def _pick_first_claims(cluster: Cluster, claims: list[Claim]) -> tuple[Claim, ...]:
+    """Return, for each declared server, the first claim to an id that no other server has."""
     unassigned = {host.address for host in cluster.with_role(Role.ZOOKEEPER)}
     assigned: dict[int, str] = {}
     for number, address in claims:

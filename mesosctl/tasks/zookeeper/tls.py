@@ -115,8 +115,8 @@ def in_phase(cluster: Cluster, phase: TlsPhase) -> Cluster:
     return replace(cluster, zookeeper=replace(cluster.zookeeper, tls_phase=phase))
 
 
-def as_found(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """The cluster in the phase that its servers are in. It declares no TLS if one of them is too old for it."""
+def keep_current_phase(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
+    """Return the cluster in the phase that its servers are in, or without TLS if one of them is too old for it."""
     if is_declared(cluster) and old_version(cluster, facts):
         cluster = replace(cluster, zookeeper=replace(cluster.zookeeper, tls=False))
     servers = [

@@ -342,6 +342,8 @@ def test_only_ingress_hosts_get_the_acme_client(tmp_path):
 def test_bootstrap_renews_the_certificate_from_the_clusters_authority(days_left, is_renewed, tmp_path):
     cluster = inventory("", tmp_path).cluster
     old = replace(cluster.vault.hosts["ingress@h2"], until=(datetime.now(UTC) + timedelta(days_left)).timestamp())
-    renewed = vault.completed(replace(cluster.vault, hosts={**cluster.vault.hosts, "ingress@h2": old}), cluster)
+    renewed = vault.add_missing_secrets(
+        replace(cluster.vault, hosts={**cluster.vault.hosts, "ingress@h2": old}), cluster
+    )
     (installed,) = service.certificates(replace(cluster, vault=renewed), cluster.host("h2")).values()
     assert (old.identity.certificate not in installed) == is_renewed

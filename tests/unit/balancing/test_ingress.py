@@ -167,7 +167,7 @@ def test_labels_cannot_take_the_ports_of_the_cluster():
 def test_a_host_that_loses_the_role_loses_its_login_and_exposes_nothing():
     cluster = cluster_of("").cluster
     hosts = tuple(replace(host, roles=host.roles - {Role.INGRESS}) for host in cluster.hosts)
-    after = vault.completed(cluster.vault, replace(cluster, hosts=hosts))
+    after = vault.add_missing_secrets(cluster.vault, replace(cluster, hosts=hosts))
     assert after.derived_passwords("ingress@h2") != cluster.vault.derived_passwords("ingress@h2")
     assert after.derived_passwords("agent@h2") == cluster.vault.derived_passwords("agent@h2")
     assert not after.exposed_to

@@ -10,10 +10,10 @@ from mesosctl.facts.identity import ClusterRecord, IdentityFacts
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import load_inventory
+from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import learned
 from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.state import ClusterState
-from mesosctl.operations.completion import completed
 from mesosctl.settings.problem import InvalidInventory
 from mesosctl.tasks.firewall import rules
 from mesosctl.tasks.mesos import agent_identity, security
@@ -71,9 +71,9 @@ def installed(facts, *known_as, servers=(), agent=None, **of_mesos):
 
 
 def surveyed(cluster, *facts):
-    """The completed cluster, and the facts by name. They are given in the inventory's order; None for a silent host."""
+    """The resolved cluster, and the facts by name. They are given in the inventory's order; None for a silent host."""
     by_name = {one.name: of_host for one, of_host in zip(cluster.hosts, facts, strict=True) if of_host}
-    return completed(cluster, by_name), by_name
+    return resolve_cluster(cluster, by_name), by_name
 
 
 def addresses(cluster):

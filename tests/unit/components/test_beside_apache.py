@@ -54,14 +54,14 @@ def test_another_marathon_has_neither():
 
 def test_the_ingress_does_not_get_the_administrators_password():
     cluster = cluster_with(ASKED)
-    cluster = secured(cluster, vault.completed(None, cluster))
+    cluster = secured(cluster, vault.add_missing_secrets(None, cluster))
     assert [role for role in logins.FILES if logins.flags(cluster, role)] == [Role.MARATHON]
     assert cluster.vault.passwords["operator"] not in written(ingress.resources(cluster, cluster.host("a"), DEBIAN))
 
 
 def test_a_rotation_gives_masters_only_the_passwords_in_use():
     cluster = cluster_with("")
-    before = vault.completed(None, cluster)
+    before = vault.add_missing_secrets(None, cluster)
     cluster = secured(cluster, vault.with_successor(before, cluster))
     entries = json.loads(security.files(cluster, cluster.host("m"))["credentials"])["credentials"]
     assert {entry["principal"]: entry["secret"] for entry in entries} == before.passwords

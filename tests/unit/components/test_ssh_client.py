@@ -16,7 +16,7 @@ from mesosctl.model.places import Place, PlaceKind
 from mesosctl.model.state import ClusterState
 from mesosctl.resources.types import Block, File
 from mesosctl.tasks import ports
-from mesosctl.tasks.settle import settled
+from mesosctl.tasks.network.ssh_ports import resolve_ssh_ports
 from mesosctl.tasks.ssh import client as ssh_client
 from mesosctl.tasks.ssh import keys as ssh_keys
 
@@ -128,13 +128,13 @@ def test_a_key_is_not_known_under_the_name_of_another_machine(
 
 def test_the_port_comes_from_the_host_and_is_remembered_for_runs_without_it(tmp_path: Path) -> None:
     declared = replace(CLUSTER, hosts=(replace(MASTER, ssh=Ssh(port=2201)), AGENT))
-    whole = settled(declared, {"m1": with_port(22), "a1": with_port(2222)})
+    whole = resolve_ssh_ports(declared, {"m1": with_port(22), "a1": with_port(2222)})
     assert [next(ports.listening(whole, host)).number for host in whole.hosts] == [22, 2222]
     assert "[a1]:2222,[10.0.0.2]:2222 " in written(whole)[ssh_client.KNOWN_HOSTS]
 
     state = ClusterState(tmp_path)
     state.learned.write_text(learned.as_text(whole.origins.learned))
     later = learned.applied(declared, learned.read(state))
-    assert written(settled(later, {"m1": with_port(22)})) == written(whole)
+    assert written(resolve_ssh_ports(later, {"m1": with_port(22)})) == written(whole)
 
-    assert settled(later, {"a1": with_port(22)}).origins.learned.ssh_ports == (("m1", 22),)
+    assert resolve_ssh_ports(later, {"a1": with_port(22)}).origins.learned.ssh_ports == (("m1", 22),)

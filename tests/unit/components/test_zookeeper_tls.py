@@ -80,12 +80,12 @@ def servers(cluster, *phases, **more):
 
 
 def phases(cluster, facts):
-    return tls.phases(tls.as_found(cluster, facts), facts)
+    return tls.phases(tls.keep_current_phase(cluster, facts), facts)
 
 
 def test_a_new_cluster_requires_tls_from_the_start(declare):
     facts = dict.fromkeys(("z1", "z2", "z3"), NEW)
-    cluster = tls.as_found(declare(), facts)
+    cluster = tls.keep_current_phase(declare(), facts)
     found = files(cluster, "z1")
     assert tls.phases(cluster, facts) == []
     assert {"sslQuorum=true", "portUnification=false"} <= set(found["zoo.cfg"].content.splitlines())
@@ -124,7 +124,7 @@ def test_servers_stay_at_most_one_phase_apart_after_any_interruption(declare, mo
     cluster = declare(more)
     for running in (each for each in product(TlsPhase, repeat=3) if max(each) - min(each) <= 1):
         facts = servers(cluster, *running)
-        for phase in phases(cluster, facts) or [tls.phase_of(tls.as_found(cluster, facts))]:
+        for phase in phases(cluster, facts) or [tls.phase_of(tls.keep_current_phase(cluster, facts))]:
             assert all(abs(phase - other) <= 1 for other in running)
             running = (phase,)
         assert running == (goal,)
@@ -144,13 +144,13 @@ def test_a_stopped_ensemble_skips_the_phases_only_if_all_servers_are_known(decla
 def test_servers_that_were_left_behind_do_not_hold_back_those_that_serve(declare):
     cluster = declare()
     facts = servers(cluster, OFF, OFF, OFF, mode="idle") | servers(cluster, REQUIRED)
-    assert tls.phase_of(tls.as_found(cluster, facts)) is REQUIRED
+    assert tls.phase_of(tls.keep_current_phase(cluster, facts)) is REQUIRED
 
 
 def test_clients_wait_until_the_servers_accept_tls(declare):
     cluster = declare()
-    assert not clients(tls.as_found(cluster, servers(cluster, OFF, OFF, OFF)))
-    assert clients(tls.as_found(cluster, servers(cluster, ACCEPTED, ACCEPTED, ACCEPTED)))
+    assert not clients(tls.keep_current_phase(cluster, servers(cluster, OFF, OFF, OFF)))
+    assert clients(tls.keep_current_phase(cluster, servers(cluster, ACCEPTED, ACCEPTED, ACCEPTED)))
 
 
 @pytest.mark.parametrize(("phase", "removed"), [(ACCEPTED, False), (OFF, True)])
@@ -178,7 +178,7 @@ def test_old_releases_do_without_tls(declare, more, system, running, old):
     cluster = declare(more)
     facts = {"z1": replace(NEW, os_id=name, os_version=release, zookeeper=ZooKeeperFacts(version=running))}
     assert tls.old_version(cluster, facts) == old
-    assert bool(clients(tls.as_found(cluster, facts))) is not bool(old)
+    assert bool(clients(tls.keep_current_phase(cluster, facts))) is not bool(old)
 
 
 @pytest.mark.parametrize(

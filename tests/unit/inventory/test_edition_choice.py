@@ -182,7 +182,9 @@ def test_the_hosts_marks_keep_the_edition_if_an_earlier_release_rewrites_the_rec
     set_up_with(team, 2)
     stored = json.loads(format_record(team.hosts.record("s1")))
     del stored["edition"]
-    monkeypatch.setattr("mesosctl.tasks.record.recall.copies", lambda *_: [parse_record(json.dumps(stored))])
+    monkeypatch.setattr(
+        "mesosctl.tasks.record.recall.list_known_records", lambda *_: [parse_record(json.dumps(stored))]
+    )
 
     team.ben.run("bootstrap -y")
     assert edition_of(team) == 2

@@ -17,7 +17,7 @@ from mesosctl.model import Role, learned
 from mesosctl.model.origins import ZooKeeperIds
 from mesosctl.model.state import ClusterState
 from mesosctl.tasks import identity
-from mesosctl.tasks.settle import settled
+from mesosctl.tasks.zookeeper.ids import assign_zookeeper_ids
 from tests.unit.fake_hosts import FakeHosts
 
 FILE = Path("inventory.yaml")
@@ -137,7 +137,7 @@ def after(*ensembles):
     facts = {}
     for numbers in ensembles:
         cluster = declared(*numbers)
-        cluster = settled(cluster, {name: facts[name] for name in facts if cluster.has_host(name)})
+        cluster = assign_zookeeper_ids(cluster, {name: facts[name] for name in facts if cluster.has_host(name)})
         facts = installed(cluster)
     return cluster
 
@@ -161,19 +161,19 @@ def test_a_server_that_is_down_or_wiped_keeps_its_id(mesosctl):
     facts = installed(after((5, 6, 7), (5, 1, 7)))
     del facts["192.0.2.5"]
     facts["192.0.2.1"] = assumed("debian")
-    assert ids(settled(declared(1, 5, 7), facts)) == {5: 1, 7: 3, 1: 4}
+    assert ids(assign_zookeeper_ids(declared(1, 5, 7), facts)) == {5: 1, 7: 3, 1: 4}
 
 
 def test_a_server_with_a_new_address_keeps_its_id(mesosctl):
     facts = installed(after((5, 6, 7)))
     facts["192.0.2.1"] = facts.pop("192.0.2.6")
-    assert ids(settled(declared(1, 5, 7), facts)) == {5: 1, 1: 2, 7: 3}
+    assert ids(assign_zookeeper_ids(declared(1, 5, 7), facts)) == {5: 1, 1: 2, 7: 3}
 
 
 def test_a_clone_of_a_server_does_not_take_its_id(mesosctl):
     facts = installed(after((5, 6, 7)))
     facts["192.0.2.1"] = facts["192.0.2.6"]
-    assert ids(settled(declared(1, 5, 6, 7), facts)) == {5: 1, 6: 2, 7: 3, 1: 4}
+    assert ids(assign_zookeeper_ids(declared(1, 5, 6, 7), facts)) == {5: 1, 6: 2, 7: 3, 1: 4}
 
 
 def with_hosts(**servers):
@@ -186,23 +186,27 @@ def with_hosts(**servers):
 
 def test_lists_take_over_the_ids_of_an_inventory_with_hosts(mesosctl):
     facts = installed(with_hosts(m5=9, m6=4, m7=2))
-    assert ids(settled(declared(5, 6, 7), {f"192.0.2.{name[1]}": facts[name] for name in facts})) == {5: 9, 6: 4, 7: 2}
+    assert ids(assign_zookeeper_ids(declared(5, 6, 7), {f"192.0.2.{name[1]}": facts[name] for name in facts})) == {
+        5: 9,
+        6: 4,
+        7: 2,
+    }
 
 
 def test_an_inventory_with_hosts_records_only_retired_ids(mesosctl):
     three = with_hosts(m5=1, m6=2, m7=3)
     facts = installed(three)
-    assert settled(three, facts) == three
+    assert assign_zookeeper_ids(three, facts) == three
     del facts["m7"]
-    two = settled(with_hosts(m5=1, m6=2), facts)
+    two = assign_zookeeper_ids(with_hosts(m5=1, m6=2), facts)
     assert two.origins.learned.zookeeper == ZooKeeperIds(retired=(3,))
-    assert learned.next_zookeeper_id(settled(with_hosts(m5=1, m6=2), installed(two))) == 4
+    assert learned.next_zookeeper_id(assign_zookeeper_ids(with_hosts(m5=1, m6=2), installed(two))) == 4
 
 
 def test_a_server_for_which_no_id_is_left_is_refused(mesosctl):
     facts = {"192.0.2.5": installed(with_hosts(m5=255))["m5"]}
     with pytest.raises(RefusedError, match="has given out the id 255"):
-        settled(declared(5, 6), facts)
+        assign_zookeeper_ids(declared(5, 6), facts)
 
 
 def test_names_and_an_optional_ingress_are_left_out_on_rhel_8_until_it_is_upgraded(mesosctl, hosts):

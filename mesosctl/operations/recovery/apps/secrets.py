@@ -58,7 +58,7 @@ def compare(
         raise RefusedError(f"the apps have secrets, but: {error.what}", where=error.where, fix=error.fix) from None
 
     # A backup lacks the key if the machine that made it could not get it.
-    keys = (*keys, *secret_key_file.completed(context.cluster, context.facts, store=False).secret_keys)
+    keys = (*keys, *secret_key_file.add_secret_keys(context.cluster, context.facts, store=False).secret_keys)
     present = _stored(context, backup, [name for name in names if name in existing])
     compared = []
     for name in names:

@@ -1,0 +1,64 @@
+"""Turns the cluster that an inventory declares into the cluster that mesosctl sets up.
+
+An inventory may be as short as `masters: [db1]`. It does not say at which address the other hosts reach `db1`, or which
+ZooKeeper id and certificate that host already has. Those answers come from two sources:
+
+    facts           what each host reports about itself, gathered over SSH before anything is planned
+    cluster record  what the servers (ZooKeeper, masters, Marathon) remember about the cluster; part of their facts
+
+`resolve_cluster` is the one place that combines the three. Operations such as `bootstrap`, their safety checks,
+`check`, `doctor` and the Ansible roles all call it, and call it again when they have newer facts.
+
+Its result is the state that the cluster should end up in. A running cluster must take some changes in phases, such as
+turning on ZooKeeper's TLS. Those intermediate states are derived from the result later, in
+`mesosctl.operations.preparation` and `mesosctl.operations.hooks`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from mesosctl.facts import Facts
+from mesosctl.inventory.edition_choice import choose_edition
+from mesosctl.model import Cluster
+from mesosctl.tasks.network.addresses import forget_addresses_of_former_members, resolve_addresses
+from mesosctl.tasks.network.ssh_ports import resolve_ssh_ports
+from mesosctl.tasks.optional_roles import drop_unsupported_roles
+from mesosctl.tasks.record.certificates import issue_missing_certificates
+from mesosctl.tasks.record.recall import add_unrecorded_members, apply_cluster_record
+from mesosctl.tasks.zookeeper.ids import assign_zookeeper_ids
+
+
+def resolve_cluster(declared: Cluster, facts: Mapping[str, Facts], *, refresh_only: bool = False) -> Cluster:
+    """Return the declared cluster, completed with the cluster record and with what the hosts report.
+
+    `facts` has the hosts that answered, by name. Any other host keeps what earlier runs have learned about it.
+
+    With `refresh_only`, the record, the addresses and the certificates are brought up to date, but no decision is made
+    again. That is for callers who have asked only some hosts, or who are halfway through an operation: they would take
+    a half-installed cluster for an old one, or a half-changed ZooKeeper ensemble for the final one.
+
+    This contacts no host and writes nothing. Resolving the result again with the same facts changes nothing, except
+    that a certificate which the record does not list yet is issued anew.
+
+    Raises MesosctlError if the control machine's state folder cannot be read, and RefusedError if no ZooKeeper id is
+    left for a new server.
+    """
+    # The record comes first. It holds the addresses and ids that hosts already have, and the steps below keep those.
+    cluster = apply_cluster_record(declared, facts)
+
+    # One host's address can decide another's, so this step repeats until no address changes.
+    cluster = resolve_addresses(cluster, facts)
+
+    # The servers' configuration lists hosts by address. Only now can we tell which of those the inventory lacks.
+    cluster = add_unrecorded_members(cluster, facts)
+    cluster = forget_addresses_of_former_members(cluster)
+
+    if not refresh_only:
+        cluster = resolve_ssh_ports(cluster, facts)
+        cluster = assign_zookeeper_ids(cluster, facts)  # after the addresses: an id belongs to a server's address
+        cluster = drop_unsupported_roles(cluster, facts)
+        cluster = choose_edition(cluster, facts)  # the set of defaults, if the inventory names none
+
+    # Certificates come last. They contain the hosts' addresses, and roles and defaults decide who needs one.
+    return issue_missing_certificates(cluster, facts)

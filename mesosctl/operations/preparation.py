@@ -1,0 +1,73 @@
+"""Prepares a resolved cluster for one run: adds keys and software, and holds back changes that must come in phases.
+
+This happens after the safety checks, because it may generate keys and download software. Operations and the Ansible
+roles both use it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import replace
+
+from mesosctl.model import Cluster, Role
+from mesosctl.operations.parts import key_files, secret_key_file
+from mesosctl.security import users, vault
+from mesosctl.tasks.earlier_releases import shared_login
+from mesosctl.tasks.marathon import secret_keys
+from mesosctl.tasks.safety_checks.check import SurveyedRun
+from mesosctl.tasks.zookeeper import tls
+
+_CONFIGURED = frozenset({"zookeeper", "mesos", "marathon"})
+"""The components that write certificates, passwords and ZooKeeper's address into their configuration."""
+
+
+def prepare_cluster_for_run(
+    survey: SurveyedRun, components: Collection[str], *, store: bool, makes_ssh_keys: bool = True
+) -> Cluster:
+    """Return the surveyed cluster with the keys and the software that it takes to install these components.
+
+    The safety checks must have passed. With `store`, whatever is generated is saved on the control machine before any
+    host gets it, so that an interrupted run loses no secret. A dry run does not set it. Without `makes_ssh_keys`, the
+    SSH keys that the cluster already has are installed.
+    """
+    cluster, facts = survey.cluster, survey.all_facts
+    configures = not _CONFIGURED.isdisjoint(components)
+
+    if store and "zookeeper_package" in components:
+        from mesosctl.distribution import tarball  # also imports everything that downloads
+
+        tarball.ensure_pinned(cluster, survey.facts)
+
+    hosts_get_secrets = configures and cluster.vault and survey.facts
+    if store and hosts_get_secrets:
+        vault.keep(cluster)
+    if store and components:
+        users.keep(cluster)
+
+    if "ssh_keys" in components:
+        choose_keys = key_files.choose_keys_for_run if makes_ssh_keys else key_files.shared
+        cluster = replace(cluster, keys=choose_keys(cluster, facts, store=store))
+
+    if "mesos_package" in components:
+        from mesosctl.distribution import bundled  # importing it takes a sixth of most commands' start
+
+        cluster = bundled.ensure(cluster, survey.facts)
+
+    if configures and survey.servers is not None:
+        cluster = _keep_current_phases(cluster, survey, components)
+
+    has_marathon = "marathon" in components and any(cluster.host(name).has(Role.MARATHON) for name in survey.facts)
+    needs_secret_key = has_marathon and secret_keys.are_used(cluster)
+    return secret_key_file.add_secret_keys(cluster, facts, store=store, create=needs_secret_key)
+
+
+def _keep_current_phases(cluster: Cluster, survey: SurveyedRun, components: Collection[str]) -> Cluster:
+    """Return an intermediate state of the cluster, which works together with the servers as they run now.
+
+    ZooKeeper's TLS and the agents' credentials change in phases, because a host that jumped to the final state could
+    no longer talk to the others. `mesosctl.operations.hooks` advances the phases during the run.
+    """
+    cluster = tls.keep_current_phase(cluster, survey.all_facts)
+    if cluster.vault and "mesos" in components:
+        cluster = shared_login.keep_while_needed(cluster, survey.all_facts, list(survey.facts))
+    return cluster

@@ -1,0 +1,52 @@
+"""Leaves out the optional roles that a host's system cannot run.
+
+A role is optional if the host has it only by default, like the DNS names of an agent, or if the inventory lists it in
+`optional_roles`. Any other role that a host cannot run is refused by a safety check.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host, Names, Role, learned
+from mesosctl.model.origins import Unsupported
+from mesosctl.tasks.ingress.service import can_run_haproxy
+from mesosctl.tasks.names import service as names
+
+_OLD_SYSTEM = "that needs systemd and HAProxy 2.4 (Debian 12, Ubuntu 22.04, RHEL 9 or later)"
+
+
+def drop_unsupported_roles(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
+    """Return the cluster without the optional roles that their hosts cannot run, and with a note about each.
+
+    A host without facts keeps the result of the last run that reached it.
+    """
+    known = cluster.origins.learned
+    unsupported: list[Unsupported] = []
+    for host in cluster.hosts:
+        if host.name in facts:
+            unsupported += _find_unsupported_roles(cluster, host, facts[host.name])
+        else:
+            unsupported += [earlier for earlier in known.unsupported if earlier.address == host.entry]
+
+    return learned.applied(cluster, replace(known, unsupported=tuple(unsupported)))
+
+
+def _find_unsupported_roles(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Unsupported]:
+    for role in learned.optional_roles(cluster, host):
+        if reason := _explain_lack_of_support(cluster, role, facts):
+            yield Unsupported(host.entry, str(role), reason)
+
+
+def _explain_lack_of_support(cluster: Cluster, role: Role, facts: Facts) -> str:
+    """Return why a host cannot have an optional role, or "" if it can."""
+    if not can_run_haproxy(facts):
+        return _OLD_SYSTEM
+
+    # Once the DNS names run on a host, tasks may depend on them. A conflict that appears later is refused instead.
+    is_new_default = names.SERVICE not in facts.enabled and cluster.names.network == Names().network
+    if role is Role.NAMES and is_new_default:
+        return names.network_conflict(cluster, facts)
+    return ""

@@ -1,0 +1,103 @@
+"""Gives a secured cluster its current passwords, and a certificate for each host.
+
+Together they are the cluster's *vault*. No single machine is sure to have all of it: the masters keep the passwords,
+each host keeps its own certificate, and only control machines have the CA's private key.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster
+from mesosctl.model.record import Record
+from mesosctl.model.state import ClusterState
+from mesosctl.model.vault import Vault, fingerprint, merge_revocations
+from mesosctl.security import held, vault, vault_merge
+from mesosctl.security.secured import secured
+from mesosctl.tasks import identity
+from mesosctl.tasks.record import members, recall
+from mesosctl.tasks.sections.ingress import Ingress
+
+
+def issue_missing_certificates(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
+    """Return the cluster with its current passwords, and with a certificate for each host's present names and address.
+
+    Hosts keep the certificates that still fit, and those of hosts that have left are revoked. A control machine
+    without the CA's key cannot issue any; a safety check then refuses a run that needs one. Nothing is stored here.
+    """
+    if not cluster.vault:
+        return cluster
+
+    # If this machine has stored no vault, loading the inventory has generated one, in case the cluster is new. That
+    # one counts only if the masters have none either.
+    has_stored_vault = ClusterState(cluster.state_dir).secrets.exists()
+    current = merge_current_vault(cluster, cluster.vault if has_stored_vault else None, facts) or cluster.vault
+
+    # Hosts that trust no CA yet can be given a new one, in place of one whose key is on another machine.
+    if not current.signer and _no_host_trusts_a_ca(cluster, facts):
+        current = vault.with_new_authority(current, cluster)
+
+    # Renaming comes first, or a renamed host would count as one that has left, and lose its certificate.
+    current = vault.rename_holders(current, members.find_new_names(cluster, facts))
+    current = vault.add_missing_secrets(current, cluster, cluster.settings(Ingress).domains)
+    return cluster if current == cluster.vault else secured(cluster, current)
+
+
+def merge_current_vault(cluster: Cluster, own: Vault | None, facts: Mapping[str, Facts]) -> Vault | None:
+    """Return the vault that the cluster uses now, or None if neither this machine nor a master has one.
+
+    `own` is this machine's vault, which contributes the CA's private key. Nothing is issued or revoked.
+    """
+    current = own
+    for of_master in _read_masters_vaults(cluster, facts):
+        if not current:
+            current = of_master
+        elif vault_merge.are_related(current, of_master):  # an unrelated one may be another cluster's, and is refused
+            current = vault_merge.merged(current, of_master, may_replace=True)
+    if not (current and cluster.record):
+        return current
+
+    installed = {host.name: facts[host.name].record.held for host in cluster.hosts if host.name in facts}
+    if cluster.record.revision:
+        current = _keep_recorded_certificates(current, cluster.record)
+    else:
+        # Before there was a record, clusters that shared a state folder revoked each other's hosts in it. So a
+        # revocation of a certificate that is still installed is a mistake.
+        in_use = {fingerprint(held.identity_in(pem).certificate) for files in installed.values() for pem in files.own}
+        genuine = (revocation for revocation in current.revoked if in_use.isdisjoint(revocation.certificates))
+        current = replace(current, revoked=merge_revocations(cluster.record.revoked, genuine))
+
+    return held.with_held(current, installed)
+
+
+def _keep_recorded_certificates(current: Vault, record: Record) -> Vault:
+    """Return the vault with the record's certificates and revocations. Any others have never reached a host."""
+    recorded = {entry.fingerprint for entry in record.issued}
+    hosts = {
+        holder: certified
+        for holder, certified in current.hosts.items()
+        if fingerprint(certified.identity.certificate) in recorded
+    }
+    return replace(current, hosts=hosts, revoked=record.revoked, issued=record.issued)
+
+
+def _read_masters_vaults(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Vault]:
+    """Yield each master's copy of the passwords, unless it is damaged or out of date."""
+    for server in recall.select_server_facts(cluster, facts):
+        try:
+            of_master = vault.parse(server.record.passwords.encode())
+        except ValueError:
+            continue
+
+        # An earlier release rotates the secrets without updating this copy. The master then trusts only other CAs.
+        trusted = set(server.identity.authorities)
+        if not trusted or trusted & set(of_master.authorities):
+            yield of_master
+
+
+def _no_host_trusts_a_ca(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
+    """Return whether all servers have answered, and no host that has answered trusts any CA."""
+    has_all_servers = all(host.name in facts for host in identity.servers(cluster))
+    return has_all_servers and not any(host_facts.identity.authorities for host_facts in facts.values())

@@ -1,0 +1,127 @@
+"""`resolve_cluster` gives its final answer the first time, whatever the site's names and networks are."""
+
+import random
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from mesosctl.facts import assumed
+from mesosctl.facts.identity import IdentityFacts
+from mesosctl.facts.mesos import MesosFacts
+from mesosctl.facts.network import Interface, NetworkFacts
+from mesosctl.inventory.load import read_bytes
+from mesosctl.inventory.resolve import resolve_cluster
+from mesosctl.support.addresses import is_address
+
+BLANK = assumed("debian")
+
+
+@pytest.fixture(autouse=True)
+def empty_state_folder(tmp_path, monkeypatch):
+    monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path))
+
+
+def declare(masters, agents, more=""):
+    text = f"name: shop\nmasters: [{', '.join(masters)}]\nagents: [{', '.join(agents)}]\n{more}"
+    loaded = read_bytes(text.encode(), Path("inventory.yaml"))
+    assert loaded.cluster, loaded.errors
+    return loaded.cluster
+
+
+def facts_with(*addresses, lookups=None):
+    cards = tuple(Interface(f"eth{number}", address, 24) for number, address in enumerate(addresses))
+    return replace(BLANK, network=NetworkFacts(machine=addresses[0], interfaces=cards, lookups=lookups or {}))
+
+
+def generate_site(seed, more=""):
+    """Return a declared cluster and its facts. Hosts are listed by alias, DNS name or address; some are down."""
+    dice = random.Random(seed)
+    cards, dns = {}, {}
+    for number in range(1, dice.randint(2, 5) + 1):
+        front, back = f"10.0.0.{number}", f"192.168.5.{number}"
+        addresses = dice.choice([(front,), (front, back), (back, front)])
+        entry = dice.choice([f"alias{number}"] * 4 + [f"h{number}.example", front])
+        cards[entry] = addresses
+        if entry.endswith(".example"):
+            dns[entry] = (front,)
+
+    facts = {}
+    for entry, addresses in cards.items():
+        if dice.random() < 0.9:
+            facts[entry] = facts_with(*addresses, lookups={name: dice.choice([dns[name]] * 4 + [()]) for name in dns})
+
+    master, *agents = cards
+    return declare([master], agents, more), facts
+
+
+def test_resolving_twice_equals_resolving_once_on_generated_sites():
+    decided_between_two_cards = 0
+    for seed in range(80):
+        declared, facts = generate_site(seed, "secure: false\n")
+
+        once = resolve_cluster(declared, facts)
+
+        assert resolve_cluster(once, facts) == once, seed
+        assert resolve_cluster(once, facts, refresh_only=True) == once, seed
+        for host in once.hosts:
+            has_two_cards = host.name in facts and len(facts[host.name].network.interfaces) == 2
+            decided_between_two_cards += has_two_cards and host.name.startswith("alias") and is_address(host.address)
+    assert decided_between_two_cards > 25
+
+
+def test_certificates_have_the_final_address_of_every_host_on_generated_sites():
+    for seed in range(25):
+        declared, facts = generate_site(seed)
+
+        once = resolve_cluster(declared, facts)
+        twice = resolve_cluster(once, facts)
+
+        assert twice == once, seed
+        for host in twice.hosts:
+            assert {host.address, host.ip} <= set(once.vault.certified(host.name).names), (seed, host.name)
+
+
+def test_a_host_with_one_card_decides_the_network_of_the_hosts_with_two():
+    facts = {
+        "alias1": facts_with("10.0.0.1", "192.168.5.1"),
+        "alias2": facts_with("10.0.0.2", "192.168.5.2"),
+        "alias3": facts_with("10.0.0.3"),
+    }
+
+    cluster = resolve_cluster(declare(["alias1"], ["alias2", "alias3"]), facts)
+
+    assert [host.address for host in cluster.hosts] == ["10.0.0.1", "10.0.0.2", "10.0.0.3"]
+    assert all(host.address in cluster.vault.certified(host.name).names for host in cluster.hosts)
+
+
+def test_only_hosts_that_the_inventory_lacks_become_members_through_the_masters_configuration():
+    """The agent is down, so only the master's lookup shows that its name and the first address are one host."""
+    master = replace(
+        facts_with("10.0.0.1", lookups={"agent.example": ("10.0.0.2",)}),
+        mesos=MesosFacts(installed=frozenset({"mesos-master"})),
+        identity=IdentityFacts(agents=("10.0.0.2", "10.0.0.9")),
+    )
+
+    once = resolve_cluster(declare(["10.0.0.1"], ["agent.example"], "secure: false\n"), {"10.0.0.1": master})
+
+    assert list(once.record.roles) == ["10.0.0.9"]
+    assert resolve_cluster(once, {"10.0.0.1": master}) == once
+
+
+def test_a_refresh_keeps_the_edition_that_was_chosen_with_the_facts_of_all_servers():
+    facts = {"10.0.0.1": facts_with("10.0.0.1"), "10.0.0.2": facts_with("10.0.0.2")}
+    new = resolve_cluster(declare(["10.0.0.1"], ["10.0.0.2"]), facts)
+    only_the_agent = {"10.0.0.2": facts["10.0.0.2"]}
+
+    assert resolve_cluster(new, only_the_agent, refresh_only=True).defaults == new.defaults
+    assert resolve_cluster(new, only_the_agent).defaults < new.defaults
+
+
+def test_resolving_stores_nothing(tmp_path):
+    declared, facts = generate_site(1)
+
+    cluster = resolve_cluster(declared, facts)
+
+    assert cluster.vault
+    assert not list(tmp_path.iterdir())
