@@ -1,8 +1,11 @@
-"""The recent events of each app and pod: who changed what, how deployments ended, and which instances failed.
+"""Keeps the recent events of each app and pod: who changed what, how deployments ended, what failed.
 
-A history is one value in the store. What people do is stored together with the change itself. What happens to
-instances is stored at most every `WRITE_SECONDS`, and repetitions are counted instead of listed: a crash loop of a
-thousand instances is one event, and one write in that time. Only the shutdown of a host is stored at once.
+A history has two kinds of events. *Changes* concern the app's definition and its deployments, and are stored together
+with the change itself. *Incidents* happen to instances, such as a crash or the loss of a host.
+
+Each app's history is a single value in Marathon's store. To limit the writes, incidents are stored at most every
+`WRITE_SECONDS`, and repetitions are counted instead of listed. So a crash loop of a thousand instances is one event,
+and costs one write per interval. Only the shutdown of a host is stored at once.
 """
 
 from __future__ import annotations
@@ -19,15 +22,15 @@ from mesosctl.shared.marathon_model import Pod, version_text
 
 MAX_CHANGES = 100
 MAX_INCIDENTS = 30
-"""Events of instances have their own limit, so that they never push out the changes that caused them."""
+"""Incidents have a limit of their own, so that they never push out the changes that caused them."""
 MAX_ENDED_TASKS = 10
 MAX_REMOVED_APPS = 100
-"""Removed apps whose histories are kept, to tell who removed them."""
+"""For how many removed apps the history is kept, so that one can still see who removed them."""
 WRITE_SECONDS = 5.0
 _REPEAT_SECONDS = 3600.0
-"""After such a pause, the same incident is a new event."""
+"""An incident that recurs after a longer pause than this is a new event, not a repetition."""
 _OUTAGE_SECONDS = 10.0
-"""The master reports all tasks of a lost agent together, so a loss after such a pause belongs to another outage."""
+"""Losses further apart than this are different outages: the master reports all tasks of a lost agent together."""
 _MAX_CHARACTERS = 400
 _replace = msgspec.structs.replace
 
@@ -52,7 +55,7 @@ class EventKind(StrEnum):
 
 
 class Histories:
-    """`exists` says whether there is an app or a pod with an id."""
+    """The histories of all apps and pods. `exists` tells whether there is an app or a pod with a given id."""
 
     def __init__(self, clock: Clock, effects: MarathonEffects, exists: Callable[[str], bool]) -> None:
         self._clock = clock
@@ -63,6 +66,7 @@ class Histories:
         """Ids of removed apps, the oldest first."""
         self._unsaved: set[str] = set()
         self._is_pausing = False
+        """Whether incidents were written recently, so that further ones must wait for the next periodic write."""
 
     def load(self, histories: Mapping[str, AppHistory]) -> None:
         """Continue with the histories from the store, including those of apps that an earlier release removed."""
@@ -77,7 +81,10 @@ class Histories:
         return self._apps.get(app_id) or AppHistory()
 
     def add(self, events: Iterable[tuple[str, HistoryEvent]]) -> list[HistoryChanged]:
-        """Add changes of definitions and deployments, by app. Returns what the caller must store."""
+        """Add changes, given as pairs of an app id and an event, and return what the caller must store.
+
+        If too many removed apps have a history, the oldest of these histories are deleted.
+        """
         changed: dict[str, AppHistory | None] = {}
         for app_id, event in events:
             history = self.of(app_id)
@@ -86,9 +93,11 @@ class Histories:
             self._removed.pop(app_id, None)
             if not self._exists(app_id):
                 self._removed[app_id] = None
+
         for oldest in list(self._removed)[:-MAX_REMOVED_APPS]:
             del self._removed[oldest], self._apps[oldest]
             changed[oldest] = None
+
         self._unsaved -= changed.keys()
         return [HistoryChanged(app_id, history) for app_id, history in changed.items()]
 
@@ -102,15 +111,21 @@ class Histories:
         by: str | None = None,
         exit_status: int | None = None,
     ) -> None:
-        """Add an event of a launched instance. `task`: the container of a pod that it concerns."""
+        """Add an incident of a launched instance to its app's history, and have the history stored.
+
+        If it repeats a recent incident that happened after the app's last change, the two are merged and counted. For a
+        pod, `task` is the container that it concerns.
+        """
         place = next(
             (candidate for candidate in task_places(instance) if task is None or candidate.task_id == task.id), None
         )
         if place is None or not self._exists(instance.app_id):
             return
+
         history, now = self.of(instance.app_id), self._clock.now()
         event = HistoryEvent(now, kind.value, message, by, instance.app.version, task=place, exit_status=exit_status)
         event, incidents = _short(event), list(history.incidents)
+
         earliest = max(now - _REPEAT_SECONDS, _last_change(history))
         if same := next(
             (earlier for earlier in incidents if earlier.at >= earliest and _repeats(event, earlier)), None
@@ -119,7 +134,8 @@ class Histories:
             event = _replace(event, count=same.count + 1, first_at=same.first_at or same.at)
         self._apps[instance.app_id] = _replace(history, incidents=(*incidents, event)[-MAX_INCIDENTS:])
 
-        if kind is EventKind.SHUTDOWN:  # this Marathon may be the next thing that the host stops
+        # Do not wait: this Marathon may be the next thing that the host stops.
+        if kind is EventKind.SHUTDOWN:
             self._store([instance.app_id])
         else:
             self._save_soon(instance.app_id)
@@ -145,23 +161,31 @@ class Histories:
         return None
 
     def _add_volume_event(self, instance: Instance, kind: EventKind, message: str) -> None:
-        """These count as changes: the crashes that an empty volume may cause must not push them out."""
+        """Add an event about the instance's volumes, and store it at once.
+
+        It is kept among the changes, so that the crashes which an empty volume may cause cannot push it out.
+        """
         event = HistoryEvent(self._clock.now(), kind.value, message, None, instance.app.version)
         self._effects.persist(self.add([(instance.app_id, event)]), lambda: None)
 
     def ended(self, instance: Instance) -> None:
-        """Remember where the instance's tasks ran, for their logs. This is stored with the next event."""
+        """Remember where the instance's tasks ran, so that their logs can be found.
+
+        This is stored with the next event.
+        """
         if instance.task and (history := self._apps.get(instance.app_id)):
             places = task_places(instance)
             ended = (*history.ended, *places)[-max(MAX_ENDED_TASKS, len(places)) :]
             self._apps[instance.app_id] = _replace(history, ended=ended)
 
     def _save_soon(self, app_id: str) -> None:
+        """Store the app's history now or, if there was a recent write, with the next periodic one."""
         self._unsaved.add(app_id)
         if not self._is_pausing:
             self._save()
 
     def _save(self) -> None:
+        """Store the unsaved histories, and repeat that every `WRITE_SECONDS` until there is nothing to store."""
         self._is_pausing = bool(self._unsaved)
         if self._unsaved:
             self._store(sorted(self._unsaved))
@@ -173,7 +197,7 @@ class Histories:
 
 
 def task_places(instance: Instance) -> list[TaskPlace]:
-    """Where the instance's present tasks run."""
+    """Return where each of the instance's current tasks runs."""
     if instance.agent is None:
         return []
     return [
@@ -191,7 +215,7 @@ def task_places(instance: Instance) -> list[TaskPlace]:
 
 
 def _repeats(event: HistoryEvent, earlier: HistoryEvent) -> bool:
-    """Whether the same has happened again. Errors often contain ids, so their wording does not count."""
+    """Return whether the event repeats the earlier one. Messages are not compared, as they often contain ids."""
     if event.kind == EventKind.LOST and not _is_same_outage(event, earlier):
         return False
     return (event.kind, event.version, event.by, event.exit_status) == (
@@ -203,7 +227,7 @@ def _repeats(event: HistoryEvent, earlier: HistoryEvent) -> bool:
 
 
 def _is_same_outage(event: HistoryEvent, earlier: HistoryEvent) -> bool:
-    """Whether two different tasks were lost on the same host at about the same time."""
+    """Return whether two different tasks were lost on the same host at about the same time."""
     if event.task is None or earlier.task is None or event.task.task_id == earlier.task.task_id:
         return False
     return event.task.host == earlier.task.host and event.at - earlier.at <= _OUTAGE_SECONDS
@@ -214,5 +238,6 @@ def _last_change(history: AppHistory) -> float:
 
 
 def _short(event: HistoryEvent) -> HistoryEvent:
+    """Return the event with its message on one line, and cut off at `_MAX_CHARACTERS`."""
     message = " ".join(event.message[: _MAX_CHARACTERS + 1].split())
     return _replace(event, message=message if len(message) <= _MAX_CHARACTERS else f"{message[:_MAX_CHARACTERS]}…")

@@ -1,7 +1,10 @@
-"""Describes deployments for the history: what changes in each app and pod, and how the deployment ended.
+"""Turns deployments into events for the history of each app and pod (see `history.py`).
 
-Everybody who may log in reads the history. So it names the fields that changed, but has only the values of numbers and
-images: commands, labels and environments may contain secrets.
+There are events for the start of a deployment, which describe what changes in each app, and for its success or
+cancellation. The functions return pairs of an app id and an event, as `Histories.add` takes them.
+
+Every user who can log in can read the history, and commands, labels and environments may contain secrets. So an event
+lists the names of the fields that changed, but shows old and new values only for numbers and images.
 """
 
 from __future__ import annotations
@@ -18,11 +21,12 @@ from mesosctl.shared.marathon_model import RunSpec, config_version, same_config,
 
 _MAX_FIELDS = 20
 _MAX_EXPLAINED = 100
+"""For how many apps of a cancelled deployment the reason is looked up."""
 _MAX_CHARACTERS = 100
 _VERSIONS = ("version", "versionInfo")
 _IMAGES = ("container.docker.image", ".image.id")
 _FREE_FORM = ("env", "environment", "labels")
-"""Fields whose keys the user chooses."""
+"""The fields whose keys are chosen by the user."""
 
 
 def begun(
@@ -33,7 +37,11 @@ def begun(
     now: float,
     by: str | None,
 ) -> Iterator[tuple[str, HistoryEvent]]:
-    """An event for each app that the deployment changes. `returned`: the apps that it rolls back."""
+    """Yield an event for each app that the deployment creates, removes, changes, restarts, scales or rolls back.
+
+    `before` and `after` hold the definitions by app id. `returned` has the ids of the apps that are rolled back, and
+    `by` is the user who made the change.
+    """
     for app_id in deployment.affected:
         old, new = before.get(app_id), after.get(app_id)
         fields: dict[str, str] = {}
@@ -47,6 +55,7 @@ def begun(
             and not _is_parked(new)
             and same_config(msgspec.structs.replace(old, labels=new.labels), new)
         ):
+            # The app is no longer parked. The change of its labels is not reported as a change of its definition.
             kind, message = EventKind.SCALED, f"scaled from {old.instances} to {new.instances}"
         elif app_id in returned or not same_config(old, new):
             fields = dict(_differences("", msgspec.to_builtins(old), msgspec.to_builtins(new)))
@@ -61,11 +70,15 @@ def begun(
 
 
 def _is_parked(spec: RunSpec) -> bool:
-    """Whether `app apply` holds it at no instances. It creates every app with volumes that way, to keep them safe."""
+    """Return whether `app apply` holds the app at zero instances.
+
+    That command creates every app with volumes in this state, to keep the volumes safe.
+    """
     return "MESOSCTL_SUSPENDED_BY" in spec.labels
 
 
 def finished(deployment: Deployment, now: float) -> Iterator[tuple[str, HistoryEvent]]:
+    """Return an event for each app of a deployment that has succeeded, with the time that it took."""
     message = f"deployment finished after {duration(round(now - seconds(deployment.version)))}"
     event = _event(deployment, EventKind.DEPLOYED, message, now, by=None)
     return ((app_id, event) for app_id in deployment.affected)
@@ -74,7 +87,11 @@ def finished(deployment: Deployment, now: float) -> Iterator[tuple[str, HistoryE
 def cancelled(
     deployment: Deployment, message: str, now: float, by: str | None, trouble: Callable[[str], str]
 ) -> Iterator[tuple[str, HistoryEvent]]:
-    """An event for each app, with its `trouble`: that is usually why the deployment was given up."""
+    """Yield an event for each app of a cancelled deployment.
+
+    `trouble` returns the current problem of an app. It is added to the message, because it is usually the reason why
+    the deployment was given up.
+    """
     for number, app_id in enumerate(deployment.affected):
         reason = trouble(app_id) if number < _MAX_EXPLAINED else ""
         text = f"{message}: {reason}" if reason else message
@@ -96,7 +113,10 @@ def _event(
 
 
 def _differences(path: str, old: Any, new: Any) -> Iterator[tuple[str, str]]:
-    """The paths at which two JSON values differ, each with the values that may be shown."""
+    """Yield the dotted path of each place at which two JSON values differ, with the values that may be shown.
+
+    The second item is a text such as " (1 → 2)", or "" if the values must not be shown.
+    """
     if old == new or path in _VERSIONS:
         return
     if path.rpartition(".")[2] in _FREE_FORM:
@@ -112,6 +132,7 @@ def _differences(path: str, old: Any, new: Any) -> Iterator[tuple[str, str]]:
 
 
 def _changed_keys(path: str, old: Mapping[str, Any], new: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yield the path of each key whose value differs, paired with "" because such values are never shown."""
     for key in {**old, **new}:
         if old.get(key) != new.get(key):
             yield f"{path}.{key[:_MAX_CHARACTERS]}", ""
@@ -122,7 +143,7 @@ def _names(containers: list[dict[str, Any]]) -> list[str]:
 
 
 def _shown_values(path: str, old: Any, new: Any) -> str:
-    """Only numbers and images are known to contain no secret."""
+    """Return " (old → new)" for numbers and images, which cannot contain a secret, and "" for anything else."""
     if type(old) in (int, float) and type(new) in (int, float):
         return f" ({old:.10g} → {new:.10g})"
     if path.endswith(_IMAGES) and old and new:

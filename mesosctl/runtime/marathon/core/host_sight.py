@@ -1,10 +1,12 @@
-"""Tells a task that does not answer from a host that Marathon cannot reach.
+"""Distinguishes a task that does not answer from a host that Marathon cannot reach.
 
 A health check that gets no connection says nothing about the task if the network between Marathon and the host is at
-fault. So Marathon then connects to the agent's port. If that fails too, the host is *out of sight*.
+fault. So after such a failure, `health_checks.py` has Marathon connect to the port of the Mesos agent on that host. If
+that succeeds, the host is *in sight* and the task is to blame. Otherwise the host is *out of sight*.
 
-A firewall may always keep Marathon from that port, and must not keep it from killing tasks that hang. So the port is
-also tried when a task on the host answers. If it is closed twice in a row at such a time, it is not used as evidence.
+A firewall may block the agent's port permanently, and that must not keep Marathon from killing tasks that hang. So the
+port is also tried when a task on the host answers. If it fails twice in a row at such a time, the port is considered
+firewalled and is no longer used as evidence.
 """
 
 from __future__ import annotations
@@ -26,17 +28,22 @@ RETRY_SECONDS = 300.0
 
 
 class HostSight:
+    """Finds out whether Marathon can reach a host, by connecting to the port of its agent."""
+
     def __init__(self, clock: Clock, effects: MarathonEffects) -> None:
         self._clock = clock
         self._effects = effects
         self._ports: dict[str, int] = {}
-        """By agent id, like all of the following."""
+        """The port of each agent. This and all following collections are keyed by agent id."""
         self._open: set[str] = set()
         """Agents whose port has accepted a connection."""
         self._failed_once: set[str] = set()
-        """Other agents whose port has failed, although a task on their host had just answered."""
+        """Agents whose port has failed at least once, although a task on their host had just answered."""
         self._closed_at: dict[str, float] = {}
-        """When that last happened again. The first time, a network fault may have begun in between."""
+        """Agents whose port is considered firewalled, each with the time of the latest such failure.
+
+        One failure is not enough, because a network fault may have begun just after the task answered.
+        """
         self._waiting: dict[str, list[Callable[[bool], None]]] = {}
         """The callbacks for each connection that is under way."""
 
@@ -44,14 +51,20 @@ class HostSight:
         self._ports[agent_id] = port
 
     def record_port(self, instance: Instance) -> Instance:
-        """Return the instance with the port of its agent, for a later leader that gets no offer from that agent."""
+        """Return the instance with its agent's port filled in.
+
+        The port is stored with the instance for a later leader, which may get no offer from that agent.
+        """
         port = self._ports.get(instance.agent.id) if instance.agent else None
         if instance.task is None or port in (None, instance.task.agent_port):
             return instance
         return replace(instance, task=replace(instance.task, agent_port=port))
 
     def note_answer(self, instance: Instance) -> None:
-        """Find out whether the agent's port is open to Marathon, now that one of its tasks has answered."""
+        """Test whether the agent's port is open to Marathon, now that a task on its host has answered.
+
+        Nothing is done if the port is known to be open, is being tested, or was recently found to be firewalled.
+        """
         assert instance.agent
         agent_id = instance.agent.id
         is_due = self._clock.monotonic() - self._closed_at.get(agent_id, -math.inf) >= RETRY_SECONDS
@@ -59,13 +72,16 @@ class HostSight:
             self._connect(instance, partial(self._note_firewall, agent_id))
 
     def check(self, instance: Instance, then: Callable[[bool], None]) -> None:
-        """Call `then` with whether the instance's host is in sight. Without a way to tell, it is taken to be."""
+        """Call `then` with True if the instance's host is in sight, and with False if it is not.
+
+        If the agent's port is unknown or firewalled, there is no way to tell, and the host is assumed to be in sight.
+        """
         assert instance.agent
         if instance.agent.id in self._closed_at or not self._connect(instance, then):
             then(True)
 
     def probed(self, probe: Probe, result: ProbeResult) -> None:
-        """Take the result of a connection to an agent's port."""
+        """Record the result of a connection to an agent's port, and pass it to the waiting callbacks."""
         agent_id = probe.task_id
         if result.connected:
             self._open.add(agent_id)
@@ -74,6 +90,7 @@ class HostSight:
             then(result.connected)
 
     def _note_firewall(self, agent_id: str, is_connected: bool) -> None:
+        """Count a failed test of the agent's port. From the second failure on, the port is considered firewalled."""
         if is_connected:
             return
         if agent_id in self._failed_once:
@@ -81,7 +98,11 @@ class HostSight:
         self._failed_once.add(agent_id)
 
     def _connect(self, instance: Instance, then: Callable[[bool], None]) -> bool:
-        """Try the port of the instance's agent, once for all who ask meanwhile. Returns False if it is unknown."""
+        """Connect to the port of the instance's agent, and later call `then` with whether that succeeded.
+
+        Callers that ask while a connection is under way share its result. Return False, and never call `then`, if the
+        port is unknown.
+        """
         agent, task = instance.agent, instance.task
         assert agent
         assert task

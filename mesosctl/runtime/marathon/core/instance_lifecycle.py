@@ -1,27 +1,32 @@
-"""The life of an instance: how status updates change it, and how it is killed and replaced.
+"""The life of a Marathon instance: how status updates change it, and how it is killed and replaced.
 
-An instance outlives its tasks. Its condition says where its present task is:
+An instance is one copy of an app or a pod. It outlives its tasks: each task that it gets is a new *incarnation*.
+`InstanceLifecycle` applies the status updates from Mesos and the requests to stop an instance. It uses `KillQueue` to
+send kills, and `UnreachableTimers` to apply an app's `unreachableStrategy`.
+
+An instance's *condition* is the state of its current task:
 
     Scheduled → Provisioned → Staging → Starting → Running → Killing → ended (Failed, Killed, Gone …)
 
 A task can skip conditions, and can become Unreachable and come back. After the times in its app's
 `unreachableStrategy`, an unreachable instance is replaced (UnreachableInactive), and then removed. With the default
-strategy it is replaced at once, and `fallbacks` says when it is removed. Its goal says what follows when the task has
-ended:
+strategy it is replaced at once, and `fallbacks.py` decides when it is removed.
 
-    Running           Scheduled again, as the next incarnation; after a failure, once the backoff has passed
-    Stopped           Reserved: it keeps its volumes, and waits for `run_again`
-    Decommissioned    removed, and its reservation is released
+An instance's *goal* determines what happens when its task has ended:
+
+    Running           it is Scheduled again, as the next incarnation; after a failure, once the backoff has passed
+    Stopped           it becomes Reserved: it keeps its volumes, and waits for `run_again`
+    Decommissioned    it is removed, and its reservation is released
 
 Invariants:
 
-- An instance has one incarnation at a time, and each has its own task ids. Late news of an earlier task cannot change
-  it.
-- A task that belongs to no instance is killed. So Marathon can give up a task that it cannot reach: it is killed if it
-  ever returns.
-- An update is acknowledged only when its consequences are stored. If the leader dies first, the agent repeats it to the
-  next one.
-- Goals are stored, but kills and timers are not. `resume` derives them from the goal and the condition.
+- An instance has one incarnation at a time, and each has its own task ids. So a late status of an earlier task cannot
+  change the instance.
+- A task that belongs to no instance is killed. So Marathon can give up a task that it cannot reach: the task is killed
+  if it ever returns.
+- An update is acknowledged only when its consequences are stored. If the leader dies first, the agent repeats the
+  update to the next leader.
+- Goals are stored, but kills and timers are not. A new leader derives them from the goal and the condition.
 - A kill is sent only when the goal is stored, so the next leader knows which instances are leaving.
 """
 
@@ -69,9 +74,9 @@ from mesosctl.shared.marathon_model.names import vip_labels
 _replace = msgspec.structs.replace
 
 _EXECUTORS_GRACE_SECONDS = 3.0
-"""What an executor grants a task that has no kill policy."""
+"""The grace period that an executor grants a task without a kill policy."""
 _FAILURES = frozenset({Condition.FINISHED, Condition.FAILED, Condition.ERROR, Condition.DROPPED, Condition.GONE})
-"""Ends that were not asked for: the next task waits for the backoff."""
+"""The final conditions that Marathon did not ask for. After one of them, the next task waits for the backoff."""
 _SHOWN_FAILURES = frozenset(
     {
         TaskState.TASK_FAILED,
@@ -84,7 +89,7 @@ _SHOWN_FAILURES = frozenset(
 )
 """States that clients see as an app's `lastTaskFailure`."""
 _KILLED_AS_UNHEALTHY = "Task was killed since health check failed. Reason: "
-"""Marathon's own words: tools search for them."""
+"""The wording of the original Marathon, which is kept because tools search for it."""
 _BY_IMPORTANCE = (
     Condition.UNREACHABLE,
     Condition.KILLING,
@@ -111,10 +116,10 @@ _ENDED_IN_LAUNCH = (
 
 
 class InstanceLifecycle:
-    """Changes instances as their tasks change, and ends them on request.
+    """Changes instances as their tasks change, and stops them on request.
 
-    `definition` returns the newest definition of an instance's app.
-    `reconcile_soon` is called after a change that no call from outside has caused.
+    `definition` returns the newest definition of an instance's app. `reconcile_soon` is called after a change that no
+    outside call has caused, such as the expiry of a timer.
     """
 
     def __init__(
@@ -148,11 +153,12 @@ class InstanceLifecycle:
         self._unreachable = UnreachableTimers(clock, self._deactivate, self._expunge, reconcile_soon)
 
     def resume(self, instance: Instance) -> None:
-        """Continue with an instance from the store, under a new leader."""
+        """Take over an instance from the store as the new leader: resume its kill, or restart its health checks."""
         self._crashes.resume(instance)
         if (adopted := with_running_hostname(instance)) is not instance:
             instance = adopted
             self._instances.put(instance, quiet=True)
+
         # The previous leader may have died between storing the goal and killing the task.
         if instance.goal is Goal.DECOMMISSIONED:
             self.stop(instance)
@@ -160,13 +166,17 @@ class InstanceLifecycle:
             self.kill(instance)
         elif instance.condition is Condition.RUNNING:
             self._health.watch(instance)
-            # Health results are not stored, and `status` ignores a reconciliation that repeats the last one. Without
-            # this, the result of an agent's check would stay unknown.
+            # Health results are not stored, and `handle_status` ignores a reconciliation that repeats the last status.
+            # Without this, the result of an agent's check would stay unknown.
             if instance.task and instance.task.status:
                 self._health.status(instance, instance.task.status)
 
     def status(self, status: TaskStatus) -> None:
-        """Apply a status update. It is acknowledged once its consequences are stored."""
+        """Apply a task's status update to its instance, and acknowledge it once the consequences are stored.
+
+        Depending on the status, the instance gets a new condition, is queued for its next task, or is removed. A task
+        that belongs to no instance is killed.
+        """
         task_id = status.task_id.value
         instance = self._instances.of_task(task_id)
         condition = condition_of(status)
@@ -178,23 +188,27 @@ class InstanceLifecycle:
             self._unknown(task_id, status, condition)
             acknowledge()
             return
+
         task = next(task for task in instance.tasks if task.id == task_id)
         # A reconciliation can overtake an update. Going back to Staging would let `check_overdue` kill a running task.
         if condition in _NOT_RUNNING_YET and task.started_at is not None:
             acknowledge()
             return
+
         last = task.status
         status = _with_last_known_details(status, task)
         # The answer to a reconciliation has no uuid and needs no acknowledgement. Storing those that bring no news
         # would rewrite every instance at each reconciliation.
         if last is not None and status.uuid is None and _is_same(last, status):
             return
+
         if last is None or last.state is not status.state:
             self._announce_state(instance, status)
             self._note_forced_end(instance, task, status)
         instance = with_running_hostname(_with_status(instance, task_id, condition, status, self._clock.now()))
         instance = self._sight.record_port(_with_volume_states(instance, status))
         condition = _condition_of_all(instance)
+
         if status.state is TaskState.TASK_GONE_BY_OPERATOR and instance.reservation:
             # Its agent will never make another offer, so the instance would wait for its volumes forever.
             self._history.note_lost_volumes(instance)
@@ -207,22 +221,27 @@ class InstanceLifecycle:
                 self._partly_ended(instance)
 
     def _announce_state(self, instance: Instance, status: TaskStatus) -> None:
-        """Publish a task's new state. If it is a failure, store it as the app's last one."""
+        """Publish a task's new state and, if it is a failure, store it as the app's `lastTaskFailure`."""
         event = self._publish(events.status_update(instance, status.task_id.value, status))
         if is_host_stopping(status) or _has_never_arrived(instance, status):
             return
         if status.state in _SHOWN_FAILURES:
             self._store_failure(event, status.state, status.message or "")
-        elif status.state is TaskState.TASK_KILLED and status.healthy is False:  # by its agent
+        # The agent has killed the task because its health check failed.
+        elif status.state is TaskState.TASK_KILLED and status.healthy is False:
             self._store_failure(event, status.state, _KILLED_AS_UNHEALTHY + (status.message or "unknown"))
 
     def _note_forced_end(self, instance: Instance, task: InstanceTask, status: TaskStatus) -> None:
+        """Add an incident to the history if the task was killed because it did not stop within its grace period."""
         if instance.agent and (seconds := label_value(status.labels, KILLED_AFTER)):
             message = f"instance on {instance.agent.host} did not stop within its grace period of {seconds} s"
             self._history.incident(instance, EventKind.GRACE_EXCEEDED, f"{message}, and was killed", task)
 
     def kill(self, instance: Instance) -> None:
-        """Kill the instance's task; another one follows if its goal is to run. An unreachable instance is given up."""
+        """Kill the instance's task. If the instance's goal is Running, it then gets a new task.
+
+        The task of an unreachable instance is given up instead.
+        """
         if instance.condition.unreachable:
             # No agent could confirm the kill, so a deployment would wait for it indefinitely.
             self._give_up(instance, instance.condition)
@@ -230,7 +249,7 @@ class InstanceLifecycle:
             self.kills.kill(instance)
 
     def connected(self) -> None:
-        """Repeat the kills in progress, which the master may have missed, and time the unreachable instances."""
+        """Resend the kills that the master may have missed, and start the timers of unreachable instances."""
         self.kills.resend()
         self._unreachable.connected(instance for instance in self._instances.all() if instance.condition.unreachable)
 
@@ -248,11 +267,14 @@ class InstanceLifecycle:
         self.kill(instance)
 
     def remove_ended(self, instance: Instance) -> None:
-        """Remove a fallback whose task is known to have ended, although the master does not say so."""
+        """Remove a fallback (see `fallbacks.py`) whose task must have ended, although the master has not said so."""
         self._remove(instance, Condition.GONE)
 
     def suspend(self, instance: Instance) -> None:
-        """Kill the instance's task but keep its reservation until `run_again`. Without one, remove the instance."""
+        """Kill the instance's task, but keep the instance and its reservation until `run_again` is called.
+
+        An instance that has neither a reservation nor a hold is removed instead.
+        """
         if instance.reservation is None and instance.hold is None:
             self.stop(instance)
             return
@@ -262,10 +284,11 @@ class InstanceLifecycle:
         self.kill(instance)
 
     def run_again(self, instance: Instance, app: RunSpec) -> None:
-        """Give a suspended instance a new task, after the present one if that is still ending."""
+        """Queue a new task for a suspended instance. If its current task is still stopping, the new one follows it."""
         instance = _replace(instance, goal=Goal.RUNNING)
         if instance.task is None:
-            instance = with_volumes(instance, recorded_volumes(instance))  # while its old definition tells their sizes
+            # Record the sizes of the volumes now, while the instance still has the old definition that gives them.
+            instance = with_volumes(instance, recorded_volumes(instance))
             instance = _replace(instance, app=app, condition=Condition.SCHEDULED, since=self._clock.now())
         self._instances.put(instance)
         self._launcher.enqueue(app)
@@ -280,11 +303,16 @@ class InstanceLifecycle:
             self.kill(instance)
 
     def check_overdue(self, seconds_in_sight: Callable[[Instance], float]) -> None:
-        """Give up launches that the master never confirmed, and kill tasks that take too long to start."""
+        """Give up launches that the master never confirmed, and kill tasks that take too long to start.
+
+        `seconds_in_sight` returns for how long Marathon has been able to receive status updates of an instance.
+        """
         for instance in self._instances.all():
             if instance.task is None:
                 continue
-            # A task that was starting when a server went away may have run, and filled its volume, ever since.
+
+            # Count only the time in which updates could arrive. A task that was starting when a master or Marathon went
+            # down may have been running, and filling its volume, ever since.
             waited = min(self._instances.age(instance.task), seconds_in_sight(instance))
             if instance.condition is Condition.PROVISIONED and waited > self._options.confirm_timeout:
                 # The accept may have been lost. If the task starts after all, it is unknown by then, and is killed.
@@ -296,12 +324,17 @@ class InstanceLifecycle:
                 self.kills.kill(instance)
 
     def _continue(self, instance: Instance, condition: Condition, status: TaskStatus, then: Callable[[], None]) -> None:
-        """Store the new condition of an instance that still has a task, then call `then`."""
+        """Store the new condition of an instance that still has a task, then call `then`.
+
+        An instance that has become unreachable gets the timers of its `unreachableStrategy`, or is given up if it was
+        being stopped. For a reachable one, these timers are cancelled, and its health checks start once it runs.
+        """
         now = self._clock.now()
         if instance.condition is Condition.UNREACHABLE_INACTIVE and condition is Condition.UNREACHABLE:
-            # It has been replaced, and must not count again. The timer for its removal keeps running.
+            # The instance has been replaced, and must not count again. The timer for its removal keeps running.
             self._instances.put(instance, then, quiet=True)
             return
+
         same = condition is instance.condition
         changed = _replace(instance, condition=condition, since=instance.since if same else now)
         if condition is Condition.UNREACHABLE:
@@ -309,27 +342,35 @@ class InstanceLifecycle:
                 # Mesos' own message, "health check timed out", is about its pings. People would blame the app's checks.
                 message = f"instance on {changed.agent.host} became unreachable: the master lost contact with its agent"
                 self._history.incident(changed, EventKind.LOST, message)
-            # It was to end anyway, and its kill can no longer be confirmed.
+
+            # The task was to be stopped anyway, and its kill can no longer be confirmed.
             if changed.goal is not Goal.RUNNING or any(self.kills.pending(task.id) for task in changed.tasks):
                 self._give_up(changed, condition, then)
                 return
+
             self._instances.put(changed, then, quiet=same)
             self._unreachable.lost(changed)
             # If its host returns as a new agent, the only sign of that is an offer of its volumes.
             if changed.reservation and not same:
                 self._launcher.look_for_reservation()
             return
+
         self._unreachable.found(instance.id)
-        # The task was launched on the reservation, so that exists. From now on the instance is bound to it.
+        # The task was launched on the reservation, which proves that it exists. From now on the instance is bound to
+        # it.
         if changed.reservation and not changed.reservation.confirmed:
             changed = _replace(changed, reservation=_replace(changed.reservation, confirmed=True))
         self._instances.put(changed, then, quiet=same)
+
         if condition is Condition.RUNNING:
             self._health.watch(changed)
         self._health.status(changed, status)
 
     def _ended(self, instance: Instance, condition: Condition, then: Callable[[], None]) -> None:
-        """Handle the end of all its tasks: the instance becomes its next incarnation, or is removed."""
+        """Handle the end of all the instance's tasks: prepare its next incarnation, or remove it.
+
+        `then` is called once the change is stored.
+        """
         # An unconfirmed reservation may never have been made, and the instance would wait forever for its offer.
         kept = instance.reservation if instance.reservation and instance.reservation.confirmed else None
         stays = instance.goal is Goal.RUNNING or (instance.goal is Goal.STOPPED and (kept or instance.hold))
@@ -366,7 +407,7 @@ class InstanceLifecycle:
             self._launcher.enqueue(instance.app)
 
     def _note_outside_cause(self, instance: Instance, condition: Condition) -> None:
-        """Tell the history if neither the task itself nor Marathon has ended it."""
+        """Add an incident to the history if something other than the task itself or Marathon has ended the task."""
         if any(is_host_stopping(task.status) for task in instance.tasks):
             if instance.agent and instance.task and instance.task.started_at:
                 message = f"instance on {instance.agent.host} was stopped for a shutdown of its host"
@@ -377,18 +418,18 @@ class InstanceLifecycle:
             self._note_loss(instance, EventKind.KILLED, "was killed by Mesos")
 
     def _killed_by_marathon(self, task: InstanceTask) -> bool:
-        """Whether the task was killed on request or by its health check, which the history already has."""
+        """Return whether the task was killed on request or by its health check. The history already covers both."""
         return self.kills.pending(task.id) or _killed_as_unhealthy(task)
 
     def _note_loss(self, instance: Instance, kind: EventKind, what: str) -> None:
+        """Add the incident "instance on HOST `what`" to the history, if the instance was meant to keep running."""
         status = instance.task.status if instance.task else None
         if instance.agent and instance.goal is Goal.RUNNING:
             reason = f": {status.message}" if status and status.message else ""
             self._history.incident(instance, kind, f"instance on {instance.agent.host} {what}{reason}")
 
     def _partly_ended(self, instance: Instance) -> None:
-        """Some of a pod's containers have ended. That is fine if they have finished; otherwise the others are
-        killed."""
+        """Handle a pod of which only some containers have ended: kill the others, unless those finished normally."""
         ended = [task for task in instance.tasks if task.condition.terminal]
         for task in ended:
             self.kills.ended(task.id)
@@ -396,7 +437,11 @@ class InstanceLifecycle:
             self.kills.kill(instance)
 
     def _give_up(self, instance: Instance, condition: Condition, then: Callable[[], None] = lambda: None) -> None:
-        """Stop waiting for the instance's task. Its reservation, if any, may be offered again."""
+        """Stop waiting for the instance's unreachable task, and treat it as ended.
+
+        An instance with a reservation is kept unless it is decommissioned, because the reservation may be offered
+        again.
+        """
         # Removing the instance would release its volumes, and destroy the data when the agent returns.
         if instance.reservation and instance.goal is not Goal.DECOMMISSIONED:
             self._ended(instance, condition, then)
@@ -404,7 +449,10 @@ class InstanceLifecycle:
             self._remove(instance, condition, then)
 
     def _unknown(self, task_id: str, status: TaskStatus, condition: Condition) -> None:
-        """Kill a task without an instance: it was given up, or belongs to an earlier Marathon."""
+        """Handle the status of a task without an instance: kill the task, or report its end if it has ended.
+
+        Such a task was given up earlier, or belongs to an earlier Marathon.
+        """
         if condition.terminal:
             self._replaced.note_end(task_id)
             app_id, instance_id = origin(task_id)
@@ -415,7 +463,7 @@ class InstanceLifecycle:
             self._effects.kill(task_id, status.agent_id.value if status.agent_id else None, None)
 
     def _deactivate(self, instance_id: str) -> None:
-        """Replace an unreachable instance by another one, but keep it in case its agent returns."""
+        """Mark an unreachable instance as inactive, so that it is replaced. It is kept in case its agent returns."""
         instance = self._instances.get(instance_id)
         if instance and instance.condition is Condition.UNREACHABLE:
             self._instances.put(_replace(instance, condition=Condition.UNREACHABLE_INACTIVE))
@@ -427,6 +475,10 @@ class InstanceLifecycle:
             self._remove(instance, instance.condition)
 
     def _remove(self, instance: Instance, condition: Condition, then: Callable[[], None] = lambda: None) -> None:
+        """Remove the instance and release its reservations, then call `then` once that is stored.
+
+        If it is unreachable, its task is recorded as one that may still be running.
+        """
         self._forget(instance)
         self._crashes.forget(instance)
         if instance.reservation and instance.reservation.confirmed:
@@ -438,7 +490,7 @@ class InstanceLifecycle:
             self._replaced.add(instance)
 
     def _forget(self, instance: Instance) -> None:
-        """Drop what is known about the instance's present tasks."""
+        """Drop the timers, kills and check results of the instance's current tasks."""
         self._history.ended(instance)
         self._unreachable.found(instance.id)
         for task in instance.tasks:
@@ -447,7 +499,10 @@ class InstanceLifecycle:
         self._readiness.forget(instance)
 
     def _store_failure(self, event: events.Event, state: TaskState, message: str) -> None:
-        """Store the app's `lastTaskFailure`, for clients and for the next leader. `event` reported the failure."""
+        """Store the app's `lastTaskFailure`, for clients and for the next leader.
+
+        `event` is the published event that reported the failure.
+        """
         failure = {
             "appId": event["appId"],
             "host": event["host"],
@@ -461,28 +516,29 @@ class InstanceLifecycle:
         self._effects.persist((LastFailureChanged(event["appId"], failure),), lambda: None)
 
     def _publish(self, event: events.Event) -> events.Event:
-        """Send the event, and return it with its time."""
+        """Publish the event, and return it with its timestamp."""
         event = events.stamped(event, self._clock.now())
         self._effects.publish(event)
         return event
 
 
 INGRESS_NOTICE_SECONDS = 2.0
-"""How long before its kill a task leaves the ingress, so that no request is on its way when the signal arrives."""
+"""How long before its kill a task leaves the ingress, so that no request is in flight when the signal arrives."""
 _INGRESS_MEMORY_SECONDS = 300.0
+"""For how long after its last request a controller of the ingress or of the DNS names is assumed to exist."""
 
 
 class KillQueue:
-    """Kills in progress: a limited number at a time, each repeated until the task has ended.
+    """Sends kills to the master, a limited number at a time, and repeats each until its task has ended.
 
-    Apps take turns, and a kill that had to be repeated makes room for the next: tasks that are slow to end delay no
-    other app's release for long.
+    Apps take turns, and a kill that had to be repeated no longer counts towards the limit. So tasks that are slow to
+    exit cannot delay the deployment of another app for long.
 
-    A task passes through these stages, and `ended` takes it out of any of them:
+    A task passes through these stages, and `on_task_ended` takes it out of any of them:
 
-        leaving    only if an ingress or a VIP serves it: they get time to stop sending it requests
-        waiting    for one of the `kill_chunk` places
-        sent       again every `kill_retry` seconds, because Mesos may lose a kill; once repeated, it needs no place
+        leaving    only if the ingress or a VIP serves the task: these get time to stop sending it requests
+        waiting    until fewer than `kill_chunk` kills are under way
+        sent       the kill is repeated every `kill_retry` seconds, because Mesos may lose it
     """
 
     def __init__(
@@ -494,13 +550,17 @@ class KillQueue:
         self._effects = effects
         self._waiting: TurnQueue[Instance] = TurnQueue()
         self._sent: dict[str, tuple[Instance, Timer]] = {}
-        """Both by task id: a pod's instance is there once for each of its tasks."""
+        """The kills that were sent, each with the timer for its repetition.
+
+        This and `_waiting` are keyed by task id, so a pod's instance appears once for each of its tasks.
+        """
         self._repeated: set[str] = set()
         self._leaving: dict[str, Timer] = {}
         self._ingress_seen: float | None = None
         self._names_seen: float | None = None
 
     def note_names(self) -> None:
+        """Note that a controller of DNS names and VIPs follows this Marathon."""
         self._names_seen = self._clock.monotonic()
 
     @property
@@ -508,6 +568,7 @@ class KillQueue:
         return self._names_seen is not None and self._clock.monotonic() - self._names_seen < _INGRESS_MEMORY_SECONDS
 
     def note_ingress(self) -> None:
+        """Note that an ingress controller follows this Marathon."""
         self._ingress_seen = self._clock.monotonic()
 
     @property
@@ -515,8 +576,8 @@ class KillQueue:
         return self._ingress_seen is not None and self._clock.monotonic() - self._ingress_seen < _INGRESS_MEMORY_SECONDS
 
     def kill(self, instance: Instance) -> None:
-        """Kill the instance's present tasks, except those that are being killed already."""
-        # A second request must not cut the notice short.
+        """Kill the instance's current tasks, except those that are being killed already."""
+        # A second request must not shorten the time in which the task leaves the ingress.
         if instance.task_id in self._leaving:
             return
         if self._is_served(instance) and not self.pending(instance.task_id):
@@ -526,6 +587,7 @@ class KillQueue:
             self._enqueue(instance)
 
     def _is_served(self, instance: Instance) -> bool:
+        """Return whether the ingress or a VIP may be sending requests to the instance."""
         if self.has_names and instance.condition is Condition.RUNNING and vip_labels(instance.app)[0]:
             return True
         if not self.has_ingress or instance.condition is not Condition.RUNNING or isinstance(instance.app, Pod):
@@ -540,10 +602,11 @@ class KillQueue:
         self._send_some()
 
     def pending(self, task_id: str) -> bool:
+        """Return whether a kill of this task is in any stage."""
         return task_id in self._waiting or task_id in self._sent or task_id in self._leaving
 
     def ended(self, task_id: str) -> None:
-        """The task has ended, or was given up."""
+        """Cancel the kill of a task that has ended or was given up, which makes room for the next kill."""
         self._waiting.discard(task_id)
         self._repeated.discard(task_id)
         if timer := self._leaving.pop(task_id, None):
@@ -553,6 +616,7 @@ class KillQueue:
             self._send_some()
 
     def resend(self) -> None:
+        """Send all unconfirmed kills again at once."""
         for task_id, (instance, timer) in list(self._sent.items()):
             timer.cancel()
             self._send(task_id, instance)
@@ -573,7 +637,10 @@ class KillQueue:
         self._effects.kill(task_id, agent, self._policy(instance))
 
     def _policy(self, instance: Instance) -> KillPolicy | None:
-        """The longer of the task's grace period and the newest, so that the release that raises it loses no work."""
+        """Return the kill policy of the instance's own definition or of the newest, whichever allows more time.
+
+        That way, a deployment that raises the grace period already applies it to the old tasks, and loses no work.
+        """
         own, newest = instance.app, self._definition(instance)
         if isinstance(own, Pod):
             return None
@@ -591,11 +658,11 @@ RETURN_SECONDS = 90.0
 
 
 class UnreachableTimers:
-    """An app's `unreachableStrategy`: when an unreachable instance is replaced, and when it is removed.
+    """Applies `unreachableStrategy`: times when an unreachable instance is replaced, and when it is removed.
 
-    `deactivate` and `expunge` get the instance's id at these times. After a timer, `reconcile_soon` follows.
+    At these times, `deactivate` and `expunge` are called with the instance's id, each followed by `reconcile_soon`.
 
-    No timer runs without a master: no replacement could start, and the agent's return would go unnoticed.
+    No timer runs while Marathon has no master: no replacement could start, and the agent's return would go unnoticed.
     """
 
     def __init__(
@@ -613,6 +680,7 @@ class UnreachableTimers:
         self._connected_at: float | None = None
 
     def connected(self, unreachable: Iterable[Instance]) -> None:
+        """Start the timers of these unreachable instances afresh, now that Marathon has a master."""
         self.disconnected()
         self._connected_at = self._clock.monotonic()
         for instance in list(unreachable):
@@ -625,7 +693,7 @@ class UnreachableTimers:
             self.found(instance_id)
 
     def lost(self, instance: Instance) -> None:
-        """The instance is unreachable. Times that have passed take effect at once."""
+        """Start the timers of an unreachable instance. If one of the times has already passed, act at once."""
         strategy = instance.app.unreachableStrategy
         if strategy == "disabled" or instance.id in self._timers or self._connected_at is None:
             return
@@ -648,7 +716,7 @@ class UnreachableTimers:
             )
 
     def found(self, instance_id: str) -> None:
-        """The instance is reachable again, or has ended."""
+        """Cancel the timers of an instance that is reachable again, or has ended."""
         for timer in self._timers.pop(instance_id, ()):
             timer.cancel()
 
@@ -661,12 +729,17 @@ class UnreachableTimers:
 
 
 def _time_left(allowed: float, gone: float, connected: float) -> float:
-    """Of the seconds that are `allowed` to an agent. It has been `gone`, and Marathon `connected`, for so many."""
+    """Return how many more seconds to wait for an unreachable agent. The result may be negative.
+
+    The strategy grants the agent `allowed` seconds. It has been unreachable for `gone` seconds, and Marathon has been
+    connected to the master for `connected` seconds.
+    """
     unnoticed = gone - connected
     if unnoticed <= allowed:
         return allowed - gone
-    # The time ran out before Marathon connected, so the master may have been cut off from both. The agent then returns
-    # within the pause between its attempts, which has grown with its absence.
+    # The time ran out before Marathon connected, so it may have been the master that was cut off, from both Marathon
+    # and the agent. In that case the agent returns at its next attempt. The pause between its attempts has grown with
+    # its absence, so wait that long.
     return min(unnoticed, RETURN_SECONDS) - connected
 
 
@@ -674,14 +747,15 @@ def _time_left(allowed: float, gone: float, connected: float) -> float:
 
 
 def _condition_of_all(instance: Instance) -> Condition:
-    """The condition of an instance with these tasks."""
+    """Return the condition of an instance, which is the most important of its tasks' conditions."""
     return min((task.condition for task in instance.tasks), key=_BY_IMPORTANCE.index)
 
 
 def _with_last_known_details(status: TaskStatus, task: InstanceTask) -> TaskStatus:
     """Complete a status about the loss or the return of a task with its last known addresses and health.
 
-    The master writes these statuses itself, without the details. Routes need them to keep using the task.
+    The master writes these statuses itself, without the details. Routing needs them to keep sending clients to the
+    task.
     """
     last = task.status
     condition = condition_of(status)
@@ -692,12 +766,13 @@ def _with_last_known_details(status: TaskStatus, task: InstanceTask) -> TaskStat
 
 
 def _with_status(instance: Instance, task_id: str, condition: Condition, status: TaskStatus, now: float) -> Instance:
-    """The instance with a new status of one of its tasks."""
+    """Return the instance with a new status and condition for one of its tasks."""
     tasks = []
     for task in instance.tasks:
         if task.id == task_id:
             if instance.reservation and status.data is None and task.status:
-                status = _replace(status, data=task.status.data)  # the master's own updates lack it
+                # Keep the previous `data`, which the updates that the master writes itself lack.
+                status = _replace(status, data=task.status.data)
             since = task.since if condition is task.condition else now
             task = _replace(task, status=status, condition=condition, since=since)
             if condition is Condition.RUNNING and task.started_at is None:
@@ -707,7 +782,11 @@ def _with_status(instance: Instance, task_id: str, condition: Condition, status:
 
 
 def _with_volume_states(instance: Instance, status: TaskStatus) -> Instance:
-    """The instance with what a status says about the volumes that were added to it."""
+    """Return the instance with the states of its volumes updated from a task's status.
+
+    A running task marks all volumes as used. A failed launch marks a newly added volume as unusable if the message
+    mentions it.
+    """
     if instance.reservation is None:
         return instance
     has_failed_to_launch = status.reason is TaskStatus.Reason.REASON_CONTAINER_LAUNCH_FAILED
@@ -717,13 +796,18 @@ def _with_volume_states(instance: Instance, status: TaskStatus) -> Instance:
         if status.state is TaskState.TASK_RUNNING:
             state = VolumeState.USED
         elif state is VolumeState.UNUSED and has_failed_to_launch and volume.id in (status.message or ""):
-            state = VolumeState.UNUSABLE  # Mesos has no field for the volume that is at fault
+            # The message is searched because Mesos has no field for the volume that is at fault.
+            state = VolumeState.UNUSABLE
         volumes.append(_replace(volume, state=state))
     return with_volumes(instance, volumes)
 
 
 def _move_after_task(instance: Instance) -> Relocation | None:
-    """The instance's move once its tasks have ended. If they never started, it can still return to its original."""
+    """Return the instance's move to another agent, updated for the end of its tasks.
+
+    If the first tasks on the copied volumes never started, they wrote nothing, so the instance can still return to its
+    original volumes.
+    """
     move = instance.move
     if move and move.switched_at == instance.incarnation and all(map(_never_started, instance.tasks)):
         return _replace(move, switched_at=instance.incarnation + 1)
@@ -731,20 +815,23 @@ def _move_after_task(instance: Instance) -> Relocation | None:
 
 
 def _never_started(task: InstanceTask) -> bool:
-    """Whether Mesos has said so. A task that is merely lost may have run without Marathon hearing of it."""
+    """Return whether Mesos has reported that the task never started.
+
+    A task that is merely lost does not count, because it may have run without Marathon hearing of it.
+    """
     if task.status is None or task.started_at is not None:
         return False
     return task.status.state is TaskState.TASK_ERROR or task.status.reason in _ENDED_IN_LAUNCH
 
 
 def _has_never_arrived(instance: Instance, status: TaskStatus) -> bool:
-    """Whether an agent that was unreachable has returned without a task that was never seen running."""
+    """Return whether an agent that was unreachable has returned without a task that was never seen running."""
     is_unknown = status.state is TaskState.TASK_GONE and status.reason is TaskStatus.Reason.REASON_RECONCILIATION
     return is_unknown and instance.condition.unreachable and all(task.started_at is None for task in instance.tasks)
 
 
 def _is_same(last: TaskStatus, status: TaskStatus) -> bool:
-    """Whether two statuses differ at most in when and why they were sent."""
+    """Return whether two statuses differ at most in when and why they were sent."""
     return (last.state, last.healthy, last.check_status, last.container_status) == (
         status.state,
         status.healthy,
@@ -754,5 +841,5 @@ def _is_same(last: TaskStatus, status: TaskStatus) -> bool:
 
 
 def _killed_as_unhealthy(task: InstanceTask) -> bool:
-    """Whether the agent has killed the task because its health check failed."""
+    """Return whether the agent has killed the task because its health check failed."""
     return task.condition is Condition.KILLED and task.status is not None and task.status.healthy is False

@@ -1,4 +1,11 @@
-"""All instances, indexed by id, app and task. Changes are stored and published as events."""
+"""Marathon's in-memory table of all instances, with indexes by app, task and reservation.
+
+An instance is one copy of an app or a pod. The rest of Marathon's core looks instances up here, and changes them with
+`put` and `remove`, which also store the change and publish it as an event.
+
+An instance with persistent volumes has a *reservation* on one agent. While it moves to another agent, it has a second
+one, its *spare*.
+"""
 
 from __future__ import annotations
 
@@ -20,33 +27,39 @@ T = TypeVar("T")
 
 
 class Instances:
-    """All instances. `changed` gets the app's id after every change."""
+    """All instances and their indexes. After every change, `changed` is called with the id of the app."""
 
     def __init__(self, clock: Clock, effects: MarathonEffects, changed: Callable[[str], None]) -> None:
         self._clock = clock
         self._effects = effects
         self._changed = changed
+
         self._all: dict[str, Instance] = {}
         self._of_app: dict[str, dict[str, Instance]] = {}
         self._of_task: dict[str, str] = {}
+        """Instance ids, by the id of a current task."""
         self._launched: dict[str, float] = {}
         """Launch time of each task on the monotonic clock."""
+
         self._of_reservation: dict[str, str] = {}
+        """Instance ids, by the id of their reservation. `_of_spare` is the same for spare reservations."""
         self._of_spare: dict[str, str] = {}
         self.needing_site: dict[str, Instance] = {}
-        """Instances that wait for volumes without a task, by id."""
+        """The instances that wait for volumes to be created without launching a task, by instance id."""
         self.stranded: dict[str, Instance] = {}
-        """Unreachable instances that have a reservation, by its id."""
+        """The unreachable instances that have a reservation, by reservation id."""
         self.fallbacks: dict[str, Instance] = {}
         """Unreachable instances that are remembered until their replacements are ready, by id."""
+
         self._waiting: dict[str, dict[str, None]] = {}
         """Ids of instances to launch, by app."""
         self._of_next_task: dict[str, str] = {}
-        """Ids of instances without a task, by the id of their next one."""
+        """The ids of the instances without a task, by the id that their next task will have."""
+
         self._placed: dict[str, tuple[str, Placement]] = {}
-        """For apps whose constraints were checked: the configuration that was asked about, and its placement."""
+        """A cache for `placement`: for each app id, the configuration that was last asked about, and the result."""
         self._changed_at: dict[str, float] = {}
-        """When an instance last changed or went, on the monotonic clock, by app."""
+        """When one of an app's instances was last changed or removed, on the monotonic clock, by app id."""
 
     def load(self, instances: Iterable[Instance]) -> None:
         """Add instances from the store."""
@@ -63,24 +76,26 @@ class Instances:
         return list(self._of_app.get(app_id, {}).values())
 
     def of_task(self, task_id: str) -> Instance | None:
-        """The instance whose present task this is."""
+        """Return the instance that currently has this task, if any."""
         return self._all.get(self._of_task.get(task_id, ""))
 
     def of_next_task(self, task_id: str) -> Instance | None:
-        """The instance without a task whose next one will have this id."""
+        """Return the instance that has no task, and whose next task will have this id."""
         return self._all.get(self._of_next_task.get(task_id, ""))
 
     def age(self, task: InstanceTask) -> float:
-        """Seconds since the task was launched, unaffected by changes of the system's time."""
+        """Return the seconds since the task was launched, unaffected by changes of the system's time."""
         return self._clock.monotonic() - self._launched_at(task)
 
     def seconds_unchanged(self, app_id: str) -> float:
-        """For how long none of an app's instances has changed; infinite if it has none."""
+        """Return for how long none of an app's instances has changed, or infinity if the app has no instances."""
         return self._clock.monotonic() - self._changed_at.get(app_id, -math.inf)
 
     def tasks(self, least_age: float = 0.0) -> list[tuple[str, str | None]]:
-        """Tasks that have not ended, each with its agent's id. Tasks younger than `least_age` are left out while the
-        master has not confirmed them."""
+        """Return the task id and the agent id of each task that has not ended.
+
+        Tasks younger than `least_age` seconds are left out if the master has not confirmed them yet.
+        """
         return [
             (task.id, instance.agent.id if instance.agent else None)
             for instance in self._all.values()
@@ -90,7 +105,7 @@ class Instances:
         ]
 
     def reserves(self, reservation_id: str) -> bool:
-        """Whether an instance needs this reservation."""
+        """Return whether an instance needs this reservation, as its own or as its spare."""
         return reservation_id in self._of_reservation or reservation_id in self._of_spare
 
     def with_reservation(self, reservation_id: str) -> Instance | None:
@@ -100,19 +115,23 @@ class Instances:
         return self._all.get(self._of_spare.get(reservation_id, ""))
 
     def apps(self) -> list[str]:
-        """Ids of the apps that have instances."""
+        """Return the ids of the apps that have instances."""
         return list(self._of_app)
 
     def waiting(self) -> list[str]:
-        """Ids of the apps that have instances to launch."""
+        """Return the ids of the apps that have instances to launch."""
         return list(self._waiting)
 
     def next_waiting(self, app_id: str, reserved: Iterable[str] = ()) -> Instance | None:
-        """The instance to launch next: one with a reservation in `reserved` (ids), else one without any, else the
-        first."""
+        """Return the app's instance that should be launched next, or None if none is waiting.
+
+        For an app with volumes, an instance whose reservation id is in `reserved` is preferred, and then one that has
+        no reservation yet. Otherwise it is the first in the queue.
+        """
         first = next((self._all[id] for id in self._waiting.get(app_id, ())), None)
         if first is None or not first.app.resident:
             return first
+
         waiting = self._waiting[app_id]
         for reservation_id in reserved:
             if (instance_id := self._of_reservation.get(reservation_id, "")) in waiting:
@@ -126,7 +145,10 @@ class Instances:
         return len(self._of_next_task)
 
     def placement(self, app: RunSpec) -> Placement:
-        """Where the instances of an app are, for the constraints of this definition. The caller must not change it."""
+        """Return where the app's instances run, as needed to check the constraints of this definition.
+
+        The result is cached, so the caller must not change it.
+        """
         if app.id not in self._of_app:
             return Placement()
         configuration = config_version(app)
@@ -138,12 +160,13 @@ class Instances:
         return self._placed[app.id][1]
 
     def put(self, instance: Instance, then: Callable[[], None] = lambda: None, *, quiet: bool = False) -> None:
-        """Store a new or changed instance, then call `then`. `quiet`: without an event."""
+        """Store a new or changed instance, then call `then`. An event is published unless `quiet` is set."""
         self.put_all((instance,), then, quiet=quiet)
 
     def put_all(
         self, instances: Sequence[Instance], then: Callable[[], None] = lambda: None, *, quiet: bool = False
     ) -> None:
+        """Like `put`, but store several instances in one write."""
         for instance in instances:
             self.note(instance)
         self._effects.persist([InstanceChanged(instance) for instance in instances], then)
@@ -153,18 +176,24 @@ class Instances:
             self._changed(instance.app_id)
 
     def announce(self, app_id: str) -> None:
-        """Have an app reconciled after news that is not stored."""
+        """Have an app reconciled after a change that is not stored in its instances."""
         self._changed(app_id)
 
     def note(self, instance: Instance) -> None:
-        """Index an instance that is about to be `put`. A changed one keeps its place among the others."""
+        """Enter an instance into the table and all indexes, without storing it or publishing an event.
+
+        This is for an instance that was loaded, or is about to be `put`. A changed instance keeps its position in the
+        order of the table.
+        """
         launched = {task.id: self._launched_at(task) for task in instance.tasks}
         self._unmark(instance.id)
         self._launched |= launched
         self._changed_at[instance.app_id] = self._clock.monotonic()
+
         self._all[instance.id] = instance
         self._of_app.setdefault(instance.app_id, {})[instance.id] = instance
         self._count_placement(instance, 1)
+
         if instance.reservation:
             self._of_reservation[instance.reservation.id] = instance.id
             if instance.condition is Condition.UNREACHABLE:
@@ -175,6 +204,7 @@ class Instances:
             self.fallbacks[instance.id] = instance
         if instance.needs_site:
             self.needing_site[instance.id] = instance
+
         self._of_task.update((task.id, instance.id) for task in instance.tasks)
         if instance.task:
             return
@@ -185,7 +215,7 @@ class Instances:
     def remove(
         self, instance: Instance, condition: Condition = Condition.KILLED, then: Callable[[], None] = lambda: None
     ) -> None:
-        """Remove an instance. `condition` is the last one that its event shows."""
+        """Remove an instance, and call `then` once that is stored. `condition` is the one that its last event shows."""
         self._unmark(instance.id)
         if self._all.pop(instance.id, None):
             _drop(self._of_app, instance)
@@ -193,17 +223,22 @@ class Instances:
             if instance.app_id not in self._of_app:
                 del self._changed_at[instance.app_id]
                 self._placed.pop(instance.app_id, None)
+
         self._effects.persist((InstanceRemoved(instance.id),), then)
         gone = msgspec.structs.replace(instance, condition=condition)
         self._effects.publish(events.stamped(events.instance_changed(gone), self._clock.now()))
         self._changed(instance.app_id)
 
     def _launched_at(self, task: InstanceTask) -> float:
-        """For a task from the store, derived from the system's time."""
+        """Return the task's launch time on the monotonic clock.
+
+        For a task that was loaded from the store, it is derived from the system's time.
+        """
         known = self._launched.get(task.id)
         return self._clock.monotonic() - max(0.0, self._clock.now() - task.staged_at) if known is None else known
 
     def _unmark(self, instance_id: str) -> None:
+        """Remove the current version of an instance from all indexes except `_all` and `_of_app`."""
         old = self._all.get(instance_id)
         if old:
             if old.reservation:
@@ -222,12 +257,14 @@ class Instances:
             self._count_placement(old, -1)
 
     def _count_placement(self, instance: Instance, change: int) -> None:
+        """Add (1) or subtract (-1) the instance in its app's cached placement, if there is one."""
         if instance.app_id in self._placed:
             configuration, placement = self._placed[instance.app_id]
             placement.count(instance, configuration, change)
 
 
 def _drop(index: dict[str, dict[str, T]], instance: Instance) -> None:
+    """Remove the instance from an index by app id and instance id, and the app's entry if that leaves it empty."""
     if instance.app_id in index:
         index[instance.app_id].pop(instance.id, None)
         if not index[instance.app_id]:

@@ -1,7 +1,12 @@
-"""Starts the runs of jobs, launches their tasks on what the apps leave of an offer, and follows them to their end.
+"""Runs Marathon's jobs: commands that run to completion, on request or on a schedule.
 
-A run is stored together with its planned time, and a task before it is launched. So a new leader starts nothing twice:
-it asks the master about the tasks that it finds. Deadlines count on the monotonic clock.
+Each execution of a job is a *run*, and each attempt of a run is one Mesos task. `JobRunner` starts runs, launches their
+tasks on the resources that the apps leave of an offer, and follows them until they end. `timetable.py` decides which
+scheduled times are due, and `job_runs.py` what a status update means for a run.
+
+A run is stored together with its scheduled time, and a task is stored before it is launched. So a new leader starts
+nothing twice: it asks the master about the tasks that it finds in the store. Deadlines are measured on the monotonic
+clock.
 """
 
 from __future__ import annotations
@@ -46,20 +51,22 @@ from mesosctl.shared.marathon_model.job import ONE_OFF, JobSpec, job_app
 from mesosctl.shared.marathon_model.validation_limits import excess, job_pattern_excess, room_for_one_more
 
 MOST_ACTIVE_RUNS = 100
-"""Of one job."""
+"""The most runs that one job can have at the same time."""
 ONE_OFF_SECONDS = 600.0
-"""How long a one-off job outlives its last run, if its client does not remove it."""
+"""How long a one-off job is kept after its last run, if its client does not remove it."""
 _TICK_SECONDS = 1.0
-"""The clock is read this often, because a timer would not notice when it is set."""
+"""How often the schedules are checked. A single long timer would not notice when the system's time is changed."""
 _ASK_SECONDS = 30.0
-"""Between two questions to the master about a task whose state is in doubt."""
+"""The interval at which the master is asked about a task whose state is in doubt."""
 
 
 class TooManyRunsError(Exception):
-    """The job has `MOST_ACTIVE_RUNS`."""
+    """The job already has `MOST_ACTIVE_RUNS` active runs."""
 
 
 class JobLaunch(NamedTuple):
+    """A job's task that is ready to be launched, with the approximate size of the launch in bytes."""
+
     task: TaskInfo
     left: ResourcePool
     """The rest of the offer."""
@@ -68,30 +75,40 @@ class JobLaunch(NamedTuple):
 
 @dataclass
 class _RunWatch:
-    """What this leader knows of an active run beyond the store. Times are those of the monotonic clock."""
+    """What this leader knows about an active run in addition to what is stored. Times are on the monotonic clock."""
 
     created: float
     launched: float
     contacted: float
     """When the master was last asked to launch, report or kill its task."""
     awaits_exit_code: bool = False
+    """Whether a reconciliation has reported a failure, and the agent's own update with the exit code is awaited."""
     in_sight_since: float | None = None
-    """Since when news of its task can arrive. None until the present master has told of it."""
+    """Since when updates of its task can arrive. None until the current master has sent a status for the task."""
 
 
 @dataclass
 class _JobEntry:
+    """A job as the runner holds it: its definition, its task described as an app, and its state."""
+
     job: JobSpec
     app: App
     state: JobState
     idle_since: float
     upcoming: float = math.inf
+    """The next scheduled time, or infinity if there is none."""
     watches: dict[str, _RunWatch] = field(default_factory=dict)
     declined: dict[str, DeclinedOffer] = field(default_factory=dict)
-    """The last offer of each agent, while a run waits."""
+    """The last declined offer of each agent, while a run waits."""
 
 
 class JobRunner:
+    """Keeps all jobs and their runs, and launches their tasks.
+
+    `want_offers` is called when a run begins to wait for an offer. An exception while working on one job sets that job
+    aside (see `set_aside.py`) and does not affect the others.
+    """
+
     def __init__(
         self,
         options: Options,
@@ -118,6 +135,7 @@ class JobRunner:
         self._connected = False
 
     def start(self, stored: StoredJobs) -> None:
+        """Take over the jobs from the store as the new leader, and begin to follow their schedules."""
         now = self._clock.now()
         for id, job in stored.jobs.items():
             state = stored.states.get(id, JobState(planned_until=now))
@@ -128,6 +146,7 @@ class JobRunner:
                 if not stored.current:
                     self._forget_plans(entry)
                 self._plan(entry)
+
         if self._entries:
             self._effects.persist((JobsCurrent(),), self._keep_ticking)
 
@@ -139,7 +158,7 @@ class JobRunner:
 
     @property
     def apps(self) -> list[App]:
-        """The description of each job's task."""
+        """The task of each job, described as an app."""
         return [entry.app for entry in self._entries.values()]
 
     def get(self, id: str) -> JobSpec | None:
@@ -149,14 +168,16 @@ class JobRunner:
         return self._entries[id].state
 
     def upcoming(self, id: str) -> float | None:
+        """Return the job's next scheduled time, or None if there is none."""
         at = self._entries[id].upcoming
         return None if at == math.inf else at
 
     def set_aside(self) -> list[SetAside]:
+        """Return the jobs that were set aside because working on them raised an exception."""
         return [SetAside("job", id, self._faults.reason(id) or "") for id in self._faults.ids()]
 
     def obstacle(self, id: str) -> str:
-        """Why the job's waiting runs have no task."""
+        """Return a message that explains why the job's waiting runs have no task."""
         entry = self._entries[id]
         if reason := self._faults.reason(id):
             return reason
@@ -169,7 +190,7 @@ class JobRunner:
         return obstacle(entry.app, list(entry.declined.values()), (), self._matcher.roles(entry.app)).message
 
     def check(self, job: JobSpec) -> None:
-        """Raises ValidationError if the job is over a limit, or too large to be stored."""
+        """Check that the job is within the limits and small enough to be stored. Raise ValidationError if not."""
         stored, limits = self.get(job.id), self._options.limits
         violations = excess(job, limits, stored)
         if stored is None:
@@ -180,18 +201,25 @@ class JobRunner:
         self._effects.check((JobChanged(job.id, job),))
 
     def put(self, job: JobSpec) -> None:
-        """Create or replace an admitted job. Its tasks keep running. Raises as `check` does."""
+        """Create or replace a job that has passed admission. Its running tasks are not affected.
+
+        Raise ValidationError as `check` does.
+        """
         self.check(job)
+
         change = JobChanged(job.id, job)
         old, app, now = self._entries.get(job.id), job_app(job), self._clock.now()
+        # Start what is still due under the old schedule before that is replaced.
         if old:
             self._start_due(old)
+
         entry = self._entries[job.id] = old or _JobEntry(job, app, JobState(), self._clock.monotonic())
         if old is None or job.schedule != old.job.schedule:
             entry.state = replace(entry.state, planned_until=now)
         entry.job, entry.app, entry.declined = job, app, {}
         self._faults.forget(job.id)
         self._plan(entry)
+
         self._effects.persist((JobsCurrent(), JobStateChanged(job.id, entry.state), change), self._keep_ticking)
         if self._waiting.work_of(job.id):
             self._want_offers()
@@ -212,14 +240,17 @@ class JobRunner:
         self._effects.persist(changes, kill)
 
     def run(self, id: str, suffix: str = "") -> Run:
-        """Start a run now, whatever the schedule's concurrency policy. Raises TooManyRunsError and ValidationError.
+        """Start a run now, whatever the schedule's concurrency policy, and return it.
 
-        `suffix` ends the run's id. If a run already has it, this is a repeated request, and that run is returned.
+        `suffix` becomes the end of the run's id. If a run with that suffix exists, this is a repeated request, and that
+        run is returned. Raise TooManyRunsError if the job has too many active runs, and ValidationError if all jobs
+        together have.
         """
         entry = self._entries[id]
         for run in (*entry.state.active, *entry.state.finished):
             if suffix and run.id.endswith(suffix):
                 return run
+
         if len(entry.state.active) >= MOST_ACTIVE_RUNS:
             raise TooManyRunsError
         if violations := self._beyond_total_runs(entry.state):
@@ -227,7 +258,7 @@ class JobRunner:
         return self._add_run(entry, entry.state, suffix=suffix)
 
     def stop(self, id: str, run: Run, reason: str) -> None:
-        """End an active run. It stays active until its task has ended, unless the agent is unreachable."""
+        """Stop an active run. It stays active until its task has ended, unless the agent is unreachable."""
         entry = self._entries[id]
         if run.task is None:
             self._fail(entry, run, reason)
@@ -243,6 +274,7 @@ class JobRunner:
         return bool(self._waiting)
 
     def connected(self) -> None:
+        """Ask the master about all tasks of jobs, and ask for offers if runs are waiting."""
         self._connected = True
         for entry, run in self._active():
             entry.watches[run.id].in_sight_since = None
@@ -254,7 +286,7 @@ class JobRunner:
         self._connected = False
 
     def reconcile(self, least_age: float) -> None:
-        """Ask the master about the tasks that were launched at least so many seconds ago."""
+        """Ask the master about the tasks that were launched at least `least_age` seconds ago."""
         latest = self._clock.monotonic() - least_age
         tasks = [
             (run.task.id, run.task.agent_id)
@@ -265,11 +297,14 @@ class JobRunner:
             self._effects.reconcile(tasks)
 
     def waiting(self) -> list[str]:
-        """The ids of the jobs that want an offer. The one whose turn it is comes first."""
+        """Return the ids of the jobs that want an offer, beginning with the one whose turn it is."""
         return self._waiting.owners()
 
     def launch(self, id: str, remaining: RemainingOffer) -> JobLaunch | None:
-        """The task of a job's waiting run, if it fits this offer. It may be launched once the store has caught up."""
+        """Return the launch of one of the job's waiting runs if it fits into the rest of an offer, otherwise None.
+
+        The caller must not send the launch to the master until the pending changes are stored.
+        """
         if id not in self._entries or self._faults.is_paused(id):
             return None
         with self._faults.contained(id, "launch it"):
@@ -279,27 +314,38 @@ class JobRunner:
         return None
 
     def _launch_run(self, entry: _JobEntry, remaining: RemainingOffer) -> JobLaunch | None:
-        """The task of the job's longest waiting run, if it fits."""
+        """Assign a task to the job's longest-waiting run, if that fits the offer, and return the launch.
+
+        Runs that have waited too long are ended on the way. Return None if nothing can be launched.
+        """
         active = {run.id: run for run in entry.state.active}
         waiting = (active[run_id] for run_id in self._waiting.work_of(entry.job.id))
         run = next((run for run in waiting if not self._end_if_late(entry, run)), None)
         if run is None:
             return None
+
         match = self._matcher.match(entry.app, remaining, (), self._clock.now())
         if not isinstance(match, Match):
             entry.declined[remaining.agent.id] = DeclinedOffer(remaining, match)
             return None
+
         try:
             secrets = self._secrets.resolve(entry.app)
         except UnavailableSecretError:
             for blocked in entry.state.active:
-                self._waiting.discard(_run_key(entry, blocked))  # until the secret is back
+                # The run leaves the queue until the secret is available again.
+                self._waiting.discard(_run_key(entry, blocked))
             return None
+
         size = checked_launch_size(entry.app, secrets)
         return JobLaunch(self._provision(entry, run, match, secrets), match.left, size)
 
     def status(self, status: TaskStatus) -> bool:
-        """Apply a status update, and acknowledge it once it is stored. Returns False if it is not about a job."""
+        """Apply a status update to its run, and acknowledge it once the result is stored.
+
+        Return False, and do nothing, if the task does not belong to a job. A job's task that no active run has any more
+        is killed.
+        """
         task_id = status.task_id.value
         if (ids := job_runs.owner(task_id)) is None:
             return False
@@ -313,8 +359,10 @@ class JobRunner:
             is_away = status.state in (TaskState.TASK_UNREACHABLE, TaskState.TASK_LOST, TaskState.TASK_KILLING)
             if not condition_of(status).terminal and not is_away:
                 self._effects.kill(task_id, status.agent_id.value if status.agent_id else None, None)
-            self._effects.persist((), acknowledge)  # it may repeat an update that is still being stored
+            # Acknowledge only after the pending writes: this may repeat an update that is still being stored.
+            self._effects.persist((), acknowledge)
             return True
+
         watch = entry.watches[run.id]
         if watch.in_sight_since is None:
             watch.in_sight_since = self._clock.monotonic()
@@ -322,6 +370,7 @@ class JobRunner:
             # The answer to a reconciliation lacks the exit code, which the agent is about to send again.
             watch.awaits_exit_code, watch.contacted = True, self._clock.monotonic()
             return True
+
         changed = job_runs.after_status(
             run, run.task, status, entry.job.run.restart, self._age(watch), self._clock.now()
         )
@@ -333,12 +382,15 @@ class JobRunner:
     # Schedules.
 
     def _keep_ticking(self) -> None:
+        """Schedule the next tick, unless one is scheduled or there are no jobs."""
         if self._timer is None and self._entries:
             self._timer = self._clock.after(_TICK_SECONDS, self._tick)
 
     def _tick(self) -> None:
+        """Check the active runs of every job, start the runs that are due, and remove expired one-off jobs."""
         self._timer = None
         self._keep_ticking()
+
         for id, entry in list(self._entries.items()):
             with self._faults.contained(id, "follow its schedule and its runs"):
                 for run in entry.state.active:
@@ -353,9 +405,11 @@ class JobRunner:
         entry.upcoming = timetable.upcoming(schedule, entry.state) if schedule else math.inf
 
     def _start_due(self, entry: _JobEntry) -> None:
+        """Start a run if a scheduled time is due, or record the time as missed if a limit forbids another run."""
         schedule, now = entry.job.schedule, self._clock.now()
         if schedule is None or entry.state.planned_until <= now < entry.upcoming:
             return
+
         state, planned = timetable.take_due(schedule, entry.state, now)
         if planned is None:
             self._save(entry, state)
@@ -368,7 +422,10 @@ class JobRunner:
         self._plan(entry)
 
     def _forget_plans(self, entry: _JobEntry) -> None:
-        """After a restore: what was planned or waiting in the backup may have run since."""
+        """Skip the past scheduled times and fail the waiting runs of a job that was restored from a backup.
+
+        Whatever was scheduled or waiting when the backup was made may have run since.
+        """
         self._save(entry, replace(entry.state, planned_until=self._clock.now()))
         for run in entry.state.active:
             if run.task is None:
@@ -377,7 +434,10 @@ class JobRunner:
     # Runs.
 
     def _beyond_total_runs(self, state: JobState) -> list[Violation]:
-        """A job without an active run may always start one, so that others cannot use up its share."""
+        """Return the violations if one more run would exceed the limit on the active runs of all jobs.
+
+        A job without an active run may always start one, so that other jobs cannot use up its share.
+        """
         return room_for_one_more(TOTAL_JOB_RUNS, self._active_runs, self._options.limits) if state.active else []
 
     def _add_run(
@@ -388,6 +448,7 @@ class JobRunner:
         start_within: float | None = None,
         suffix: str = "",
     ) -> Run:
+        """Create a run, store `state` with the run added, and queue the run for an offer."""
         now = self._clock.now()
         suffix = suffix or "".join(self._random.choices(string.ascii_letters + string.digits, k=5))
         run = Run(f"{datetime.fromtimestamp(now, UTC):%Y%m%d%H%M%S}{suffix}", now, planned_at, start_within)
@@ -397,16 +458,19 @@ class JobRunner:
         return run
 
     def _provision(self, entry: _JobEntry, run: Run, match: Match, secrets: SecretValues) -> TaskInfo:
+        """Record a new task of the run on the matched agent, and return the `TaskInfo` to launch."""
         task = RunTask(job_runs.task_id(entry.job.id, run), match.agent.id, match.agent.host, self._clock.now())
         variables = {"METRONOME_JOB_ID": entry.job.id, "METRONOME_JOB_RUN_ID": run.id}
         info = task_info(replace(entry.app, env=variables | entry.app.env), task.id, match, self._options, secrets)
+
         watch, now = entry.watches[run.id], self._clock.monotonic()
         entry.watches[run.id], entry.declined = _RunWatch(watch.created, now, now, in_sight_since=now), {}
         self._save_run(entry, replace(run, attempts=run.attempts + 1, tasks=(*run.tasks, task)[-job_runs.KEPT_TASKS :]))
-        return replace(info, name=f"{run.id}.{info.name}", discovery=None)  # not to be found under an app's name
+        # Service discovery must not find the task under the name of an app.
+        return replace(info, name=f"{run.id}.{info.name}", discovery=None)
 
     def _check(self, entry: _JobEntry, run: Run) -> None:
-        """Apply the deadlines of a run, and repeat the calls that may have been lost."""
+        """Apply the deadlines of a run, and repeat the calls to the master that may have been lost."""
         watch, task, now = entry.watches[run.id], run.task, self._clock.monotonic()
         if task is None:
             if not self._end_if_late(entry, run):
@@ -421,23 +485,30 @@ class JobRunner:
                 watch.contacted = now
                 self._effects.reconcile([(task.id, task.agent_id)])
         elif not (task.started_at or job_runs.is_unreachable(task)):
-            # A task that was starting when a server went away may have run ever since.
+            # Count only the time in which updates could arrive. A task that was starting when a master or Marathon went
+            # down may have been running ever since.
             waited = 0.0 if watch.in_sight_since is None else now - watch.in_sight_since
             if waited > self._options.launch_timeout:
                 self.stop(entry.job.id, run, f"not running after {self._options.launch_timeout:g} s")
 
     def _enqueue_if_ready(self, entry: _JobEntry, run: Run) -> None:
+        """Queue the run for an offer, if its backoff is over and the secrets that it needs are available."""
         key = _run_key(entry, run)
         is_due = key not in self._waiting and self._age(entry.watches[run.id]) >= run.launch_after
         if is_due and not any(self._secrets.violations(entry.app)):
-            # Offers that did not suit the job's other waiting runs do not suit this one either.
+            # Ask for offers only for the job's first waiting run. Offers that did not suit that one would not suit this
+            # one either.
             is_first = not self._waiting.work_of(entry.job.id)
             self._waiting.put(entry.job.id, key, run.id)
             if is_first:
                 self._want_offers()
 
     def _end_if_late(self, entry: _JobEntry, run: Run) -> bool:
-        """End a run that has waited too long for an offer. Returns whether it has ended."""
+        """End a run that has waited too long for an offer, and return whether it was ended.
+
+        A scheduled run that was never launched within its starting deadline counts as missed. After `maxLaunchDelay`,
+        any run fails.
+        """
         age, limit = self._age(entry.watches[run.id]), entry.job.run.maxLaunchDelay
         if run.planned_at is not None and run.start_within is not None and not run.tasks and age > run.start_within:
             reason = f"not started within startingDeadlineSeconds: {self.obstacle(entry.job.id)}"
@@ -450,7 +521,7 @@ class JobRunner:
         return True
 
     def _give_up_if_unreachable(self, entry: _JobEntry, run: Run) -> None:
-        """A task that returns without a run is killed."""
+        """Fail a run that is being stopped if its task is unreachable. Should the task return, it is killed."""
         if run.stopping and run.task and job_runs.is_unreachable(run.task):
             message = f"{run.stopping}; {run.task.host} is unreachable, so its task may still be running"
             self._fail(entry, replace(run, tasks=(*run.tasks[:-1], replace(run.task, ended=True))), message)
@@ -465,10 +536,12 @@ class JobRunner:
         self._save_run(entry, replace(run, message=message, exit_code=None, finished_at=self._clock.now()))
 
     def _save_run(self, entry: _JobEntry, run: Run, then: Callable[[], None] = lambda: None) -> None:
+        """Take the run out of the queue for offers, store its new version, and then call `then`."""
         self._waiting.discard(_run_key(entry, run))
         self._save(entry, job_runs.with_run(entry.state, run), then)
 
     def _save(self, entry: _JobEntry, state: JobState, then: Callable[[], None] = lambda: None) -> None:
+        """Make `state` the job's state, store it if it has changed, and then call `then`."""
         changes = () if state == entry.state else (JobStateChanged(entry.job.id, state),)
         self._active_runs += len(state.active) - len(entry.state.active)
         entry.state, entry.idle_since = state, self._clock.monotonic()
@@ -481,6 +554,7 @@ class JobRunner:
         return ((entry, run) for entry in self._entries.values() for run in entry.state.active)
 
     def _watch(self, age: float) -> _RunWatch:
+        """Return a new watch for a run that was created `age` seconds ago."""
         now = self._clock.monotonic()
         return _RunWatch(now - age, now, now)
 

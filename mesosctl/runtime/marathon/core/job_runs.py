@@ -1,7 +1,10 @@
-"""How a run changes with the status of its task, and how it enters the history.
+"""Pure functions that update the run of a job from the status of its task, and file finished runs.
 
-A task is followed by another only if Mesos says that it has failed or was never launched. If its agent is unreachable,
-the run waits; if nobody knows how it ended, the run fails.
+A *run* is one execution of a job, and each attempt of a run is one Mesos task. `job_runner.py` calls these functions
+and stores their results.
+
+A run gets another task only if Mesos reports that the last one has failed or was never launched, so that a job is not
+executed twice. If the task's agent is unreachable, the run waits. If nobody knows how the task ended, the run fails.
 """
 
 from __future__ import annotations
@@ -19,7 +22,7 @@ from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.shared.marathon_model.job import Restart
 
 KEPT_RUNS = 10
-"""Of the successful ones, and of the failed ones."""
+"""How many finished runs a job's history keeps: this many successful ones, and as many failed ones."""
 KEPT_TASKS = 5
 _MOST_CHARACTERS = 500
 _FIRST_BACKOFF, _LONGEST_BACKOFF = 2.0, 300.0
@@ -28,38 +31,51 @@ _Reason = TaskStatus.Reason
 
 
 def task_id(job_id: str, run: Run) -> str:
-    """The id of a run's next task. No task of an app or a pod has this form."""
+    """Return the id of a run's next task. No task of an app or a pod has an id of this form."""
     return f"{job_id}_{run.id}.job-{run.attempts + 1}"
 
 
 def owner(task_id: str) -> tuple[str, str] | None:
-    """The ids of the job and the run that a task belongs to."""
+    """Return the job id and the run id in a task's id, or None if the task does not belong to a job."""
     match = _TASK_ID.fullmatch(task_id)
     return (match[1], match[2]) if match else None
 
 
 def after_status(run: Run, task: RunTask, status: TaskStatus, restart: Restart, age: float, now: float) -> Run:
-    """The run after a status of its present task. It has `finished_at` if it is over."""
+    """Return the run as it is after a status update of its current task.
+
+    If the run is over, the result has `finished_at`. If the task has ended but the run is not over, the run waits for
+    another task until its age reaches `launch_after`. `age` is the seconds since the run was created.
+    """
     condition = condition_of(status)
+    # Ignore a late update that would take a started task back to an earlier state.
     if task.started_at and condition in (Condition.STAGING, Condition.STARTING):
         return run
+
     started_at = task.started_at or (now if condition is Condition.RUNNING else None)
     task = replace(task, state=status.state, started_at=started_at, ended=condition.terminal)
     run = replace(run, tasks=(*run.tasks[:-1], task))
     if not condition.terminal:
         return run
+
     message = " ".join((status.message or status.state.value)[:_MOST_CHARACTERS].split())
     if condition is Condition.FINISHED:
         return replace(run, message=message, exit_code=0, succeeded=True, finished_at=now)
     if run.stopping:
         return replace(run, message=run.stopping, exit_code=None, finished_at=now)
+
     if condition is Condition.DROPPED and status.reason is _Reason.REASON_INVALID_OFFERS:
-        return replace(run, tasks=run.tasks[:-1])  # the master has refused the launch
+        # The master has refused the launch. The run waits for another offer.
+        return replace(run, tasks=run.tasks[:-1])
     if (is_host_stopping(status) and status.state is TaskState.TASK_DROPPED) or docker_down.marks_status(status):
-        return replace(run, tasks=run.tasks[:-1], launch_after=age + _FIRST_BACKOFF)  # its agent has not started it
+        # The agent has not started the task, because its host is shutting down or Docker is down.
+        return replace(run, tasks=run.tasks[:-1], launch_after=age + _FIRST_BACKOFF)
+
     if _is_guess(status, condition):
         unknown = f"its task on {task.host} is gone, and Mesos does not know whether it ran to its end"
         return replace(run, message=unknown, exit_code=None, finished_at=now)
+
+    # The task has failed. Retry it with an exponential backoff if the job's restart policy allows that.
     run = replace(run, message=message, exit_code=_exit_code(message))
     again = age + min(_FIRST_BACKOFF * 2 ** min(run.attempts - 1, 16), _LONGEST_BACKOFF)
     in_time = restart.activeDeadlineSeconds is None or again <= restart.activeDeadlineSeconds
@@ -69,9 +85,13 @@ def after_status(run: Run, task: RunTask, status: TaskStatus, restart: Restart, 
 
 
 def with_run(state: JobState, run: Run) -> JobState:
-    """The state with another version of an active run."""
+    """Return the job's state with this version of one of its active runs.
+
+    A finished run moves to the history, which is trimmed, and is counted as a success or a failure.
+    """
     if run.finished_at is None:
         return replace(state, active=tuple(run if active.id == run.id else active for active in state.active))
+
     finished = [run, *state.finished]
     dropped = [other for other in finished if other.succeeded == run.succeeded][KEPT_RUNS:]
     state = replace(without_run(state, run), finished=tuple(other for other in finished if other not in dropped))
@@ -89,14 +109,17 @@ def is_unreachable(task: RunTask) -> bool:
 
 
 def _is_guess(status: TaskStatus, condition: Condition) -> bool:
-    """Whether the task may have succeeded, or may still run."""
+    """Return whether a task that is reported as gone may in fact have succeeded, or may still be running."""
     if status.state in (TaskState.TASK_UNKNOWN, TaskState.TASK_GONE_BY_OPERATOR):
         return True
     return condition in (Condition.GONE, Condition.DROPPED) and status.source is not TaskStatus.Source.SOURCE_AGENT
 
 
 def _exit_code(message: str) -> int | None:
-    """As a shell reports it. A status has no field for it, but executors use these words."""
+    """Return the exit code in a status message as a shell would report it (128 + N for a signal), or None.
+
+    A status has no field for it, so this relies on the wording that executors use.
+    """
     if exited := re.search(r"exited with status (\d{1,3})\b", message):
         return int(exited[1])
     words = message.removesuffix(" (core dumped)")

@@ -1,4 +1,9 @@
-"""The runs and the history of a job, as they are kept in memory and in the store. Times are seconds since the epoch."""
+"""The state of Marathon's jobs as immutable structs, as it is kept in memory and in the store.
+
+A job is a command that runs to completion, on request or on a schedule. Each execution is a `Run`, and each attempt of
+a run is a `RunTask`. A *planned time* is a moment at which the job's schedule calls for a run. Times are seconds since
+the epoch, and the *age* of a run is the seconds since it was created.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +14,7 @@ from mesosctl.shared.marathon_model.job import JobSpec
 
 
 class RunTask(msgspec.Struct, frozen=True, omit_defaults=True):
-    """One attempt of a run."""
+    """One attempt of a run, which is one Mesos task."""
 
     id: str
     agent_id: str
@@ -22,19 +27,21 @@ class RunTask(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Run(msgspec.Struct, frozen=True, omit_defaults=True):
+    """One execution of a job, from its creation until it succeeds or finally fails."""
+
     id: str
     created_at: float
     planned_at: float | None = None
-    """None for a run on request."""
+    """The planned time for which it was started, or None for a run on request."""
     start_within: float | None = None
-    """The age after which it counts as missed if it has not been launched."""
+    """The age at which the run counts as missed if it has not been launched."""
     launch_after: float = 0.0
     """The age from which its next task may be launched."""
     attempts: int = 0
     tasks: tuple[RunTask, ...] = ()
-    """The last few, the newest last."""
+    """The last few attempts, oldest first."""
     stopping: str = ""
-    """Why its task is being killed."""
+    """Why its task is being killed, or "" if it is not."""
     message: str = ""
     """How its last task ended, or why it has none."""
     exit_code: int | None = None
@@ -56,46 +63,58 @@ class MissedRuns(msgspec.Struct, frozen=True):
 
 
 class JobState(msgspec.Struct, frozen=True, omit_defaults=True):
-    """All that changes as a job runs. It is one value of the store, so a planned time is spent if and only if its run
-    exists."""
+    """Everything that changes as a job runs: its active runs, its history, and its position in the schedule.
+
+    It is stored as a single value, so that using up a planned time and creating its run are one atomic write.
+    """
 
     planned_until: float = 0.0
     """Planned times up to this one have been dealt with."""
     spent: tuple[tuple[float, float], ...] = ()
-    """Periods that contain every planned time that has had its turn. They matter once the clock is set back."""
+    """Periods (first and last time) that together contain every planned time that has been used.
+
+    They keep a planned time from being used twice after the clock is set back.
+    """
     active: tuple[Run, ...] = ()
     finished: tuple[Run, ...] = ()
-    """The newest first, as in `missed`."""
+    """The latest finished runs, newest first. `missed` has the same order."""
     missed: tuple[MissedRuns, ...] = ()
     success_count: int = 0
     failure_count: int = 0
     missed_count: int = 0
 
     def last(self, *, succeeded: bool) -> float | None:
-        """When a run last ended in this way."""
+        """Return when the latest successful run ended or, with `succeeded=False`, the latest failed one."""
         return next((run.finished_at for run in self.finished if run.succeeded == succeeded), None)
 
 
 class JobChanged(msgspec.Struct, frozen=True):
-    """A job is new or has another definition. None: it was removed."""
+    """A change for the store: a job is new or has another definition. If `job` is None, the job was removed."""
 
     id: str
     job: JobSpec | None
 
 
 class JobStateChanged(msgspec.Struct, frozen=True):
+    """A change for the store: a job has a new state. If `state` is None, the job was removed."""
+
     id: str
     state: JobState | None
 
 
 class JobsCurrent(msgspec.Struct, frozen=True):
-    """The stored states are up to date. A restore drops this mark, because jobs may have run since the backup."""
+    """A change for the store: it marks the stored states of the jobs as up to date.
+
+    Restoring a backup drops this mark, because jobs may have run since the backup was made.
+    """
 
 
 JobChange = JobChanged | JobStateChanged | JobsCurrent
 
 
 class StoredJobs(msgspec.Struct, frozen=True):
+    """The jobs and their states by job id, as loaded from the store. `current` is the mark of `JobsCurrent`."""
+
     jobs: dict[str, JobSpec] = {}
     states: dict[str, JobState] = {}
     current: bool = False
