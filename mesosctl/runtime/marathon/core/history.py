@@ -127,11 +127,13 @@ class Histories:
         event, incidents = _short(event), list(history.incidents)
 
         earliest = max(now - _REPEAT_SECONDS, _last_change(history))
-        if same := next(
+        if repeated_event := next(
             (earlier for earlier in incidents if earlier.at >= earliest and _repeats(event, earlier)), None
         ):
-            incidents.remove(same)
-            event = _replace(event, count=same.count + 1, first_at=same.first_at or same.at)
+            incidents.remove(repeated_event)
+            event = _replace(
+                event, count=repeated_event.count + 1, first_at=repeated_event.first_at or repeated_event.at
+            )
         self._apps[instance.app_id] = _replace(history, incidents=(*incidents, event)[-MAX_INCIDENTS:])
 
         # Do not wait: this Marathon may be the next thing that the host stops.

@@ -155,8 +155,8 @@ class InstanceLifecycle:
     def resume(self, instance: Instance) -> None:
         """Take over an instance from the store as the new leader: resume its kill, or restart its health checks."""
         self._crashes.resume(instance)
-        if (adopted := with_running_hostname(instance)) is not instance:
-            instance = adopted
+        if (with_hostname := with_running_hostname(instance)) is not instance:
+            instance = with_hostname
             self._instances.put(instance, quiet=True)
 
         # The previous leader may have died between storing the goal and killing the task.
@@ -195,14 +195,14 @@ class InstanceLifecycle:
             acknowledge()
             return
 
-        last = task.status
+        last_status = task.status
         status = _with_last_known_details(status, task)
         # The answer to a reconciliation has no uuid and needs no acknowledgement. Storing those that bring no news
         # would rewrite every instance at each reconciliation.
-        if last is not None and status.uuid is None and _is_same(last, status):
+        if last_status is not None and status.uuid is None and _is_same(last_status, status):
             return
 
-        if last is None or last.state is not status.state:
+        if last_status is None or last_status.state is not status.state:
             self._announce_state(instance, status)
             self._note_forced_end(instance, task, status)
         instance = with_running_hostname(_with_status(instance, task_id, condition, status, self._clock.now()))
@@ -319,8 +319,8 @@ class InstanceLifecycle:
                 self._ended(instance, Condition.DROPPED, lambda: None)
             elif instance.condition in _NOT_RUNNING_YET and waited > self._options.launch_timeout:
                 # This task exists and holds resources, so the instance waits for its end before it gets another.
-                late = f"not running after {self._options.launch_timeout:g} s"
-                self._crashes.note(instance, CrashKind.NOT_LAUNCHED, late)
+                message = f"not running after {self._options.launch_timeout:g} s"
+                self._crashes.note(instance, CrashKind.NOT_LAUNCHED, message)
                 self.kills.kill(instance)
 
     def _continue(self, instance: Instance, condition: Condition, status: TaskStatus, then: Callable[[], None]) -> None:
@@ -335,10 +335,10 @@ class InstanceLifecycle:
             self._instances.put(instance, then, quiet=True)
             return
 
-        same = condition is instance.condition
-        changed = _replace(instance, condition=condition, since=instance.since if same else now)
+        is_same_condition = condition is instance.condition
+        changed = _replace(instance, condition=condition, since=instance.since if is_same_condition else now)
         if condition is Condition.UNREACHABLE:
-            if not same and changed.agent and changed.goal is Goal.RUNNING:
+            if not is_same_condition and changed.agent and changed.goal is Goal.RUNNING:
                 # Mesos' own message, "health check timed out", is about its pings. People would blame the app's checks.
                 message = f"instance on {changed.agent.host} became unreachable: the master lost contact with its agent"
                 self._history.incident(changed, EventKind.LOST, message)
@@ -348,10 +348,10 @@ class InstanceLifecycle:
                 self._give_up(changed, condition, then)
                 return
 
-            self._instances.put(changed, then, quiet=same)
+            self._instances.put(changed, then, quiet=is_same_condition)
             self._unreachable.lost(changed)
             # If its host returns as a new agent, the only sign of that is an offer of its volumes.
-            if changed.reservation and not same:
+            if changed.reservation and not is_same_condition:
                 self._launcher.look_for_reservation()
             return
 
@@ -360,7 +360,7 @@ class InstanceLifecycle:
         # it.
         if changed.reservation and not changed.reservation.confirmed:
             changed = _replace(changed, reservation=_replace(changed.reservation, confirmed=True))
-        self._instances.put(changed, then, quiet=same)
+        self._instances.put(changed, then, quiet=is_same_condition)
 
         if condition is Condition.RUNNING:
             self._health.watch(changed)
@@ -372,8 +372,8 @@ class InstanceLifecycle:
         `then` is called once the change is stored.
         """
         # An unconfirmed reservation may never have been made, and the instance would wait forever for its offer.
-        kept = instance.reservation if instance.reservation and instance.reservation.confirmed else None
-        stays = instance.goal is Goal.RUNNING or (instance.goal is Goal.STOPPED and (kept or instance.hold))
+        kept_reservation = instance.reservation if instance.reservation and instance.reservation.confirmed else None
+        stays = instance.goal is Goal.RUNNING or (instance.goal is Goal.STOPPED and (kept_reservation or instance.hold))
         # An inactive instance has already been replaced. Another task for it would be one too many.
         if not stays or instance.condition is Condition.UNREACHABLE_INACTIVE:
             self._remove(instance, condition, then)
@@ -388,20 +388,20 @@ class InstanceLifecycle:
         self._crashes.ended(instance)
         self._publish(events.instance_changed(_replace(instance, condition=condition)))
 
-        waiting = _replace(
+        next_incarnation = _replace(
             instance,
             condition=Condition.SCHEDULED if instance.goal is Goal.RUNNING else Condition.RESERVED,
             since=now,
             incarnation=instance.incarnation + 1,
-            agent=instance.agent if kept else None,
+            agent=instance.agent if kept_reservation else None,
             task=None,
             others=(),
-            reservation=kept,
+            reservation=kept_reservation,
             crashes=self._crashes.of(instance),
             move=_move_after_task(instance),
         )
-        self._instances.put(waiting, then)
-        if waiting.needs_site:
+        self._instances.put(next_incarnation, then)
+        if next_incarnation.needs_site:
             self._launcher.look_for_site()
         if instance.goal is Goal.RUNNING:
             self._launcher.enqueue(instance.app)
@@ -699,11 +699,11 @@ class UnreachableTimers:
             return
 
         # The times count from the loss of the agent, so a change of leader does not start them again.
-        gone = max(0.0, self._clock.now() - instance.lost_at)
-        remembered = REMEMBER_SECONDS if strategy == DEFAULT_STRATEGY else strategy.expungeAfterSeconds
-        connected = self._clock.monotonic() - self._connected_at
-        until_inactive = _time_left(strategy.inactiveAfterSeconds, gone, connected)
-        until_expunged = max(until_inactive, _time_left(remembered, gone, connected))
+        seconds_gone = max(0.0, self._clock.now() - instance.lost_at)
+        expunge_after = REMEMBER_SECONDS if strategy == DEFAULT_STRATEGY else strategy.expungeAfterSeconds
+        seconds_connected = self._clock.monotonic() - self._connected_at
+        until_inactive = _time_left(strategy.inactiveAfterSeconds, seconds_gone, seconds_connected)
+        until_expunged = max(until_inactive, _time_left(expunge_after, seconds_gone, seconds_connected))
 
         if until_inactive <= 0:
             self._deactivate(instance.id)

@@ -234,8 +234,12 @@ class Instances:
 
         For a task that was loaded from the store, it is derived from the system's time.
         """
-        known = self._launched.get(task.id)
-        return self._clock.monotonic() - max(0.0, self._clock.now() - task.staged_at) if known is None else known
+        launched_at = self._launched.get(task.id)
+        return (
+            self._clock.monotonic() - max(0.0, self._clock.now() - task.staged_at)
+            if launched_at is None
+            else launched_at
+        )
 
     def _unmark(self, instance_id: str) -> None:
         """Remove the current version of an instance from all indexes except `_all` and `_of_app`."""

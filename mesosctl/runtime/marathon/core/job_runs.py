@@ -72,15 +72,15 @@ def after_status(run: Run, task: RunTask, status: TaskStatus, restart: Restart, 
         return replace(run, tasks=run.tasks[:-1], launch_after=age + _FIRST_BACKOFF)
 
     if _is_guess(status, condition):
-        unknown = f"its task on {task.host} is gone, and Mesos does not know whether it ran to its end"
-        return replace(run, message=unknown, exit_code=None, finished_at=now)
+        explanation = f"its task on {task.host} is gone, and Mesos does not know whether it ran to its end"
+        return replace(run, message=explanation, exit_code=None, finished_at=now)
 
     # The task has failed. Retry it with an exponential backoff if the job's restart policy allows that.
     run = replace(run, message=message, exit_code=_exit_code(message))
-    again = age + min(_FIRST_BACKOFF * 2 ** min(run.attempts - 1, 16), _LONGEST_BACKOFF)
-    in_time = restart.activeDeadlineSeconds is None or again <= restart.activeDeadlineSeconds
+    retry_at_age = age + min(_FIRST_BACKOFF * 2 ** min(run.attempts - 1, 16), _LONGEST_BACKOFF)
+    in_time = restart.activeDeadlineSeconds is None or retry_at_age <= restart.activeDeadlineSeconds
     if restart.policy == "ON_FAILURE" and in_time and condition is not Condition.ERROR:
-        return replace(run, launch_after=again)
+        return replace(run, launch_after=retry_at_age)
     return replace(run, finished_at=now)
 
 
