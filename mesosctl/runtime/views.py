@@ -1,4 +1,7 @@
-"""Attributes, reservations and tasks as masters and agents show them, in JSON and in messages."""
+"""Formats attributes, reservations and tasks for the HTTP APIs that masters and agents both have.
+
+A "view" is the JSON that endpoints such as `/state` return. The operator API returns protocol messages instead.
+"""
 
 from __future__ import annotations
 
@@ -53,7 +56,10 @@ def task_view(
     resources: Resources,
     statuses: Iterable[TaskStatus],
 ) -> Json:
-    """`executor_id` is None for tasks of the command executor."""
+    """Return a task as JSON for endpoints such as `/state`, with its secrets removed.
+
+    `executor_id` is None for a task that is run by the command executor.
+    """
     view: Json = {
         "id": info.task_id.value,
         "name": info.name,
@@ -65,6 +71,7 @@ def task_view(
         "role": role_of(info.resources),
         "statuses": [_status_view(status) for status in statuses],
     }
+
     if info.command and info.command.user:
         view["user"] = info.command.user
     if info.labels:
@@ -100,8 +107,11 @@ def task_message(
     statuses: Iterable[TaskStatus],
     told: TaskStatus | None,
 ) -> wire.Task:
-    """Create the message of a task for the operator API. `resources` are in the refined form; `told` is the last
-    status that the framework got."""
+    """Return a task as a message of the operator API, with its secrets removed.
+
+    `resources` must be in Mesos' format for refined reservations. `told` is the last status that was sent to the
+    framework.
+    """
     return wire.Task(
         name=info.name,
         task_id=info.task_id,

@@ -1,1 +1,4 @@
-"""mesos-agent: runs executors, which run tasks, and reports to the master. `README.md` says where to begin reading."""
+"""The Mesos agent, `mesos-agent`. It starts executors, which run the tasks, and reports on them to the master.
+
+`README.md` in this folder says where to begin reading.
+"""

@@ -1,4 +1,4 @@
-"""`python -m mesosctl.runtime.agent`: mesos-agent."""
+"""Starts the Mesos agent: `python -m mesosctl.runtime.agent`."""
 
 from mesosctl.runtime.launch import launch
 

@@ -1,4 +1,9 @@
-"""Decides which tasks this agent rejects. It never runs a task in another way than was asked for."""
+"""Decides whether the agent rejects the tasks that the master has sent to it.
+
+`core.py` asks before it launches anything. The agent rejects a task rather than run it in another way than was
+requested. A rejection is a pair: the terminal state for the tasks, and an `Ending` with the reason and the message for
+their status update.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +20,10 @@ from mesosctl.runtime.task_fields import place_of, refused_field
 
 
 def unsupported(executor: ExecutorInfo) -> str | None:
-    """Say why this agent cannot run that executor, or None if it can. A master of an earlier release checks less."""
+    """Return why this agent cannot run an executor, or None if it can.
+
+    The agent checks this itself, because a master of an earlier release checks less.
+    """
     if not is_file_name(executor.executor_id.value):
         return f"'{executor.executor_id.value}' cannot be used as a directory name"
     return refused_field(executor.container, place_of(executor.container), "container")
@@ -24,7 +32,7 @@ def unsupported(executor: ExecutorInfo) -> str | None:
 def missing_volume(
     resources: Iterable[Resource], set_aside: Iterable[UnusableVolume]
 ) -> tuple[TaskState, Ending] | None:
-    """Return how tasks with these resources end if they need a volume that is set aside, or None."""
+    """Return a rejection if the resources include one of the unusable persistent volumes in `set_aside`, or None."""
     needed = {volume_key(resource) for resource in resources if is_volume(resource)}
     for unusable in set_aside:
         if volume_key(unusable.volume) in needed:
@@ -36,12 +44,16 @@ def missing_volume(
 def unauthorized(
     framework: FrameworkInfo, tasks: tuple[TaskInfo, ...], acls: Acls | None, *, group: bool
 ) -> tuple[TaskState, Ending] | None:
-    """Return how the tasks end if access control lists forbid them to run as their users, or None."""
+    """Return a rejection if the access control lists forbid the framework to run a task as its user, or None.
+
+    `group` says whether the tasks were launched as a task group.
+    """
     permit = Permit(acls, framework.principal)
     users = (user for task in tasks for user in users_of_task(task, framework))
     forbidden = next((user for user in users if not permit.allows("run_tasks", user)), None)
     if forbidden is None:
         return None
+
     reason = TaskStatus.Reason.REASON_TASK_GROUP_UNAUTHORIZED if group else TaskStatus.Reason.REASON_TASK_UNAUTHORIZED
     return TaskState.TASK_ERROR, Ending(reason, f"Not authorized to launch as user '{forbidden}'")
 
@@ -54,13 +66,15 @@ def refusal(
     *,
     expected: bool,
 ) -> tuple[TaskState, Ending] | None:
-    """Return how the tasks end if they cannot run, or None.
+    """Return a rejection if the executor `info` is unsupported or has stopped, or its framework is being shut down.
 
-    `executor`: the running one with the same id, if any. `expected`: the master believes that there is one, and has not
-    accounted for the resources of another.
+    Returns None if the tasks can run. `executor` is the agent's record of the executor with that id, if it has one.
+    `expected` means that the master believes the executor to be running. A new one must not be started then, because
+    the master has not accounted for its resources.
     """
     if problem := unsupported(info):
         return TaskState.TASK_FAILED, Ending(TaskStatus.Reason.REASON_CONTAINER_LAUNCH_FAILED, problem)
+
     if framework.terminating:
         problem = "Framework is being shut down"
     elif executor and executor.state in (ExecutorState.TERMINATING, ExecutorState.TERMINATED):

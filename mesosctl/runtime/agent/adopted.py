@@ -1,4 +1,8 @@
-"""Watches processes that are not children of this agent: the executors that the previous agent launched."""
+"""Watches the executors that keep running when the agent is restarted.
+
+The new agent process "adopts" them. They are not its children, so it can notice that one has exited, but cannot get its
+exit status.
+"""
 
 from __future__ import annotations
 
@@ -11,26 +15,31 @@ from mesosctl.runtime.process.processes import kill_all, kill_tree, start_time
 UNKNOWN_STATUS = -1
 """The exit status of a process that is not a child of this agent."""
 Exited = Callable[[str, int], None]
-"""Called with the id of a container and the status of its first process, as of waitpid(2), or UNKNOWN_STATUS."""
+"""A callback that gets a container's id, and the waitpid(2) status of its first process or UNKNOWN_STATUS."""
 
 
 class AdoptedProcesses:
+    """Tracks the first process of each adopted container, and calls `on_exit` once the container has stopped."""
+
     def __init__(self, exited: Exited) -> None:
         self._exited = exited
         self._pids: dict[str, int] = {}
         self._over: dict[str, tuple[int, int | None]] = {}
-        """Those that have just ended, by container: process id and start."""
+        """The pid and start time of each process that has exited and awaits `_clean_up`, by container id."""
 
     def adopt(self, container_id: str, pid: int, started: int | None) -> None:
-        """Call `exited`, with an unknown status, once the process has exited: at once if it is not running any more.
+        """Watch a container's first process, and report its exit with UNKNOWN_STATUS.
 
-        `started` (see `start_time`) tells it from a later process with the same id.
+        If the process is already gone, that is reported at once. `started` is its start time (see `start_time`), which
+        distinguishes it from a later process with the same pid.
         """
-        exited = exit_of(pid)  # before the comparison, so that both concern the same process
+        # Begin to watch before comparing the start time, so that both concern the same process.
+        exited = exit_of(pid)
         if started is None or start_time(pid) != started:
             exited.cancel()
             self._exited(container_id, UNKNOWN_STATUS)
             return
+
         self._pids[container_id] = pid
         exited.add_done_callback(lambda _: self._ended(container_id, pid, started))
 
@@ -46,9 +55,9 @@ class AdoptedProcesses:
         self._over[container_id] = pid, started
 
     def _clean_up(self) -> None:
-        """Kill the remaining processes in the sessions of those that have ended, and report their ends."""
+        """Kill what is left in the sessions of the processes that have just exited, and then report their exits."""
         over, self._over = self._over, {}
-        # If another process has the id by now, the session has no processes left.
+        # Skip a pid that another process has by now. Linux reuses it only once its session has no processes left.
         kill_all(*(pid for pid, started in over.values() if start_time(pid) in (None, started)))
         for container_id in over:
             del self._pids[container_id]

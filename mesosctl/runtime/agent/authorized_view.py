@@ -1,4 +1,9 @@
-"""Applies a caller's permissions to an agent: what it may see, and which containers it may use."""
+"""Applies a caller's permissions (a `Permit`) to the HTTP API of an agent.
+
+`make_authorized_view` hides the frameworks, executors and tasks that the access control lists (ACLs) do not let the
+caller see. The `check_…` functions decide which containers the caller may use or launch. A caller is either a user who
+has logged in, or an executor, whose `Principal` then has the id of its own container.
+"""
 
 from __future__ import annotations
 
@@ -21,16 +26,19 @@ _ACTIONS = ("view_frameworks", "view_tasks", "view_executors")
 
 
 def authorized_view(agent: Agent, permit: Permit) -> Agent:
-    """Return a copy of the agent with the records that the caller may see, or the agent itself if that is everything.
+    """Return a copy of the agent with only the records that the caller may see.
 
-    Read it at once: the records may change.
+    If the ACLs hide nothing, return the agent itself. Read the result at once, because it shares its records with the
+    live agent, which may change them.
     """
     if permit.acls is None or (permit.acls.permissive and not any(action in permit.acls.rules for action in _ACTIONS)):
         return agent
+
     shown = copy(agent)
     shown.registry = copy(agent.registry)
     frameworks = (_visible(framework, permit) for framework in _seen(agent.registry.frameworks.values(), permit))
     shown.registry.frameworks = {framework.id: framework for framework in frameworks}
+
     completed = (
         _visible(framework, permit) for framework in _seen(agent.registry.completed_frameworks.values(), permit)
     )
@@ -50,7 +58,11 @@ def user_of(framework: FrameworkRecord, executor: ExecutorRecord) -> str:
 
 
 def check_entry(agent: Agent, permit: Permit, container_id: ContainerID, user: str | None) -> None:
-    """Raise Refusal (403) unless a limited login may use a nested container whose processes run as `user`."""
+    """Raise Refusal (403) unless a login that is not an administrator may enter a task through a nested container.
+
+    Only a `deploy` login may, only for its own apps, and only if it cannot act as root on the host from there. `user`
+    is the user that the nested container runs as.
+    """
     running = agent.registry.find_container(root_of(container_id).value)
     if container_id.parent is None or running is None or not permit.deploys(app_of(running[1])):
         raise permit.refusal("enter a container that is not a task of its groups")
@@ -71,9 +83,11 @@ def check_container(
     action: str,
     standalone: str | None = None,
 ) -> None:
-    """Raise Refusal (403) if a caller may not do this to a container.
+    """Raise Refusal (403) unless the caller may perform the ACL action `action` on a container.
 
-    An executor may do it within its own container only. `standalone`: the action for containers without an executor.
+    An executor may only act within its own container. Other callers need the permission for the user of the container's
+    executor. For a top-level container that has no executor, the action `standalone` is checked instead, if it is
+    given.
     """
     root = root_of(container_id)
     if caller and caller.container_id:
@@ -93,9 +107,14 @@ def check_launch(
     command: CommandInfo | None,
     action: str,
 ) -> None:
-    """Raise Refusal (403) if a caller may not launch a container. `action`: the first part of the action's name."""
+    """Raise Refusal (403) unless the caller may launch a container with this command.
+
+    `action` is the prefix of two ACL actions, such as `launch_nested_containers`. One is checked for the user of the
+    parent container, and the other for the user of the command.
+    """
     below, as_user = f"{action}_under_parent_with_user", f"{action}_as_user"
     check_container(agent, permit, caller, container_id, below, "launch_standalone_containers")
+
     user = command.user if command else None
     if caller and caller.container_id:
         _check_executor_launch(agent, permit.acls, container_id, user)
@@ -104,13 +123,18 @@ def check_launch(
 
 
 def _check_executor_launch(agent: Agent, acls: Acls | None, container_id: ContainerID, user: str | None) -> None:
-    """Raise Refusal (403) if a container would give an executor more rights on the host than it has."""
+    """Raise Refusal (403) if an executor would gain rights on the host by launching this container as `user`.
+
+    An executor may use its own user and those of its tasks, or any user if it runs as root. Every other user must be
+    allowed by the ACL `run_tasks`, which must have rules.
+    """
     running = agent.registry.find_container(root_of(container_id).value)
     if running is None or container_id.parent is None:
         raise Refusal(403, "An executor may only launch containers within its own")
     framework, executor = running
     if in_docker(executor.info.container):
         raise Refusal(403, "An executor in a Docker container may not launch containers: they would run on the host")
+
     authorized = {executor.user, *map(executor.user_of, executor.tasks())}
     if not user or user in authorized or is_root(executor.user):
         return
@@ -123,6 +147,8 @@ def _seen(frameworks: Iterable[FrameworkRecord], permit: Permit) -> Iterable[Fra
 
 
 def _visible(framework: FrameworkRecord, permit: Permit) -> FrameworkRecord:
+    """Return a copy of a framework's record with only the executors and tasks that the caller may see."""
+
     def seen(executor: ExecutorRecord) -> bool:
         return permit.allows("view_executors", user_of(framework, executor))
 
@@ -135,6 +161,8 @@ def _visible(framework: FrameworkRecord, permit: Permit) -> FrameworkRecord:
 
 
 def _with_tasks(framework: FrameworkRecord, executor: ExecutorRecord, permit: Permit) -> ExecutorRecord:
+    """Return a copy of an executor's record with only the tasks that the caller may see."""
+
     def seen(task: TaskRecord) -> bool:
         commands = (task.info.command, task.info.executor and task.info.executor.command)
         users = (command.user for command in commands if command and command.user)

@@ -1,7 +1,8 @@
-"""What an agent registers with when it has less than its tasks and reservations hold, as after its machine shrank.
+"""Helps an agent that has fewer resources than its tasks and reservations hold, as after its machine was shrunk.
 
-Giving up a reservation could cost a database, and masters admit only agents whose resources contain their reservations.
-So the agent claims what is held, which leaves none of that resource to offer, and less again as it is released.
+Dropping a reservation could lose the volume of a database, and a master admits an agent only if its resources contain
+its reservations. So the agent registers with ("claims") as much as is held, although it has less. Nothing of that
+resource is then left to offer. The agent lowers its claim again as tasks and reservations are released.
 """
 
 from __future__ import annotations
@@ -18,7 +19,10 @@ _IN_MEGABYTES = ("mem", "disk")
 
 
 def held(checkpointed: Iterable[Resource], executors: Iterable[ExecutorRecord]) -> Resources:
-    """Return the reservations, and what tasks use outside them. The master does not count a command's executor."""
+    """Return the dynamic reservations and volumes (`checkpointed`), plus what executors and tasks use outside them.
+
+    The overhead of a command executor is left out, because the master does not count it either.
+    """
     parts: list[Resources] = []
     for executor in executors:
         parts += [task.resources for task in executor.tasks()] if executor.is_command else [executor.held()]
@@ -27,7 +31,7 @@ def held(checkpointed: Iterable[Resource], executors: Iterable[ExecutorRecord]) 
 
 
 def shortfalls(real: Resources, claimed: Resources) -> Iterator[SetAside]:
-    """Describe each resource of which the agent claims more than it has."""
+    """Yield a report for each resource of which the agent claims more than it really has."""
     amounts = dict(real.items())
     for kind, amount in claimed.items():
         if kind not in amounts or not covers(amounts[kind], amount):

@@ -1,14 +1,15 @@
-"""The checkpoint of an agent, from which the next one recovers: the files in `work_dir/meta` and their content.
+"""Defines and writes the agent's checkpoint: the files in `work_dir/meta` from which a restarted agent recovers.
 
-The layout is Apache Mesos' (src/slave/paths.hpp), the encoding is JSON:
+The layout is that of Apache Mesos (src/slave/paths.hpp), but the files are encoded as JSON. A "run" is one container
+of an executor.
 
     boot_id
-    starts                                      how many agents there were, and the format (not in Apache Mesos)
+    starts                                      how often the agent has started, and the format (not in Apache Mesos)
     resources/resources.info                    dynamic reservations and persistent volumes
     reserve, reserve.inodes/                    see `mesosctl.runtime.agent.reserve` (not in Apache Mesos)
     volumes.created                             see `mesosctl.runtime.agent.volume_keeper` (not in Apache Mesos)
     volumes.evicted                             see `mesosctl.runtime.agent.evictions` (not in Apache Mesos)
-    slaves/latest                               a link to the newest of:
+    slaves/latest                               a link to the folder of the newest agent id
     slaves/AGENT/slave.info
     slaves/AGENT/journal                        see `mesosctl.runtime.agent.journal`
     slaves/AGENT/frameworks/FRAMEWORK/framework.info
@@ -16,7 +17,7 @@ The layout is Apache Mesos' (src/slave/paths.hpp), the encoding is JSON:
             …/runs/CONTAINER/run.info, pids/forked.pid, pids/libprocess.pid, executor.sentinel
                 …/tasks/TASK/task.info, task.updates
 
-Only frameworks that ask for it (`FrameworkInfo.checkpoint`) are written down.
+A framework, its executors and its tasks are stored only if the framework sets `FrameworkInfo.checkpoint`.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskStatus
 
 NAME_BYTES = 255
-"""The longest name of a file."""
+"""The maximum length of a file name."""
 META = "meta"
 BOOT_ID = "boot_id"
 STARTS = "starts"
@@ -61,11 +62,14 @@ class RunInfo(msgspec.Struct, frozen=True, omit_defaults=True):
     is_command: bool = field(name="is_command")
     launched_at: float = field(name="launched_at")
     recovery_timeout: float | None = field(name="recovery_timeout", default=None)
-    """For `stop-cluster`, which names the deadline. Releases before 0.6 did not write it."""
+    """How long the executor waits for an absent agent, from which `stop-cluster` reports a deadline.
+
+    Releases before 0.6 did not write it.
+    """
 
 
 class Forked(msgspec.Struct, frozen=True):
-    """`forked.pid`: the first process of a container, and when it started (see `start_time`), as pids are reused."""
+    """`forked.pid`: the first process of a container. Its start time (see `start_time`) guards against reused pids."""
 
     pid: int = field(name="pid")
     started: int | None = field(name="started")
@@ -88,7 +92,7 @@ def agent_folder(agent_id: str) -> str:
 
 
 def framework_folder(framework_id: str) -> str:
-    """Relative to the agent's folder, like the next two."""
+    """Return the path of a framework's folder. Like those of executors and runs, it is relative to `agent_folder`."""
     return f"frameworks/{_name(framework_id)}"
 
 
@@ -107,30 +111,40 @@ def _name(identifier: str) -> str:
 
 
 def is_file_name(text: str) -> bool:
-    """Check an id that names a directory, which must stay within its parent."""
+    """Check whether an id can be used unchanged as the name of a directory, without leading out of its parent."""
     return text not in ("", ".", "..") and "/" not in text and storable(text) == text
 
 
 def storable(name: str) -> str:
-    """Return a name as it is, or its digest if no file can have it. Ids are read from files, never from names."""
+    """Return a name unchanged, or its SHA-256 digest if it is too long for a file name or contains a NUL.
+
+    Nothing is lost by that, because recovery reads ids from the content of files, never from their names.
+    """
     encoded = name.encode()
     return name if len(encoded) <= NAME_BYTES and b"\0" not in encoded else f"%{hashlib.sha256(encoded).hexdigest()}"
 
 
 class Store(Protocol):
-    """Writes files. `save` and `register` return when the file is durable; see `Journal` for the others."""
+    """The storage for the checkpoint.
+
+    `save` and `register` return once the file is safely on disk. For the guarantees of the other methods, see
+    `Journal`.
+    """
 
     def save(self, path: str, content: bytes) -> None:
         """Replace a file below `meta`. Raises OSError."""
 
     def register(self, agent_id: str, info: bytes) -> None:
-        """Write `slave.info` and link `latest` to the agent, whose folder the methods below change. Raises OSError."""
+        """Write the agent's `slave.info`, and point the link `latest` at its folder. Raises OSError.
+
+        From then on, `put`, `add` and `remove` work in that folder.
+        """
 
     def put(self, path: str, content: bytes) -> None:
         """Replace a file in the agent's folder."""
 
     def add(self, path: str, line: bytes) -> None:
-        """Append a line to a file in the agent's folder. Not allowed after the sentinel of its run."""
+        """Append a line to a file in the agent's folder. Not allowed once the run has its `SENTINEL` file."""
 
     def remove(self, folder: str) -> None:
         """Delete a folder in the agent's folder."""
@@ -158,12 +172,12 @@ class CheckpointWriter:
         self._encode = msgspec.json.Encoder().encode
 
     def agent(self, info: AgentInfo) -> None:
-        """Raises OSError."""
+        """Store the AgentInfo, and make this agent id the latest. Raises OSError."""
         assert info.id is not None
         self._store.register(info.id.value, self._encode(info))
 
     def resources(self, resources: tuple[Resource, ...]) -> None:
-        """Raises OSError."""
+        """Store the dynamic reservations and persistent volumes. Raises OSError."""
         self._store.save(RESOURCES, self._encode(resources))
 
     def framework(self, info: FrameworkInfo) -> None:
@@ -171,6 +185,7 @@ class CheckpointWriter:
             self._store.put(f"{framework_folder(info.id.value)}/{FRAMEWORK_INFO}", self._encode(info))
 
     def executor(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
+        """Store an executor's ExecutorInfo, and the details of its current run."""
         if framework.info.checkpoint:
             folder = executor_folder(framework.id, executor.id)
             self._store.put(f"{folder}/{EXECUTOR_INFO}", self._encode(executor.info))
@@ -185,6 +200,7 @@ class CheckpointWriter:
             self._store.put(f"{self._run(framework, executor)}/{FORKED_PID}", content)
 
     def address(self, framework: FrameworkRecord, executor: ExecutorRecord, address: ExecutorAddress) -> None:
+        """Store the address of an executor that uses libmesos' driver, so that a restarted agent can contact it."""
         if framework.info.checkpoint:
             self._store.put(f"{self._run(framework, executor)}/{LIBPROCESS_PID}", self._encode(address))
 

@@ -1,15 +1,18 @@
-"""Frees space on the disks that fill up. Nothing else in the agent removes anything for lack of space.
+"""The agent's garbage collector, which frees space on disks that fill up.
 
-Owners list what they could do without (`garbage.py`), and let it expire by age themselves. The collector goes through
-the kinds, the cheapest to lose first, and removes a thing only while its own file system is under pressure:
+Nothing else in the agent deletes anything for lack of space. Each part of the agent that keeps files (an `Owner`, see
+`garbage.py`) lists what it could do without, and takes care of expiry by age itself. In one "round", the collector goes
+through the kinds of garbage, beginning with the cheapest to lose. It deletes an item only while the file system of that
+item is under enough pressure. `Pressure` compares the free space with the "headroom", the fraction to keep free.
 
-    cached files, finished containers, unused images        from `Pressure.FILLING`
-    old sandboxes                                           from `Pressure.SHORT`
-    recent sandboxes, anonymous volumes, the trash          likewise, but only if that relieves the disk
-    trash that is less than a day old                       likewise, but only at `Pressure.FULL`
+    cached files, finished containers, unused images        from `Pressure.FILLING` (close to the headroom)
+    old sandboxes                                           from `Pressure.SHORT` (less than the headroom is free)
+    recent sandboxes, anonymous volumes, the trash          from `Pressure.SHORT`, if that lowers the pressure
+    trash that is less than a day old                       at `Pressure.FULL`, if that lowers the pressure
 
-The last two rows are what users would miss. If others have filled a disk, all of it together may change nothing, and
-then it stays. It also waits while the engine or a framework has not said whether something cheaper can go.
+The trash holds the data of destroyed persistent volumes. The last two rows are "valuable": users would miss them. If
+other programs have filled a disk, deleting all of them may not lower its pressure, and then they are kept. They are
+also kept while the collector waits for Docker or a framework to say whether something cheaper can be deleted.
 """
 
 from __future__ import annotations
@@ -37,27 +40,35 @@ _LOOK_SECONDS = 1.0
 _FULL_SECONDS = 5.0
 """The interval of the rounds while a disk is full."""
 _GROWTH = 0.01
-"""A disk under pressure that has lost this part of its size since the last round does not wait for the interval."""
+"""If a disk under pressure has filled by this fraction of its size since the last round, the next begins at once."""
 _PATIENCE_SECONDS = 60.0
-"""How long a full disk waits for an answer about cheaper things. An agent that has just started is not registered."""
+"""How long valuable data on a full disk is spared while it is unknown whether something cheaper can be deleted.
+
+An agent that has just started, for example, cannot ask frameworks until it has registered.
+"""
 _NEGLIGIBLE = 0.005
-"""Recent sandboxes that together take less than this part of a disk are worth more than their space."""
+"""Recent sandboxes are kept if together they take up less than this fraction of a disk."""
 _ROOM_FOR_A_RETRY = 0.1
-"""The part of a disk that is freed after a write has failed."""
+"""The fraction of a disk that `make_room` tries to free after a write has failed."""
 
 
 @dataclass
 class _Round:
+    """The goal and the progress of one round of collection."""
+
     headroom: float
+    """The fraction of each disk that should be free."""
     last_kind: Kind
+    """The most valuable kind of garbage that may be deleted."""
     device: int | None = None
     """The only file system to free, if not all."""
     removed: int = 0
+    """The number of items deleted so far."""
     undecided: set[int] = field(default_factory=set)
-    """The file systems with things that may or may not be needed."""
+    """The devices that hold garbage of which the owner cannot say yet whether it is needed."""
 
     def pressed(self, places: Iterable[Path], least: Pressure) -> dict[int, DiskSpace]:
-        """Return the file systems of these places that are under at least this pressure, by their device."""
+        """Return, by device, the file systems of these paths that are under at least the pressure `least`."""
         return {
             device: space
             for device, space in _file_systems(places).items()
@@ -66,23 +77,31 @@ class _Round:
 
 
 class Collector:
-    """Its methods raise nothing: what cannot be listed or removed is logged, and skipped."""
+    """Watches the disks of its owners, and deletes their garbage when space runs short.
+
+    The methods do not raise exceptions. Whatever cannot be listed or deleted is logged and skipped.
+    """
 
     def __init__(self, headroom: float, monotonic: Callable[[], float]) -> None:
-        """`headroom` is the part of each disk to keep free. Without one, the trash is kept even on a full disk."""
+        """`headroom` is the fraction of each disk to keep free. If it is 0, the trash is kept even on a full disk."""
         self._owners: list[Owner] = []
         self._headroom = headroom
         self._monotonic = monotonic
         self._collecting = asyncio.Lock()
         self._sizes: dict[tuple[Kind, str], Amount] = {}
-        """Of valuable things. They no longer change, and a disk may stay short for months."""
+        """Cached sizes of the valuable items. These no longer change, and a disk may stay short of space for months."""
         self._undecided_since: dict[int, float] = {}
+        """For each device, when the collector began to wait for an answer about cheaper garbage."""
 
     def watch(self, *owners: Owner) -> None:
         self._owners += owners
 
     async def run(self, interval: float, reserve: Reserve) -> None:
-        """Collect when a disk comes under pressure, and then every `interval` seconds. Never returns."""
+        """Poll the disks forever. Collect when one comes under pressure, and every `interval` seconds while it stays
+        so.
+
+        Before each poll, also refill `reserve`, the disk space that the agent holds back for its own files.
+        """
         last_round, left = -math.inf, dict[int, DiskSpace]()
         while True:
             await asyncio.to_thread(reserve.fill)
@@ -98,23 +117,32 @@ class Collector:
                 self._undecided_since.clear()
 
     async def collect(self) -> None:
-        """Relieve all disks, as far as that is possible."""
+        """Run one round on all disks, and relieve them as far as possible."""
         await self._go_through(_Round(self._headroom, Kind.WAITING_DATA if self._headroom else Kind.RECENT_SANDBOX))
 
     async def make_room(self, place: Path) -> bool:
-        """Free more of a disk, for something that did not fit. Spares the trash. Returns whether anything went."""
+        """Free a further tenth of the disk that holds `place`, after something did not fit on it.
+
+        The trash is spared. Returns whether anything was deleted.
+        """
         for device, space in _file_systems([place]).items():
             headroom = space.free_part + _ROOM_FOR_A_RETRY
             return await self._go_through(_Round(headroom, Kind.CONTAINER_WITH_DATA, device))
         return False
 
     async def relieve_full_disk(self, place: Path) -> None:
-        """Make room for a starting agent. Spares all data, because nobody can be asked about images yet."""
+        """Make room for a starting agent if the disk that holds `place` is full.
+
+        Volumes and the trash are spared. Images would be cheaper to lose, but no framework can be asked about them yet.
+        """
         for device in _file_systems([place]):
             await self._go_through(_Round(0.0, Kind.RECENT_SANDBOX, device))
 
     async def give_up_one(self, place: Path) -> bool:
-        """Remove the cheapest data on a disk, for an agent that cannot start otherwise. Returns whether it had any."""
+        """Delete one valuable item, the cheapest, from the full disk that holds `place`. Returns whether there was one.
+
+        This is the last resort of an agent that cannot start otherwise.
+        """
         for device in _file_systems([place]):
             round = _Round(0.0, Kind.WAITING_DATA, device)
             for garbage in await self._list(round, _VALUABLE, Pressure.FULL):
@@ -126,6 +154,7 @@ class Collector:
     # When to collect
 
     async def _disks(self) -> dict[int, DiskSpace]:
+        """Return the space on every file system that an owner uses, by device."""
         places: list[Path] = []
         for owner in self._owners:
             with skip_on_failure(log, "find the disks to watch"):
@@ -133,10 +162,15 @@ class Collector:
         return _file_systems(places)
 
     def _is_due(self, space: DiskSpace, left: DiskSpace | None, waited: float, interval: float) -> bool:
-        """A round lists all sandboxes and asks the frameworks, so it is not repeated every second without a reason."""
+        """Check whether a disk calls for a new round, `waited` seconds after the last one.
+
+        A round lists all sandboxes and asks the frameworks, so it is repeated before its interval only if the disk has
+        become fuller.
+        """
         pressure = space.pressure(self._headroom)
         if pressure is Pressure.NONE:
             return False
+
         if left is None or pressure > left.pressure(self._headroom) or space.free_part < left.free_part - _GROWTH:
             return True
         return waited >= (min(interval, _FULL_SECONDS) if pressure is Pressure.FULL else interval)
@@ -144,6 +178,7 @@ class Collector:
     # A round
 
     async def _go_through(self, round: _Round) -> bool:
+        """Delete cheap garbage, then old sandboxes, and then valuable data. Returns whether anything was deleted."""
         async with self._collecting:
             await self._free(round, _CHEAP, Pressure.FILLING)
             await self._free(round, (Kind.OLD_SANDBOX,), Pressure.SHORT)
@@ -151,12 +186,19 @@ class Collector:
         return round.removed > 0
 
     async def _free(self, round: _Round, kinds: Iterable[Kind], least: Pressure) -> None:
-        for kind in kinds:  # listed one at a time: a removed container may leave its image unused
+        """Delete garbage of these kinds for as long as its disk is under at least the pressure `least`."""
+        # The kinds are listed one at a time, because deleting a container may leave its image unused.
+        for kind in kinds:
             for garbage in await self._list(round, (kind,), least):
                 if round.pressed(garbage.places, least):
                     await self._remove(round, garbage)
 
     async def _free_valuable(self, round: _Round) -> None:
+        """Delete valuable data, the cheapest first, but only from disks where that helps.
+
+        An item is deleted if deleting all remaining candidates would lower the pressure on its disk, and the collector
+        is not waiting for an answer about cheaper garbage there.
+        """
         kinds = [kind for kind in _VALUABLE if kind <= round.last_kind]
         candidates = await self._list(round, kinds, Pressure.SHORT)
         self._sizes = await asyncio.to_thread(self._measure, candidates)
@@ -184,10 +226,15 @@ class Collector:
                 count(garbage, -1)
                 await self._remove(round, garbage)
                 if garbage.kind is Kind.CONTAINER_WITH_DATA:
+                    # The image of the deleted container may be unused now, and is cheaper than the next item.
                     await self._free(round, (Kind.IMAGE,), Pressure.FILLING)
 
     def _without_negligible_sandboxes(self, round: _Round, candidates: list[Garbage]) -> list[Garbage]:
-        """Otherwise a disk that is short after every release would never keep the logs of a failed one."""
+        """Return the candidates, without the recent sandboxes if deleting all of them would free next to nothing.
+
+        Otherwise a disk that runs short after every deployment would never keep the logs of a failed one. If a disk is
+        full, the sandboxes are not spared.
+        """
         sandboxes = [garbage for garbage in candidates if garbage.kind is Kind.RECENT_SANDBOX]
         totals: dict[int, Amount] = {}
         for garbage in sandboxes:
@@ -203,6 +250,11 @@ class Collector:
         return [garbage for garbage in candidates if garbage.kind is not Kind.RECENT_SANDBOX]
 
     def _awaits_answer(self, round: _Round, device: int, space: DiskSpace) -> bool:
+        """Check whether valuable data on a disk must be kept, because something cheaper may yet turn out to be
+        unneeded.
+
+        A full disk waits only for `_ANSWER_TIMEOUT_SECONDS`. This method starts and resets that timer.
+        """
         if device not in round.undecided:
             self._undecided_since.pop(device, None)
             return False
@@ -210,7 +262,11 @@ class Collector:
         return not space.is_full or waited < _PATIENCE_SECONDS
 
     async def _list(self, round: _Round, kinds: Iterable[Kind], least: Pressure) -> list[Garbage]:
-        """Return what can be removed from the disks under pressure. Owners that have nothing there are not asked."""
+        """Return the garbage of these kinds that can be deleted from disks under at least the pressure `least`.
+
+        Owners that have no such disk are not asked. If an owner cannot say yet whether an item is needed, the item is
+        left out and its disks are added to `round.undecided`.
+        """
         listed: list[Garbage] = []
         for kind in kinds:
             for owner in self._owners:
@@ -223,6 +279,7 @@ class Collector:
         return [garbage for garbage in listed if garbage.remove and disks[garbage.places]]
 
     async def _remove(self, round: _Round, garbage: Garbage) -> None:
+        """Delete one item and log it. A failure is only logged."""
         assert garbage.remove is not None
         what = f"the {garbage.kind.name.lower().replace('_', ' ')} {garbage.name}"
         level = logging.WARNING if garbage.kind in _VALUABLE else logging.INFO
@@ -233,6 +290,7 @@ class Collector:
             round.removed += 1
 
     def _measure(self, candidates: Iterable[Garbage]) -> dict[tuple[Kind, str], Amount]:
+        """Return the size of each candidate, from the cache if possible. Those that cannot be measured are left out."""
         sizes = {}
         for garbage in candidates:
             key = garbage.kind, garbage.name
@@ -241,7 +299,7 @@ class Collector:
         return sizes
 
     def _count(self, garbage: Garbage, totals: dict[int, Amount], sign: int) -> None:
-        """Add a thing's size to the totals of its file systems, or subtract it."""
+        """Add an item's size to the totals of its file systems, or subtract it if `sign` is -1."""
         size = self._sizes.get((garbage.kind, garbage.name), Amount())
         for device in _file_systems(garbage.places):
             total = totals.get(device, Amount())
@@ -253,7 +311,7 @@ def _relieves(amount: Amount, space: DiskSpace, headroom: float) -> bool:
 
 
 def _file_systems(places: Iterable[Path]) -> dict[int, DiskSpace]:
-    """Measure the file systems of the places that exist, by their device."""
+    """Return the space on the file systems of these paths, by device. Paths that do not exist are skipped."""
     spaces = {}
     for place in places:
         with suppress(OSError):

@@ -1,6 +1,7 @@
-"""Makes the executor of a task that has a command: an ExecutorInfo like that of Apache Mesos.
+"""Builds the ExecutorInfo for a task that has only a command, as Apache Mesos does.
 
-Web pages and `/state` show its name, e.g. `Command Executor (Task: a) (Command: sh -c 'sleep 1000')`.
+The agent runs each such task with its own instance of the built-in "command executor". The web UI and `/state` show
+that executor's name, for example `Command Executor (Task: a) (Command: sh -c 'sleep 1000')`.
 """
 
 from __future__ import annotations
@@ -16,11 +17,11 @@ EXECUTOR_MODULE = "mesosctl.runtime.executor"
 OVERHEAD = {"cpus": 0.1, "mem": 32.0}
 """The resources of the command executor itself. `mem` in MB."""
 _SHOWN = 15
-"""Commands in names are cut to this length."""
+"""In the name of an executor, the command is truncated to this length."""
 
 
 def command_executor(framework_id: FrameworkID, task: TaskInfo) -> ExecutorInfo:
-    """Make the executor of a task that has a command and no executor. It has the task's id."""
+    """Return the ExecutorInfo for a task that has a command and no executor. The executor gets the task's id."""
     allocation = next((resource.allocation_info for resource in task.resources), None)
     return ExecutorInfo(
         executor_id=ExecutorID(task.task_id.value),

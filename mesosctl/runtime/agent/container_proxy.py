@@ -1,4 +1,7 @@
-"""The proxy variables of Docker containers, from the file that mesosctl writes for `proxy.tools.containers`."""
+"""Reads the HTTP proxy variables that the agent sets in Docker containers.
+
+mesosctl writes them to `FILE` for the inventory setting `proxy.tools.containers`.
+"""
 
 from __future__ import annotations
 
@@ -11,9 +14,10 @@ FILE = Path("/etc/mesos-container-proxy.json")
 
 
 def container_proxy(own_names: Iterable[str]) -> dict[str, str]:
-    """Return the variables for a new container, in lower and upper case. Raises OSError and ValueError.
+    """Return the proxy variables for a new container, each in lower and in upper case.
 
-    One of `own_names` suppresses both spellings, because programs disagree about which of them takes precedence.
+    `own_names` are the variables that the container sets itself. If it sets one in either case, both spellings are left
+    out, because programs disagree about which takes precedence. Raises OSError, and ValueError if the file is damaged.
     """
     try:
         variables = msgspec.json.decode(FILE.read_bytes(), type=dict[str, str])
@@ -21,6 +25,7 @@ def container_proxy(own_names: Iterable[str]) -> dict[str, str]:
         return {}
     except msgspec.DecodeError as error:
         raise ValueError(f"{FILE} is damaged ({error}); `mesosctl proxy set` writes it again") from None
+
     taken = {name.lower() for name in own_names}
     return {
         spelling: value for name, value in variables.items() if name not in taken for spelling in (name, name.upper())

@@ -1,4 +1,9 @@
-"""Does what `core` decides, as the implementation of `effects`: sends messages, and runs sandboxes and containers."""
+"""Carries out the agent's decisions: prepares sandboxes, starts and destroys containers, and sends messages.
+
+The `Agent` in `core.py` decides without doing any I/O, and acts through the interface `AgentEffects`. `Containers` is
+the real implementation of that interface. It passes each container to a containerizer, which runs it as plain processes
+(`mesos`) or in Docker (`docker`), and it tells the `Agent` when a container has started, failed or exited.
+"""
 
 from __future__ import annotations
 
@@ -75,11 +80,11 @@ log = logging.getLogger(__name__)
 
 MESOS, DOCKER = "mesos", "docker"
 _KILLED = 9
-"""The status of a container that was destroyed before it ran, as of waitpid(2)."""
+"""The waitpid(2) status that is reported for a container that was destroyed before it ran."""
 
 
 class Containers:
-    """The real `AgentEffects`, with the agent that they are for and its connection to the master."""
+    """The real `AgentEffects`. It also owns the `Agent` that it serves, and the connection to the master."""
 
     def __init__(
         self,
@@ -92,24 +97,29 @@ class Containers:
         make_agent: Callable[[AgentEffects], Agent],
         connect: Callable[[Agent], MasterLink],
     ) -> None:
-        """Must be created in a running event loop. Raises ValueError if a flag is invalid or cannot be obeyed.
+        """Set up the containerizers, the fetcher, the `Agent` and its connection to the master.
 
-        The agent acts through these effects, and they report to it: so it is made here, by `make_agent`.
+        The `Agent` and this object refer to each other, so the caller passes the factories `make_agent` and `connect`
+        instead of finished objects. Must be called in a running event loop. Raises ValueError if a flag is invalid or
+        cannot be obeyed.
         """
         self._tokens = tokens
         self._volumes = volumes
-        self._inherited = dict(os.environ)  # read once: that takes longer than the rest of an executor's environment
+        # Copied once, because reading os.environ takes longer than building the rest of an executor's environment.
+        self._inherited = dict(os.environ)
         self._shared = host_variables(self._inherited, configured_variables(flags.executor_environment_variables))
         self._secrets = SecretFiles(flags.work_dir, flags.runtime_dir)
         self._flags = flags
         self._address = address
         self._streams = streams
         self._adopted = AdoptedProcesses(self._exited)
+
         names = [name.strip() for name in flags.containerizers.split(",") if name.strip()]
         self._fork_server = ForkServer(self._spawned, self._exited, [DOCKER_MODULE] if DOCKER in names else [])
         self.fetcher = Fetcher(flags, self._fork_server)
         self._collector = collector
         collector.watch(self.fetcher)
+
         self._docker: DockerContainerizer | None = None
         self.docker_sessions: DockerSessions | None = None
         self._isolators = isolators(flags) if MESOS in names else []
@@ -117,10 +127,12 @@ class Containers:
         if not names:
             raise ValueError("No containerizers specified")
         self._launching: dict[str, asyncio.Task[None]] = {}
+
         self.agent = make_agent(self)
         self.master = connect(self.agent)
         engine_watch = self._docker.watch if self._docker else None
         self.withholding = Withholding(self.agent, self.master, volumes, address.ip, engine_watch)
+
         self._fetch_shares = Shares(FETCHES)
         surroundings = partial(surroundings_of, self.agent, address.ip)
         self.nested = NestedContainers(
@@ -136,11 +148,13 @@ class Containers:
         )
 
     def _containerizer(self, name: str) -> Containerizer:
+        """Create the containerizer `name` from the flag `containerizers`. Raises ValueError for an unknown one."""
         clock = LoopClock()
         if name == MESOS:
             return MesosContainerizer(self._isolators, self._fork_server, clock, self._limited)
         if name == DOCKER:
-            from mesosctl.runtime.agent.containerizer.docker import DockerContainerizer  # many agents have no engine
+            # Imported only when needed, because many agents do not use Docker.
+            from mesosctl.runtime.agent.containerizer.docker import DockerContainerizer
             from mesosctl.runtime.agent.nested.docker_sessions import DockerSessions
 
             docker = DockerContainerizer(
@@ -151,8 +165,12 @@ class Containers:
         raise ValueError(f"Unknown containerizer '{name}': use '{MESOS}' or '{DOCKER}'")
 
     def start(self) -> None:
-        """Prepare for the first task, and take over the adopted containers. Raises OSError."""
+        """Start the fork server, which launches executors, and take over the containers of the previous agent process.
+
+        Raises OSError.
+        """
         self._fork_server.start()
+
         adopted = [
             executor
             for _, executor in self.agent.registry.executors()
@@ -160,22 +178,24 @@ class Containers:
         ]
         self._secrets.remove_others({executor.container_id for executor in adopted})
         start_one_off(self._recover(adopted))
+
         flags = self._flags
         start_one_off(
             asyncio.to_thread(unprotect_own_groups, flags.cgroups_hierarchy, flags.cgroups_root, flags.work_dir)
         )
+
         if self._docker:
             self.master.recipients[needed_images.EXECUTOR_ID.value] = self._docker.images.answered
             self._docker.images.send = self.master.send
             self._collector.watch(self._docker.garbage)
 
     async def prune_images(self) -> None:
-        """Never returns, unless there is nothing to prune."""
+        """Keep deleting unused Docker images. Returns only if this agent does not prune images."""
         if self._docker:
             await self._docker.images.run()
 
     async def watch_engine(self) -> None:
-        """Never returns, unless this agent does not use Docker."""
+        """Keep checking whether the Docker engine is up. Returns only if this agent does not use Docker."""
         if self._docker:
             await self._docker.watch.run()
 
@@ -188,6 +208,7 @@ class Containers:
         return list(dict.fromkeys((*self.agent.registry.directories(), *nested)))
 
     async def _recover(self, adopted: list[ExecutorRecord]) -> None:
+        """Let each containerizer take over its share of the executors that survived a restart of the agent."""
         for containerizer in self._containerizers.values():
             own = [executor for executor in adopted if self._of(executor) is containerizer]
             with skip_on_failure(log, "take over all containers of the previous agent"):
@@ -248,7 +269,10 @@ class Containers:
             await containerizer.close()
 
     def destroy_all(self) -> None:
-        """Destroy all containers, and what they leave behind: this agent may have exited before they have ended."""
+        """Destroy all containers, and remove their secrets.
+
+        Their processes are also killed directly, because the agent may exit before the usual clean-up has run.
+        """
         pids = [executor.pid for executor in running(self.agent) if executor.pid is not None]
         pids += [nested.pid for nested in self.nested.running()]
         for _, executor in self.agent.registry.executors():
@@ -269,7 +293,7 @@ class Containers:
         return containerizer.limitation(executor.container_id) if containerizer else None
 
     async def usage(self, executors: Sequence[ExecutorRecord]) -> dict[str, ResourceStatistics]:
-        """Read what containers use, by container id. `timestamp` is not set."""
+        """Return the resource usage of these executors' containers, by container id. `timestamp` is left at 0."""
         statistics = {executor.container_id: ResourceStatistics(timestamp=0.0) for executor in executors}
         parts = (
             containerizer.usage([executor for executor in executors if self._of(executor) is containerizer])
@@ -280,7 +304,7 @@ class Containers:
         return statistics
 
     def _of(self, executor: ExecutorRecord) -> Containerizer | None:
-        """Return the first containerizer of the flag that runs such containers."""
+        """Return the first configured containerizer that supports an executor's container, or None."""
         container = executor.info.container
         return next(
             (containerizer for containerizer in self._containerizers.values() if containerizer.supports(container)),
@@ -288,21 +312,28 @@ class Containers:
         )
 
     async def _launch(self, framework: FrameworkInfo, executor: ExecutorRecord) -> None:
+        """Start an executor's container. If that fails or is cancelled, clean up and tell the agent."""
         container_id = executor.container_id
         try:
             await self._start(framework, executor)
-        except Exception as error:  # whatever it is, the task must not stay staging
+        # Catch everything, or the task would stay in TASK_STAGING forever.
+        except Exception as error:
             if not isinstance(error, LaunchError | OSError | LookupError | ValueError):
                 log.exception("Cannot launch container %s", container_id)
             await self._clean_up(executor)
             labels = Labels((docker_down.LABEL,)) if isinstance(error, EngineDown) else None
             self.agent.container_failed(container_id, f"Failed to launch container: {error}", labels)
         except asyncio.CancelledError:
+            # `destroy` cancels a launch that is still in progress.
             start_one_off(self._end(container_id, _KILLED))
         finally:
             self._launching.pop(container_id, None)
 
     async def _start(self, framework: FrameworkInfo, executor: ExecutorRecord) -> None:
+        """Prepare an executor's accounts, sandbox, volumes, environment and downloads, and then launch its container.
+
+        Raises LaunchError, OSError, LookupError or ValueError if a step fails.
+        """
         assert self.agent.info.id is not None
         containerizer = self._of(executor)
         if containerizer is None:
@@ -312,10 +343,12 @@ class Containers:
             raise LaunchError(
                 f"None of the enabled containerizers ({self._flags.containerizers}) can run this task: {needed}"
             )
+
         users = dict.fromkeys((executor.user, *map(executor.user_of, executor.tasks())))
         if prefix := self._flags.group_users:
             await prepare_accounts(prefix, users, volume_paths(self._flags.work_dir, executor.resources()))
         _create_sandbox(executor)
+
         has_volumes = any(map(is_volume, executor.resources()))
         if has_volumes:
             await asyncio.to_thread(stranded_data.deliver, self._flags.work_dir, list(executor.resources()))
@@ -325,6 +358,7 @@ class Containers:
         self._link_volumes(executor)
         for name in ("stdout", "stderr"):
             open_output(executor.directory, name, executor.user).close()
+
         address = self._address
         own = AgentAddress(
             ip=address.ip,
@@ -338,9 +372,11 @@ class Containers:
         times = (grace, self._flags.recovery_timeout, self._flags.executor_reregistration_timeout)
         environment = executor_environment(self._inherited, own, framework, executor, *times, self._shared)
         share_authorities(environment, executor, self._flags.sandbox_directory)
+
         if executor.info.command and executor.info.command.uris:
             to = Destination(executor.container_id, executor.directory, executor.user)
             await self._fetch(executor.info.command.uris, to)
+
         if self._docker:
             self._docker.images.note(framework)
         if self._flags.check_task_ports:
@@ -348,14 +384,18 @@ class Containers:
         await containerizer.launch(executor, environment)
 
     async def _fetch(self, uris: Sequence[CommandInfo.URI], to: Destination) -> None:
-        """Fetch within the share of the app. The name of a nested container begins with the id of its executor's."""
+        """Download URIs into a sandbox. Each app may run only a limited number of downloads at a time."""
         if uris:
+            # The id of a nested container begins with that of its executor's container.
             running = self.agent.registry.find_container(to.container_id.partition(".")[0])
             async with self._fetch_shares.turn(owner_of(running[1]) if running else ""):
                 await self.fetcher.fetch(uris, to)
 
     def _link_volumes(self, executor: ExecutorRecord) -> None:
-        """Link persistent volumes into the sandbox. Docker containers mount them: links would be broken there."""
+        """Link an executor's persistent volumes into its sandbox, after closing them to other users if so configured.
+
+        A Docker container gets no links, which would be broken inside it. It mounts the volumes instead.
+        """
         if self._flags.close_volumes:
             for volume in filter(Path.is_dir, volume_paths(self._flags.work_dir, executor.resources())):
                 close_volume(volume)
@@ -372,6 +412,7 @@ class Containers:
         self.agent.container_launched(container_id, pid)
 
     def _limited(self, container_id: str, ending: Ending) -> None:
+        """Destroy a container that has exceeded a resource limit, and remember the reason for its tasks' status."""
         if owners := self.agent.registry.find_container(container_id):
             log.info("Destroying container %s: %s", container_id, ending.message)
             _, executor = owners
@@ -382,6 +423,7 @@ class Containers:
         start_one_off(self._end(container_id, status))
 
     async def _end(self, container_id: str, status: int) -> None:
+        """Clean up after a container that has stopped, and then report its exit to the agent."""
         self.nested.forget_within(container_id)
         if owners := self.agent.registry.find_container(container_id):
             _, executor = owners
@@ -389,11 +431,12 @@ class Containers:
             await self._clean_up(executor)
             with skip_on_failure(log, f"note the end of container {container_id} in its sandbox"):
                 mark_ended(executor.directory)
+
         self._streams.close(container_id)
         self.agent.container_exited(container_id, status)
 
     async def _clean_up(self, executor: ExecutorRecord) -> None:
-        """Remove what is left of a container. A failure is only logged, because its end must still be reported."""
+        """Remove what is left of a container. A failure is only logged, because its exit must still be reported."""
         if self.docker_sessions:
             self.docker_sessions.forget_within(executor.container_id)
         if containerizer := self._of(executor):
@@ -404,13 +447,17 @@ class Containers:
 
 
 def _create_sandbox(executor: ExecutorRecord) -> None:
-    """Raises OSError and LookupError."""
+    """Create an executor's sandbox with the right owner and permissions. Raises OSError and LookupError."""
     command = executor.info.command
-    # Root in a container could leave a setuid program there. A user who fetches needs the whole path.
+    # The sandbox of a Docker container is shielded from the host's users, because root in the container could leave a
+    # setuid program there. That is not possible if an unprivileged user downloads files into it, since that user must
+    # be able to follow the whole path.
     fetches_as_user = bool(command and command.uris) and executor.user not in (None, "root")
     create_sandbox(
         executor.directory, executor.user, shielded=in_docker(executor.info.container) and not fetches_as_user
     )
+
     users = {user for task in executor.tasks() if (user := executor.user_of(task))} - {"root"}
     if executor.is_built_in and executor.user == "root" and len(users) == 1:
-        let_in(executor.directory, *users)  # the sandboxes and volumes of a pod's containers are in it
+        # The tasks' user must pass through the executor's sandbox to reach the sandboxes and volumes of a pod.
+        let_in(executor.directory, *users)

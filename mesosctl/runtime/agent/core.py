@@ -1,7 +1,9 @@
-"""The agent's decisions about tasks and executors: what follows from a message of the master, a call of an executor, or
-the end of a container. Synchronous and without I/O: it acts through `AgentEffects`, and gets the time from a clock.
+"""The state machine of the Mesos agent, which makes all its decisions about tasks and executors.
 
-It behaves like Apache Mesos (src/slave/slave.cpp): messages that come too early wait, those that come too late are
+`Agent` reacts to messages from the master, to calls from executors, and to containers that start or exit. It is
+synchronous and does no I/O. It acts through `AgentEffects`, and gets the time from a `Clock`.
+
+It behaves like Apache Mesos (src/slave/slave.cpp). A message that comes too early waits, one that comes too late is
 dropped, and every task that was accepted ends with a terminal status.
 """
 
@@ -51,7 +53,7 @@ log = logging.getLogger(__name__)
 
 Reason = TaskStatus.Reason
 _CERTIFICATE_SECONDS = 600.0
-"""Between two looks at a certificate that is out of date."""
+"""How often the agent checks whether its out-of-date certificate has become valid."""
 _Capability = AgentInfo.Capability
 CAPABILITIES = (
     _Capability(_Capability.Type.MULTI_ROLE),
@@ -66,7 +68,7 @@ _REBOOTED = Ending(Reason.REASON_AGENT_RESTARTED, "The host was rebooted or lost
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """The flags that concern decisions. Times are in seconds."""
+    """The flags of the agent that affect its decisions. Times are in seconds."""
 
     ip: str
     """The address that containers report."""
@@ -74,7 +76,7 @@ class Settings(msgspec.Struct, frozen=True):
     reregistration_timeout: float = 2.0
     """How long recovered executors may take to subscribe again."""
     is_certificate_out_of_date: Callable[[], bool] = lambda: False
-    """Whether executors refuse this agent's certificate, so that they cannot subscribe."""
+    """Whether this agent's certificate has expired or is not valid yet, so that executors cannot subscribe."""
     recovery_timeout: float | None = None
     """How long new executors are told to wait for an agent that is away."""
     shutdown_grace_period: float = 5.0
@@ -83,35 +85,44 @@ class Settings(msgspec.Struct, frozen=True):
     is_host_user: Callable[[str], bool] = lambda user: True
     """Whether the host has an account of this name, or creates it on demand."""
     acls: Acls | None = None
-    """Who may run tasks as which users. None: everybody as anybody."""
+    """Who may run tasks as which users. None allows everything."""
 
 
 class Agent:
+    """Decides what happens to the tasks and executors of one agent. Their records are kept in `registry`."""
+
     def __init__(
         self, info: AgentInfo, settings: Settings, clock: Clock, effects: AgentEffects, store: Store | None = None
     ) -> None:
         self.info = info
         self.real_resources = Resources.of(info.resources)
-        """Those of its flags and its machine. `info` has more while more is held; see `capacity`."""
+        """What the agent really has, by its flags and its machine.
+
+        `info` claims more for as long as tasks and reservations hold more (see `capacity.py`).
+        """
         self.master: MasterInfo | None = None
         """Set while the agent is registered."""
         self._informed: str | None = None
-        """The master that got the history of this agent last."""
+        """The id of the last master that was sent this agent's finished tasks."""
+
         self._checkpoint = CheckpointWriter(store or NoStore())
         self.registry = TaskRegistry(
             clock, self._forward, settings.ip, settings.max_completed_executors, self._checkpoint
         )
+
         self.checkpointed: tuple[Resource, ...] = ()
         """Dynamic reservations and persistent volumes, as the master knows them."""
         self.set_aside: list[UnusableVolume] = []
-        """Those of the volumes that no task can get. They stay until they work, or are destroyed."""
+        """The persistent volumes that cannot be used now. They stay listed until they work again or are destroyed."""
         self._stored: tuple[Resource, ...] = ()
-        """`checkpointed` without the volumes that could never be created."""
+        """What is stored on disk: `checkpointed` without the volumes that could never be created."""
+
         self.starts = 0
-        """How many agents ran on this work directory before."""
+        """How often an agent has been started on this work directory before."""
         self._registrations = 0
         self.missing: set[str] = set()
         """Recovered containers whose executors have not subscribed again yet."""
+
         self._settings = settings
         self._clock = clock
         self._effects = effects
@@ -122,11 +133,15 @@ class Agent:
     # The master
 
     def registration(self) -> agent_protocol.Register:
-        """Make the message to register with: it lists everything that runs here."""
+        """Return the next Register message, which lists the agent's tasks, executors, frameworks and reservations.
+
+        Frameworks that are being shut down are left out. Each call counts as a new attempt to register.
+        """
         self._registrations += 1
         running = [
             (framework, executor) for framework, executor in self.registry.executors() if not framework.terminating
         ]
+
         return agent_protocol.Register(
             agent=self.info,
             version=VERSION,
@@ -155,10 +170,15 @@ class Agent:
         )
 
     def registered(self, agent_id: AgentID, master: MasterInfo) -> None:
-        """The master has admitted this agent. Raises OSError if that cannot be checkpointed."""
+        """Take the id that the master has assigned, and resume sending status updates.
+
+        A master that is new to this agent also gets its finished tasks. Raises OSError if the id cannot be
+        checkpointed.
+        """
         self.info = replace(self.info, id=agent_id)
         self.registry.agent_id = agent_id
         self._checkpoint.agent(self.info)
+
         self.master = master
         self.registry.updates.resume()
         if master.id != self._informed:
@@ -171,7 +191,10 @@ class Agent:
         self.registry.updates.pause()
 
     def from_master(self, message: agent_protocol.ToAgent) -> None:
-        """Handle a message, except those about the connection itself: Registered, Refused, Ping."""
+        """Handle a message from the master.
+
+        Registered, Refused and Ping concern the connection itself, and are handled in `master_link.py`.
+        """
         match message:
             case agent_protocol.RunTasks():
                 self._run(message)
@@ -196,20 +219,29 @@ class Agent:
                 log.warning("Ignoring an unexpected %s from the master", type(message).__name__)
 
     def _change_resources(self, resources: tuple[Resource, ...]) -> None:
-        """Carry out the master's operations. A new volume is stored only if it could be created. Raises OSError."""
+        """Replace the reservations and persistent volumes by those that the master has sent. Raises OSError.
+
+        Volumes are created or moved to the trash accordingly. A new volume is checkpointed only if it could be created.
+        """
         before = self._stored
         self._effects.release_volumes(before, resources)
         unusable = self._effects.prepare_volumes(before, resources)
+
         failed = {volume_key(item.volume) for item in unusable} - set(map(volume_key, filter(is_volume, before)))
         stored = without_volumes(resources, failed)
         self._checkpoint.resources(stored)
         self.checkpointed, self._stored, self.set_aside = resources, stored, unusable
         self._effects.keep_volumes(before, stored)
+
         if not Resources.of(self.info.resources).contains(unclaimed(Resources.of(resources))):
-            self._claim_held()  # reserved just before this agent came back smaller
+            # The master made a reservation just before this agent was restarted with fewer resources.
+            self._claim_held()
 
     def release_claims(self) -> bool:
-        """Stop claiming what it lacks and nothing holds any more. Returns whether it must register again for that."""
+        """Stop claiming resources that the agent lacks, as far as no task or reservation holds them any more.
+
+        Returns whether `info` has changed, in which case the agent must register again.
+        """
         claimed = Resources.of(self.info.resources)
         if claimed == self.real_resources:
             return False
@@ -217,6 +249,7 @@ class Agent:
         return Resources.of(self.info.resources) != claimed
 
     def _claim_held(self) -> None:
+        """Set the resources in `info` to the real ones, enlarged to cover what tasks and reservations hold."""
         held = capacity.held(self.checkpointed, (executor for _, executor in self.registry.executors()))
         claimed = covering(self.real_resources, held)
         if claimed != Resources.of(self.info.resources):
@@ -225,7 +258,10 @@ class Agent:
                 log.warning("Not enough %s: %s", shortfall.id, shortfall.reason)
 
     def _missing_volume(self, info: ExecutorInfo, tasks: tuple[TaskInfo, ...]) -> tuple[TaskState, Ending] | None:
-        """Return how tasks end that need a volume which is set aside, after another attempt to create it."""
+        """Return the state and reason with which to reject tasks that need an unusable volume, or None.
+
+        Before it rejects them, the agent tries once more to create the volume.
+        """
         if not self.set_aside:
             return None
         resources = [*info.resources, *(resource for task in tasks for resource in task.resources)]
@@ -249,16 +285,24 @@ class Agent:
         tasks: tuple[TaskInfo, ...],
         run: agent_protocol.RunTasks,
     ) -> None:
+        """Queue a task or a task group on its executor, and launch that executor if it is not running yet.
+
+        `info` is None for a task that needs the built-in command executor. If the tasks cannot run, each gets a
+        terminal status instead.
+        """
         own = replace(info or command_executor(framework.info_id, tasks[0]), framework_id=framework.info_id)
         executor = framework.executors.get(own.executor_id.value)
+
         expected = info is not None and not run.launches_executor
         forbidden = unauthorized(framework.info, tasks, self._settings.acls, group=run.group)
         refused = forbidden or refusal(framework, executor, own, tasks, expected=expected)
         if self.host_shutdown.has_begun:
             refused = framework.dropped_state, NOT_STARTED
+
         if refused := refused or self._missing_volume(own, tasks):
             for task in tasks:
                 self.registry.report_rejected(framework, task, own, *refused)
+            # The master has counted the resources of an executor that will never start. Let it release them.
             if info and run.launches_executor and (not executor or executor.state is ExecutorState.TERMINATED):
                 self._effects.to_master(
                     agent_protocol.ExecutorExited(framework.info_id, own.executor_id, UNKNOWN_STATUS)
@@ -282,13 +326,17 @@ class Agent:
             self._checkpoint.task(framework, executor, task)
 
     def _new_executor(self, framework: FrameworkRecord, info: ExecutorInfo, *, is_command: bool) -> ExecutorRecord:
+        """Return the record for a new executor, with a fresh container id, its sandbox and the user to run it as."""
         assert self.info.id is not None
         container_id = str(uuid.uuid4())
+
         named = info.command.user if info.command else None
         is_docker = info.container is not None and info.container.type is ContainerInfo.Type.DOCKER
         if named and is_docker and not self._settings.is_host_user(named):
-            named = None  # it exists only in the container
+            # This user exists only inside the container, so the framework's user is used on the host.
+            named = None
         user = named or framework.info.user
+
         return ExecutorRecord(
             info=info,
             container_id=container_id,
@@ -300,18 +348,20 @@ class Agent:
         )
 
     def _launch(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
+        """Launch an executor's container, which is destroyed if the executor does not subscribe in time."""
         seconds = self._settings.registration_timeout
         executor.timer = self._clock.after(seconds, lambda: self._registration_timed_out(executor))
         self._effects.launch(framework.info, executor)
 
     def _deliver(self, executor: ExecutorRecord) -> None:
-        """Send the queued tasks to an executor that is subscribed."""
+        """Raise the limits of a subscribed executor's container for its queued tasks, and send the tasks to it."""
         self._effects.hold(executor)
         for tasks, is_group in executor.dequeue():
             event = events.launch_group(task.info for task in tasks) if is_group else events.launch(tasks[0].info)
             self._effects.to_executor(executor.container_id, event)
 
     def _deliver_message(self, message: agent_protocol.SchedulerMessage) -> None:
+        """Pass a scheduler's message on to its executor. The message is dropped if the executor is not running."""
         recipient = self.registry.find(message.framework_id, message.executor_id)
         if recipient and recipient[1].state is ExecutorState.RUNNING:
             self.registry.counters["valid_framework_messages"] += 1
@@ -320,10 +370,12 @@ class Agent:
             self.registry.counters["invalid_framework_messages"] += 1
 
     def _kill(self, framework_id: FrameworkID, task_id: TaskID, kill_policy: KillPolicy | None) -> None:
+        """Ask a task's executor to kill it. If the executor has not subscribed yet, end the task here instead."""
         owners = self.registry.find_task(framework_id, task_id)
         if owners is None:
             log.warning("Ignoring the kill of unknown task %s", task_id.value)
             return
+
         framework, executor = owners
         if executor.state is ExecutorState.RUNNING:
             self._effects.to_executor(executor.container_id, events.kill(task_id, kill_policy))
@@ -335,7 +387,10 @@ class Agent:
                 self._shutdown(executor)
 
     def _shutdown(self, executor: ExecutorRecord) -> None:
-        """Ask an executor to shut down, and destroy its container after the grace period."""
+        """Ask an executor to shut down, and destroy its container after the grace period.
+
+        An executor that has not subscribed yet is destroyed at once.
+        """
         if executor.state is ExecutorState.RUNNING:
             self._effects.to_executor(executor.container_id, events.shutdown())
             grace = executor.info.shutdown_grace_period
@@ -349,64 +404,78 @@ class Agent:
             self._effects.destroy(executor)
 
     def _shutdown_framework(self, framework_id: FrameworkID) -> None:
+        """Shut down all executors of a framework, and drop its pending status updates."""
         framework = self.registry.frameworks.get(framework_id.value)
         self.registry.updates.drop_framework(framework_id)
         if framework is None or framework.terminating:
             if framework := self.registry.completed_frameworks.get(framework_id.value):
                 framework.terminating = True
             return
+
         framework.terminating = True
         for executor in list(framework.executors.values()):
             self._shutdown(executor)
             self.registry.retire_if_done(framework, executor)
 
     def _forward(self, framework_id: FrameworkID, status: TaskStatus, latest: TaskStatus) -> None:
+        """Send a status update to the master, together with the task's latest status if that is a newer one."""
         newest = latest if latest is not status else None
         self._effects.to_master(agent_protocol.StatusUpdate(framework_id, status, newest))
 
     # Executors
 
     def located(self, framework: FrameworkRecord, executor: ExecutorRecord, address: ExecutorAddress) -> None:
-        """An executor on libmesos' driver is at this address, where the next agent will find it."""
+        """Checkpoint the address of an executor that uses libmesos' driver, so that a restarted agent can find it."""
         if executor.address != address:
             executor.address = address
             self._checkpoint.address(framework, executor, address)
 
     def subscribed(self, framework: FrameworkRecord, executor: ExecutorRecord, subscribe: api.Call.Subscribe) -> None:
-        """An executor has subscribed, for the first time or again."""
+        """Accept an executor that subscribes, for the first time or again, and send it its queued tasks.
+
+        The status updates that it could not deliver earlier are handled, and tasks that never reached it are ended. An
+        executor that is already meant to stop is told to shut down instead.
+        """
         if framework.terminating or executor.state in (ExecutorState.TERMINATING, ExecutorState.TERMINATED):
             self._effects.to_executor(executor.container_id, events.shutdown())
             return
+
         executor.state = ExecutorState.RUNNING
         executor.stop_timer()
         container_id = ContainerID(executor.container_id)
         self._effects.to_executor(
             executor.container_id, events.subscribed(executor.info, framework.info, self.info, container_id)
         )
+
+        # Catch up on what was lost while the executor was disconnected.
         for update in subscribe.unacknowledged_updates:
             self.update(framework, executor, update.status)
         known = {task.task_id.value for task in subscribe.unacknowledged_tasks}
         message = "Task launched while the executor was disconnected"
         if self.registry.drop(framework, executor, known, message) and executor.is_command:
+            # A command executor has only one task, so it has nothing left to do.
             self._shutdown(executor)
+
         self._deliver(executor)
         self.missing.discard(executor.container_id)
         self.host_shutdown.subscribed(executor)
 
     def update(self, framework: FrameworkRecord, executor: ExecutorRecord, status: TaskStatus) -> None:
-        """Handle a valid status update of an executor. It is always acknowledged to the executor."""
+        """Record a validated status update from an executor. It is acknowledged even if it is ignored."""
         task = executor.find(status.task_id.value)
         if task is None or framework.terminating:
             log.warning("Ignoring %s of unknown task %s", status.state, status.task_id.value)
             self.registry.counters["invalid_status_updates"] += 1
         else:
             self.registry.counters["valid_status_updates"] += 1
+            # If the container has exceeded a limit, report that as the reason for the failure.
             if status.state is TaskState.TASK_FAILED and (ending := self._effects.limitation(executor)):
                 status = replace(status, reason=ending.reason, message=ending.message, limitation=ending.limitation)
             self.registry.record(framework, executor, task, status)
             if status.state in TERMINAL and not executor.is_command:
                 self._effects.hold(executor)
                 self.host_shutdown.task_ended(executor)
+
         assert status.uuid is not None
         self._effects.to_executor(executor.container_id, events.acknowledged(status.task_id, status.uuid))
 
@@ -416,9 +485,9 @@ class Agent:
     # Recovery
 
     def recover(self, found: RecoveredState) -> None:
-        """Continue as the previous agent, if there was one. Called before anything else.
+        """Restore the state that the previous agent process has checkpointed, if any. Call this before anything else.
 
-        Executors that are still running are `missing` until they have subscribed again or timed out.
+        Executors that are still running are listed in `missing` until they have subscribed again or timed out.
         """
         self.checkpointed = self._stored = found.resources
         self.set_aside = self._effects.prepare_volumes(found.resources, found.resources)
@@ -428,13 +497,20 @@ class Agent:
         self._claim_held()
 
     def _recover_identity(self, found: RecoveredState) -> None:
+        """Take over the id of the previous agent process, and its executors and tasks.
+
+        Executors that may still be running are adopted. The others count as exited: all of them after a reboot of the
+        host, and otherwise those whose process was never started.
+        """
         assert found.info is not None
         assert found.info.id is not None
         self.info, self.real_resources = found.info, Resources.of(found.info.resources)
         self.registry.agent_id = found.info.id
         self._checkpoint.agent(self.info)
+
         executors = restore(self.registry, found)
         log.info("Recovering as agent %s, with %d executors", found.info.id.value, len(executors))
+
         for framework, executor in executors:
             self.missing.add(executor.container_id)
             self._await_subscription(executor)
@@ -456,22 +532,24 @@ class Agent:
             self._checkpoint.forked(*owners, pid)
 
     def container_failed(self, container_id: str, message: str, labels: Labels | None = None) -> None:
-        """The container could not be launched. `labels` are for the statuses of its tasks."""
+        """Fail the tasks of a container that could not be launched. `labels` are added to their statuses."""
         if owners := self.registry.find_container(container_id):
             self.registry.counters["container_launch_errors"] += 1
             owners[1].ending = Ending(Reason.REASON_CONTAINER_LAUNCH_FAILED, message, labels=labels)
             self._ended(*owners, status=1 << 8)
 
     def container_exited(self, container_id: str, status: int) -> None:
-        """No process of the container is running any more. `status` is that of waitpid(2)."""
+        """Handle a container whose last process has exited. `status` is that of waitpid(2)."""
         if owners := self.registry.find_container(container_id):
             self._ended(*owners, status=status)
 
     def _ended(self, framework: FrameworkRecord, executor: ExecutorRecord, status: int) -> None:
+        """Mark an executor as terminated, fail the tasks that it still had, and tell the master."""
         executor.stop_timer()
         self.missing.discard(executor.container_id)
         executor.state = ExecutorState.TERMINATED
         self.registry.counters["executors_terminated"] += 1
+
         ending = executor.ending or Ending(Reason.REASON_EXECUTOR_TERMINATED, "Abnormal executor termination")
         if not framework.terminating:
             for task in list(executor.tasks()):
@@ -480,6 +558,7 @@ class Agent:
                 self._effects.to_master(
                     agent_protocol.ExecutorExited(framework.info_id, executor.info.executor_id, status)
                 )
+
         self.registry.retire_if_done(framework, executor)
 
     def _registration_timed_out(self, executor: ExecutorRecord) -> None:
@@ -495,14 +574,21 @@ class Agent:
         self._destroy(executor, Ending(Reason.REASON_EXECUTOR_REREGISTRATION_TIMEOUT, text))
 
     def _wait_for_certificate(self, executor: ExecutorRecord) -> None:
-        """Keep an executor that is right not to trust this agent. It returns to an agent with a valid certificate."""
+        """Keep an executor alive that cannot subscribe because this agent's certificate is out of date.
+
+        The executor is right not to trust the agent, and will reconnect once the agent has a valid certificate.
+        """
         if executor.container_id in self.missing:
             log.warning("Executor %s keeps running without this agent, whose certificate is out of date", executor.id)
-            self.missing.remove(executor.container_id)  # or the master would take its tasks for unreachable
+            # Stop waiting for the executor, or the master would consider its tasks unreachable.
+            self.missing.remove(executor.container_id)
         executor.timer = self._clock.after(_CERTIFICATE_SECONDS, partial(self._look_at_certificate, executor))
 
     def _look_at_certificate(self, executor: ExecutorRecord) -> None:
-        """A corrected clock can make the certificate valid. The executor then has its full time to subscribe."""
+        """Check the certificate again, and once it is valid, give the executor its full time to subscribe.
+
+        The certificate can become valid without a restart if somebody corrects the host's clock.
+        """
         if self._settings.is_certificate_out_of_date():
             self._wait_for_certificate(executor)
         else:
@@ -513,6 +599,7 @@ class Agent:
         executor.timer = self._clock.after(seconds, partial(self._reregistration_timed_out, executor))
 
     def _destroy(self, executor: ExecutorRecord, ending: Ending) -> None:
+        """Destroy an executor's container at once. `ending` becomes the reason in the final status of its tasks."""
         executor.ending = ending
         executor.state = ExecutorState.TERMINATING
         executor.timer = None

@@ -1,4 +1,8 @@
-"""Applies `container_rights` to a running Docker container, which a `deploy` login wants to enter."""
+"""Decides whether it is safe to let a `deploy` login run a command in a task's Docker container.
+
+Such a login may manage its own apps, but must not become root on a host. `container_rights.py` explains the rules, and
+this module applies them to a running container.
+"""
 
 from __future__ import annotations
 
@@ -13,16 +17,24 @@ from mesosctl.runtime.protocol.resources import Volume
 
 
 def reaches_host_as_root(executor: ExecutorRecord) -> bool:
-    """Check whether a command in an executor's Docker container could act as root on the host."""
+    """Check whether a command in an executor's Docker container could act as root on the host.
+
+    It could if the container is privileged, has a Docker option that is not known to be harmless, or mounts a path
+    outside its sandbox. It also could if the container shares anything with the host and the command can be root inside
+    it.
+    """
     container = executor.info.container
     assert container is not None
     docker = docker_info(container)
     parameters = [(parameter.key, parameter.value) for parameter in docker.parameters]
+
     if docker.privileged or not all(key == "user" or is_harmless(key, value) for key, value in parameters):
         return True
+
     mounts = [volume for volume in container.volumes if (volume.host_path or volume.source) and not is_secret(volume)]
     if not all(map(_is_own, mounts)):
         return True
+
     if not mounts and not _shares_with_host(executor, docker):
         return False
     users = [value.partition(":")[0] for key, value in parameters if key == "user"]
@@ -30,7 +42,7 @@ def reaches_host_as_root(executor: ExecutorRecord) -> bool:
 
 
 def _shares_with_host(executor: ExecutorRecord, docker: ContainerInfo.DockerInfo) -> bool:
-    """Whether it has the host's network, a persistent volume, or files that the host has fetched."""
+    """Check whether the container has the host's network, a persistent volume, or files that the agent has fetched."""
     command = executor.info.command
     return (
         docker.network is ContainerInfo.DockerInfo.Network.HOST
@@ -46,6 +58,10 @@ def _is_own(mount: Volume) -> bool:
 
 
 def _has_unprivileged_user(executor: ExecutorRecord, container: ContainerInfo, from_parameters: list[str]) -> bool:
+    """Check whether the container is certain to run as a user other than root.
+
+    `parameter_users` are the users in Docker's option `user`, which overrides the user of the task.
+    """
     if from_parameters:
         return all(map(_is_other_than_root, from_parameters))
     if container.type is ContainerInfo.Type.MESOS:
@@ -55,5 +71,5 @@ def _has_unprivileged_user(executor: ExecutorRecord, container: ContainerInfo, f
 
 
 def _is_other_than_root(user: str) -> bool:
-    """Only a number can tell: a name is the image's to define."""
+    """Check whether a user is given as a number other than 0. A name proves nothing, because the image defines it."""
     return user.isdecimal() and int(user) != 0
