@@ -21,8 +21,8 @@ Exited = Callable[[str, int], None]
 class AdoptedProcesses:
     """Tracks the first process of each adopted container, and calls `on_exit` once the container has stopped."""
 
-    def __init__(self, exited: Exited) -> None:
-        self._exited = exited
+    def __init__(self, on_exit: Exited) -> None:
+        self._exited = on_exit
         self._pids: dict[str, int] = {}
         self._over: dict[str, tuple[int, int | None]] = {}
         """The pid and start time of each process that has exited and awaits `_clean_up`, by container id."""
@@ -56,9 +56,9 @@ class AdoptedProcesses:
 
     def _clean_up(self) -> None:
         """Kill what is left in the sessions of the processes that have just exited, and then report their exits."""
-        over, self._over = self._over, {}
+        just_exited, self._over = self._over, {}
         # Skip a pid that another process has by now. Linux reuses it only once its session has no processes left.
-        kill_all(*(pid for pid, started in over.values() if start_time(pid) in (None, started)))
-        for container_id in over:
+        kill_all(*(pid for pid, started in just_exited.values() if start_time(pid) in (None, started)))
+        for container_id in just_exited:
             del self._pids[container_id]
             self._exited(container_id, UNKNOWN_STATUS)

@@ -63,13 +63,16 @@ def check_entry(agent: Agent, permit: Permit, container_id: ContainerID, user: s
     Only a `deploy` login may, only for its own apps, and only if it cannot act as root on the host from there. `user`
     is the user that the nested container runs as.
     """
-    running = agent.registry.find_container(root_of(container_id).value)
-    if container_id.parent is None or running is None or not permit.deploys(app_of(running[1])):
+    owners = agent.registry.find_container(root_of(container_id).value)
+    if container_id.parent is None or owners is None or not permit.deploys(app_of(owners[1])):
         raise permit.refusal("enter a container that is not a task of its groups")
-    if in_docker(running[1].info.container):
-        from mesosctl.runtime.agent.docker_entry import reaches_host_as_root  # many agents have no engine
 
-        if reaches_host_as_root(running[1]):
+    _, executor = owners
+    if in_docker(executor.info.container):
+        # Imported only when needed, because many agents do not use Docker.
+        from mesosctl.runtime.agent.docker_entry import reaches_host_as_root
+
+        if reaches_host_as_root(executor):
             raise permit.refusal("enter a Docker container in which it could act as root on the host")
     elif is_root(user):
         raise permit.refusal("enter a container whose processes run as root on the host")
@@ -112,8 +115,8 @@ def check_launch(
     `action` is the prefix of two ACL actions, such as `launch_nested_containers`. One is checked for the user of the
     parent container, and the other for the user of the command.
     """
-    below, as_user = f"{action}_under_parent_with_user", f"{action}_as_user"
-    check_container(agent, permit, caller, container_id, below, "launch_standalone_containers")
+    under_parent, as_user = f"{action}_under_parent_with_user", f"{action}_as_user"
+    check_container(agent, permit, caller, container_id, under_parent, "launch_standalone_containers")
 
     user = command.user if command else None
     if caller and caller.container_id:
@@ -135,8 +138,8 @@ def _check_executor_launch(agent: Agent, acls: Acls | None, container_id: Contai
     if in_docker(executor.info.container):
         raise Refusal(403, "An executor in a Docker container may not launch containers: they would run on the host")
 
-    authorized = {executor.user, *map(executor.user_of, executor.tasks())}
-    if not user or user in authorized or is_root(executor.user):
+    own_users = {executor.user, *map(executor.user_of, executor.tasks())}
+    if not user or user in own_users or is_root(executor.user):
         return
     if not (acls and "run_tasks" in acls.rules and acls.allows("run_tasks", framework.info.principal, user)):
         raise Refusal(403, f"Not authorized to launch as user '{user}'")

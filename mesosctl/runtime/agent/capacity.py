@@ -35,8 +35,8 @@ def shortfalls(real: Resources, claimed: Resources) -> Iterator[SetAside]:
     amounts = dict(real.items())
     for kind, amount in claimed.items():
         if kind not in amounts or not covers(amounts[kind], amount):
-            has = _text(kind.name, amounts[kind]) if kind in amounts else "none"
-            reason = f"tasks and reservations need {_text(kind.name, amount)}, but the agent has {has}"
+            available = _text(kind.name, amounts[kind]) if kind in amounts else "none"
+            reason = f"tasks and reservations need {_text(kind.name, amount)}, but the agent has {available}"
             yield SetAside(RESOURCE, kind.name, reason)
 
 

@@ -102,17 +102,19 @@ class Collector:
 
         Before each poll, also refill `reserve`, the disk space that the agent holds back for its own files.
         """
-        last_round, left = -math.inf, dict[int, DiskSpace]()
+        last_round, after_last_round = -math.inf, dict[int, DiskSpace]()
         while True:
             await asyncio.to_thread(reserve.fill)
             await asyncio.sleep(min(interval, _LOOK_SECONDS))
 
             waited = self._monotonic() - last_round
             disks = await self._disks()
-            if any(self._is_due(space, left.get(device), waited, interval) for device, space in disks.items()):
+            if any(
+                self._is_due(space, after_last_round.get(device), waited, interval) for device, space in disks.items()
+            ):
                 with skip_on_failure(log, "collect garbage"):
                     await self.collect()
-                last_round, left = self._monotonic(), await self._disks()
+                last_round, after_last_round = self._monotonic(), await self._disks()
             elif all(space.pressure(self._headroom) < Pressure.SHORT for space in disks.values()):
                 self._undecided_since.clear()
 
@@ -161,7 +163,7 @@ class Collector:
                 places += await owner.places()
         return _file_systems(places)
 
-    def _is_due(self, space: DiskSpace, left: DiskSpace | None, waited: float, interval: float) -> bool:
+    def _is_due(self, space: DiskSpace, after_last_round: DiskSpace | None, waited: float, interval: float) -> bool:
         """Check whether a disk calls for a new round, `waited` seconds after the last one.
 
         A round lists all sandboxes and asks the frameworks, so it is repeated before its interval only if the disk has
@@ -171,7 +173,11 @@ class Collector:
         if pressure is Pressure.NONE:
             return False
 
-        if left is None or pressure > left.pressure(self._headroom) or space.free_part < left.free_part - _GROWTH:
+        if (
+            after_last_round is None
+            or pressure > after_last_round.pressure(self._headroom)
+            or space.free_part < after_last_round.free_part - _GROWTH
+        ):
             return True
         return waited >= (min(interval, _FULL_SECONDS) if pressure is Pressure.FULL else interval)
 

@@ -21,7 +21,8 @@ def container_proxy(own_names: Iterable[str]) -> dict[str, str]:
     """
     try:
         variables = msgspec.json.decode(FILE.read_bytes(), type=dict[str, str])
-    except (FileNotFoundError, PermissionError):  # the file is not meant for a developer's agent on the same host
+    except (FileNotFoundError, PermissionError):
+        # An agent that may not read the file is a developer's agent on the same host, and the file is not meant for it.
         return {}
     except msgspec.DecodeError as error:
         raise ValueError(f"{FILE} is damaged ({error}); `mesosctl proxy set` writes it again") from None

@@ -360,7 +360,7 @@ class Containers:
             open_output(executor.directory, name, executor.user).close()
 
         address = self._address
-        own = AgentAddress(
+        agent_address = AgentAddress(
             ip=address.ip,
             port=address.port,
             agent_id=self.agent.info.id.value,
@@ -369,13 +369,13 @@ class Containers:
             tls_file=tls_file(self._flags.work_dir),
         )
         grace = self._flags.executor_shutdown_grace_period
-        times = (grace, self._flags.recovery_timeout, self._flags.executor_reregistration_timeout)
-        environment = executor_environment(self._inherited, own, framework, executor, *times, self._shared)
+        timeouts = (grace, self._flags.recovery_timeout, self._flags.executor_reregistration_timeout)
+        environment = executor_environment(self._inherited, agent_address, framework, executor, *timeouts, self._shared)
         share_authorities(environment, executor, self._flags.sandbox_directory)
 
         if executor.info.command and executor.info.command.uris:
-            to = Destination(executor.container_id, executor.directory, executor.user)
-            await self._fetch(executor.info.command.uris, to)
+            destination = Destination(executor.container_id, executor.directory, executor.user)
+            await self._fetch(executor.info.command.uris, destination)
 
         if self._docker:
             self._docker.images.note(framework)
@@ -387,8 +387,8 @@ class Containers:
         """Download URIs into a sandbox. Each app may run only a limited number of downloads at a time."""
         if uris:
             # The id of a nested container begins with that of its executor's container.
-            running = self.agent.registry.find_container(to.container_id.partition(".")[0])
-            async with self._fetch_shares.turn(owner_of(running[1]) if running else ""):
+            owners = self.agent.registry.find_container(to.container_id.partition(".")[0])
+            async with self._fetch_shares.turn(owner_of(owners[1]) if owners else ""):
                 await self.fetcher.fetch(uris, to)
 
     def _link_volumes(self, executor: ExecutorRecord) -> None:

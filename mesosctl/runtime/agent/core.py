@@ -290,22 +290,22 @@ class Agent:
         `info` is None for a task that needs the built-in command executor. If the tasks cannot run, each gets a
         terminal status instead.
         """
-        own = replace(info or command_executor(framework.info_id, tasks[0]), framework_id=framework.info_id)
-        executor = framework.executors.get(own.executor_id.value)
+        executor_info = replace(info or command_executor(framework.info_id, tasks[0]), framework_id=framework.info_id)
+        executor = framework.executors.get(executor_info.executor_id.value)
 
         expected = info is not None and not run.launches_executor
         forbidden = unauthorized(framework.info, tasks, self._settings.acls, group=run.group)
-        refused = forbidden or refusal(framework, executor, own, tasks, expected=expected)
+        rejection = forbidden or refusal(framework, executor, executor_info, tasks, expected=expected)
         if self.host_shutdown.has_begun:
-            refused = framework.dropped_state, NOT_STARTED
+            rejection = framework.dropped_state, NOT_STARTED
 
-        if refused := refused or self._missing_volume(own, tasks):
+        if rejection := rejection or self._missing_volume(executor_info, tasks):
             for task in tasks:
-                self.registry.report_rejected(framework, task, own, *refused)
+                self.registry.report_rejected(framework, task, executor_info, *rejection)
             # The master has counted the resources of an executor that will never start. Let it release them.
             if info and run.launches_executor and (not executor or executor.state is ExecutorState.TERMINATED):
                 self._effects.to_master(
-                    agent_protocol.ExecutorExited(framework.info_id, own.executor_id, UNKNOWN_STATUS)
+                    agent_protocol.ExecutorExited(framework.info_id, executor_info.executor_id, UNKNOWN_STATUS)
                 )
         elif executor:
             self._enqueue(framework, executor, tasks, group=run.group)
@@ -313,7 +313,7 @@ class Agent:
             if executor.state is ExecutorState.RUNNING:
                 self._deliver(executor)
         else:
-            executor = self._new_executor(framework, own, is_command=info is None)
+            executor = self._new_executor(framework, executor_info, is_command=info is None)
             self.registry.add_executor(framework, executor)
             self._enqueue(framework, executor, tasks, group=run.group)
             self._launch(framework, executor)
@@ -330,12 +330,12 @@ class Agent:
         assert self.info.id is not None
         container_id = str(uuid.uuid4())
 
-        named = info.command.user if info.command else None
+        command_user = info.command.user if info.command else None
         is_docker = info.container is not None and info.container.type is ContainerInfo.Type.DOCKER
-        if named and is_docker and not self._settings.is_host_user(named):
+        if command_user and is_docker and not self._settings.is_host_user(command_user):
             # This user exists only inside the container, so the framework's user is used on the host.
-            named = None
-        user = named or framework.info.user
+            command_user = None
+        user = command_user or framework.info.user
 
         return ExecutorRecord(
             info=info,
@@ -484,37 +484,37 @@ class Agent:
 
     # Recovery
 
-    def recover(self, found: RecoveredState) -> None:
+    def recover(self, recovered: RecoveredState) -> None:
         """Restore the state that the previous agent process has checkpointed, if any. Call this before anything else.
 
         Executors that are still running are listed in `missing` until they have subscribed again or timed out.
         """
-        self.checkpointed = self._stored = found.resources
-        self.set_aside = self._effects.prepare_volumes(found.resources, found.resources)
-        self.starts = found.starts
-        if found.info is not None:
-            self._recover_identity(found)
+        self.checkpointed = self._stored = recovered.resources
+        self.set_aside = self._effects.prepare_volumes(recovered.resources, recovered.resources)
+        self.starts = recovered.starts
+        if recovered.info is not None:
+            self._recover_identity(recovered)
         self._claim_held()
 
-    def _recover_identity(self, found: RecoveredState) -> None:
+    def _recover_identity(self, recovered: RecoveredState) -> None:
         """Take over the id of the previous agent process, and its executors and tasks.
 
         Executors that may still be running are adopted. The others count as exited: all of them after a reboot of the
         host, and otherwise those whose process was never started.
         """
-        assert found.info is not None
-        assert found.info.id is not None
-        self.info, self.real_resources = found.info, Resources.of(found.info.resources)
-        self.registry.agent_id = found.info.id
+        assert recovered.info is not None
+        assert recovered.info.id is not None
+        self.info, self.real_resources = recovered.info, Resources.of(recovered.info.resources)
+        self.registry.agent_id = recovered.info.id
         self._checkpoint.agent(self.info)
 
-        executors = restore(self.registry, found)
-        log.info("Recovering as agent %s, with %d executors", found.info.id.value, len(executors))
+        executors = restore(self.registry, recovered)
+        log.info("Recovering as agent %s, with %d executors", recovered.info.id.value, len(executors))
 
         for framework, executor in executors:
             self.missing.add(executor.container_id)
             self._await_subscription(executor)
-            if found.rebooted:
+            if recovered.rebooted:
                 for task in list(executor.tasks()):
                     self.registry.end_task(framework, executor, task, framework.gone_state, _REBOOTED)
                 self._ended(framework, executor, status=UNKNOWN_STATUS)

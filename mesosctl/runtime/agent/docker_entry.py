@@ -57,13 +57,13 @@ def _is_own(mount: Volume) -> bool:
     return stays_in_sandbox(mount.host_path or "")
 
 
-def _has_unprivileged_user(executor: ExecutorRecord, container: ContainerInfo, from_parameters: list[str]) -> bool:
+def _has_unprivileged_user(executor: ExecutorRecord, container: ContainerInfo, parameter_users: list[str]) -> bool:
     """Check whether the container is certain to run as a user other than root.
 
     `parameter_users` are the users in Docker's option `user`, which overrides the user of the task.
     """
-    if from_parameters:
-        return all(map(_is_other_than_root, from_parameters))
+    if parameter_users:
+        return all(map(_is_other_than_root, parameter_users))
     if container.type is ContainerInfo.Type.MESOS:
         return not is_root(executor.user)
     user = executor.info.command.user if executor.info.command else None
