@@ -231,7 +231,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
         code = root.main(args=arguments, prog_name="mesosctl", standalone_mode=False, color=colour)
         sys.exit(code if isinstance(code, int) else 0)
     except MesosctlError as error:
-        from mesosctl.cli.layout import fitted
+        from mesosctl.cli.screen import fitted
         from mesosctl.support.text import printable
 
         click.echo(fitted(printable(f"mesosctl: {error}"), err=True), err=True)

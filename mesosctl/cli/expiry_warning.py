@@ -13,11 +13,11 @@ def warn_of_expiry(command: str | None) -> None:
     # Most clusters' commands never get here, and start faster without these.
     from datetime import UTC, datetime
 
-    from mesosctl.cli.layout import tell
+    from mesosctl.cli.screen import echo
     from mesosctl.model.expiry import ending_soon
     from mesosctl.support.text import host_list
     from mesosctl.transport import server_time
 
     fix = "" if command == "status" else f"; {FIX}"
     for ending in ending_soon(dict(sorted(seen.items())), datetime.fromtimestamp(server_time.now(), UTC)):
-        tell(f"warning: {host_list(ending.hosts, 60)}: {ending.message}{fix}", err=True)
+        echo(f"warning: {host_list(ending.hosts, 60)}: {ending.message}{fix}", wrap=True, err=True)

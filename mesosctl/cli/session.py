@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING
 
 from mesosctl.cli import envelope, questions
 from mesosctl.cli.common import RunOptions
-from mesosctl.cli.layout import fitted, tell
 from mesosctl.cli.output import display, summary
 from mesosctl.cli.output.plan_view import PlanView
 from mesosctl.cli.present import present
@@ -223,10 +222,10 @@ class Session(Events):
             runs.append(summary.document(report))  # now, because the operation may add later runs to this report
 
     def say(self, text: str) -> None:
-        tell(text)
+        echo(text, wrap=True)
 
     def warn(self, text: str) -> None:
-        tell(text, err=True)
+        echo(text, wrap=True, err=True)
 
     def confirm(self, question: str, answer: str) -> None:
         questions.confirm(questions.about(self.cluster.name, question), answer)
@@ -250,5 +249,5 @@ def load(
     if loaded.cluster is None:
         raise InvalidInventory(inventory, loaded.problems)
     for warning in loaded.warnings:
-        echo(fitted(str(warning), err=True), err=True)
+        echo(str(warning), wrap=True, err=True)
     return loaded.cluster

@@ -17,11 +17,10 @@ from mesosctl.cli.common import (
     yes_option,
 )
 from mesosctl.cli.envelope import documented
-from mesosctl.cli.layout import tell
 from mesosctl.cli.output import summary
 from mesosctl.cli.output.rotation import pause_option, paused_lines
 from mesosctl.cli.output.status_table import login_lines
-from mesosctl.cli.screen import Fields
+from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import STAGE_NAMES, Session
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.model import Cluster
@@ -60,7 +59,10 @@ def secure(
     session = Session(inventory, options, stages=STAGE_NAMES)
     operation = Secure(session.cluster, rotate=rotate, pause=pause)
     if rotate and operation.change is not SecureChange.ROTATE:
-        tell(f"{session.cluster.name} is not secured yet, so this will secure it instead of rotating its keys.")
+        echo(
+            f"{session.cluster.name} is not secured yet, so this will secure it instead of rotating its keys.",
+            wrap=True,
+        )
     view = SecureView(session, operation.change, makes_keys=operation.makes_keys, dry_run=dry_run)
     return session.perform(operation, view, yes=yes, dry_run=dry_run, accepted=accepted)
 
@@ -78,13 +80,15 @@ class SecureView(ClusterView[SecurePlan, Rotated]):
 
     def show_result(self, done: Performed[SecurePlan, Rotated]) -> None:
         if done.outcome and done.outcome.is_paused:
-            tell(*paused_lines(self.cluster, "secure --rotate"))
+            for line in paused_lines(self.cluster, "secure --rotate"):
+                echo(line, wrap=True)
             return
         if report := self._report(done):
             summary.show(report, self.session.options)
         if self.exit_code(done) is ExitCode.OK:
-            tell(*login_lines(replace(self.cluster, secure=True)))
-            tell(f"\nNext: {EXPORT if self.makes_keys and not self.dry_run else 'mesosctl status'}")
+            for line in login_lines(replace(self.cluster, secure=True)):
+                echo(line, wrap=True)
+            echo(f"\nNext: {EXPORT if self.makes_keys and not self.dry_run else 'mesosctl status'}", wrap=True)
 
     def exit_code(self, done: Performed[SecurePlan, Rotated]) -> ExitCode:
         if report := self._report(done):
@@ -110,14 +114,17 @@ class SecureView(ClusterView[SecurePlan, Rotated]):
 def _announce(cluster: Cluster, change: SecureChange, plan: SecurePlan) -> None:
     name = cluster.name
     if change is SecureChange.ROTATE:
-        tell(f"This will replace the certificate authority, certificates and generated passwords of {name}.")
+        echo(f"This will replace the certificate authority, certificates and generated passwords of {name}.", wrap=True)
         if kept := not_rotated(cluster):
-            tell(f"These will stay valid; replace them yourself: {', '.join(kept)}")
-        tell("Services will restart one at a time, three times. Tasks will keep running.")
+            echo(f"These will stay valid; replace them yourself: {', '.join(kept)}", wrap=True)
+        echo("Services will restart one at a time, three times. Tasks will keep running.", wrap=True)
         if not cluster.can(Capability.TWO_PASSWORDS):
-            tell(f"{cluster.mesos_kind.value} accepts one password a login, so no task will start in the second round.")
+            echo(
+                f"{cluster.mesos_kind.value} accepts one password a login, so no task will start in the second round.",
+                wrap=True,
+            )
     elif change is SecureChange.TURN_ON:
-        tell(f"\n{cluster.path.name}: secure: true")
+        echo(f"\n{cluster.path.name}: secure: true", wrap=True)
     if plan.is_running:
-        tell("Services will restart one at a time, twice (ZooKeeper up to three times).")
-        tell("Tasks will keep running.")
+        echo("Services will restart one at a time, twice (ZooKeeper up to three times).", wrap=True)
+        echo("Tasks will keep running.", wrap=True)

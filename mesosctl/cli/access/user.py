@@ -18,7 +18,6 @@ from mesosctl.cli.common import (
     yes_option,
 )
 from mesosctl.cli.envelope import conclude, documented
-from mesosctl.cli.layout import tell
 from mesosctl.cli.output.summary import exit_code
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
@@ -197,9 +196,10 @@ def _introduce(cluster: Cluster, name: str, password: str | None) -> None:
     echo(f"\nThe same login opens the pages: {' and '.join(marathons[:1] + masters[:1])}")
     routes = Routes(cluster)
     if any(routes.way(host) is not Way.DIRECT for host in cluster.with_role(Role.MARATHON)):
-        tell(
+        echo(
             "From outside the cluster's network, use the inventory and an SSH login instead of MESOSCTL_MARATHON. "
-            "`mesosctl status` then shows the way to the pages."
+            "`mesosctl status` then shows the way to the pages.",
+            wrap=True,
         )
 
 

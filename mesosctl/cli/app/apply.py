@@ -9,13 +9,12 @@ import click
 from mesosctl.cli.app.options import force_option, release_options, rollback_option
 from mesosctl.cli.common import yes_option
 from mesosctl.cli.envelope import documented
-from mesosctl.cli.layout import say
 from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.jobs import ApplyJobsView
 from mesosctl.cli.output.verdict import accept_mistake_option, findings_document
 from mesosctl.cli.perform import perform
-from mesosctl.cli.screen import Fields
+from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.apply import ApplyApps, ApplyPlan, definitions_to_apply
@@ -96,27 +95,27 @@ class ApplyView(AppsView[ApplyPlan]):
 
     def show_changes(self, plan: ApplyPlan, *, dry_run: bool) -> None:
         for group in plan.groups:
-            say(f"the group {group.id} {will(dry_run)} {_group_change(group)}")
+            echo(f"the group {group.id} {will(dry_run)} {_group_change(group)}", escape=True)
         super().show_changes(plan, dry_run=dry_run)
         if plan.pruned_groups and not plan.of_kind(ChangeKind.DESTROY):
-            say(f"Pruning {', '.join(plan.pruned_groups)}: nothing to destroy")
+            echo(f"Pruning {', '.join(plan.pruned_groups)}: nothing to destroy", escape=True)
 
     def show_change(self, plan: ApplyPlan, change: SpecChange, *, dry_run: bool) -> bool:
         subject = f"{change.id} {will(dry_run)} be"
         match change.kind:
             case ChangeKind.CREATE:
-                say(f"{subject} created")
+                echo(f"{subject} created", escape=True)
             case ChangeKind.NONE:
-                say(f"{change.id} is unchanged")
+                echo(f"{change.id} is unchanged", escape=True)
             case ChangeKind.DESTROY:
-                say(f"{subject} destroyed, because it is not in the files", colour="red")
+                echo(f"{subject} destroyed, because it is not in the files", escape=True, colour="red")
             case ChangeKind.SCALE:
-                say(f"{subject} scaled: {change.instances_before} → {change.instances_after} instances")
+                echo(f"{subject} scaled: {change.instances_before} → {change.instances_after} instances", escape=True)
             case _:
-                say(f"{subject} replaced: {', '.join(change.fields)}")
+                echo(f"{subject} replaced: {', '.join(change.fields)}", escape=True)
                 show_diff(change.diff[2:] if dry_run else ())
         if change.resumes:
-            say(f"  a rollback has suspended it, and it {will(dry_run)} be resumed")
+            echo(f"  a rollback has suspended it, and it {will(dry_run)} be resumed", escape=True)
         return True
 
     def own_fields(self, plan: ApplyPlan) -> Fields:

@@ -8,12 +8,11 @@ from mesosctl.cli.app.options import deployment_options, force_option, release_o
 from mesosctl.cli.common import needless_yes_option
 from mesosctl.cli.connection import complete_id, id_argument
 from mesosctl.cli.envelope import documented
-from mesosctl.cli.layout import say
 from mesosctl.cli.output.apps import AppsView
 from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.verdict import accept_mistake_option
 from mesosctl.cli.perform import perform
-from mesosctl.cli.screen import Fields
+from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.instances import AwaitApps, KillInstance, KillPlan
@@ -50,9 +49,12 @@ def scale(
 class ScaleView(AppsView[AppsPlan]):
     def show_change(self, plan: AppsPlan, change: SpecChange, *, dry_run: bool) -> bool:
         if dry_run and plan.pending:
-            say(f"{change.id} would be scaled: {change.instances_before} → {change.instances_after} instances")
+            echo(
+                f"{change.id} would be scaled: {change.instances_before} → {change.instances_after} instances",
+                escape=True,
+            )
         elif dry_run:
-            say(f"{change.id} already has {plural(change.instances_after, 'instance')}")
+            echo(f"{change.id} already has {plural(change.instances_after, 'instance')}", escape=True)
         return dry_run
 
     def own_app_fields(self, plan: AppsPlan, change: SpecChange) -> Fields:
@@ -87,7 +89,7 @@ def restart(
 class RestartView(AppsView[RestartPlan]):
     def show_change(self, plan: RestartPlan, change: SpecChange, *, dry_run: bool) -> bool:
         if dry_run:
-            say(f"{change.id}: {plural(change.instances_before, 'instance')} would be replaced")
+            echo(f"{change.id}: {plural(change.instances_before, 'instance')} would be replaced", escape=True)
         return False
 
     def own_app_fields(self, plan: RestartPlan, change: SpecChange) -> Fields:
@@ -114,7 +116,7 @@ def kill(
 class KillView(AppsView[KillPlan]):
     def show_change(self, plan: KillPlan, change: SpecChange, *, dry_run: bool) -> bool:
         if dry_run:
-            say(f"{plan.instance.task} on {plan.instance.host} would be killed")
+            echo(f"{plan.instance.task} on {plan.instance.host} would be killed", escape=True)
         return False
 
     def own_app_fields(self, plan: KillPlan, change: SpecChange) -> Fields:
@@ -154,11 +156,11 @@ def update(
 class UpdateView(AppsView[UpdatePlan]):
     def show_change(self, plan: UpdatePlan, change: SpecChange, *, dry_run: bool) -> bool:
         if change.kind is ChangeKind.NONE:
-            say(f"{change.id} is unchanged")
+            echo(f"{change.id} is unchanged", escape=True)
         elif dry_run:
             show_diff(change.diff)
         else:
-            say(f"{change.id} will be updated: {', '.join(change.fields)}")
+            echo(f"{change.id} will be updated: {', '.join(change.fields)}", escape=True)
         return True
 
 

@@ -8,11 +8,10 @@ from mesosctl.cli.app.options import deployment_options, force_option
 from mesosctl.cli.common import yes_option
 from mesosctl.cli.connection import complete_id
 from mesosctl.cli.envelope import documented
-from mesosctl.cli.layout import say
 from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.verdict import show_consequences
 from mesosctl.cli.perform import perform
-from mesosctl.cli.screen import Fields
+from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.destroy import DestroyApps, DestroyPlan
@@ -48,7 +47,7 @@ class DestroyView(AppsView[DestroyPlan]):
     def show_changes(self, plan: DestroyPlan, *, dry_run: bool) -> None:
         if dry_run or not self.quiet:
             for id in [change.id for change in plan.changes] or plan.groups:
-                say(f"{id} {will(dry_run)} be destroyed")
+                echo(f"{id} {will(dry_run)} be destroyed", escape=True)
                 show_consequences(plan.verdict, id, dry_run=dry_run)
 
     def own_fields(self, plan: DestroyPlan) -> Fields:

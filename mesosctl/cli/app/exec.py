@@ -9,8 +9,7 @@ import click
 from mesosctl.cli.app.terminal import attach, has_terminal
 from mesosctl.cli.common import dry_run_option
 from mesosctl.cli.connection import announce, connection_options, id_argument
-from mesosctl.cli.layout import say
-from mesosctl.cli.screen import would
+from mesosctl.cli.screen import echo, would
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.exec import SHELL, CannotRunError, exec_target
@@ -73,10 +72,10 @@ def exec_(
         if not quiet:
             announce(connection)
             if target.had_choice:
-                say(f"In {target.place}", err=True)
+                echo(f"In {target.place}", escape=True, err=True)
         return attach(target.open(), command or SHELL, terminal=has_terminal() if tty is None else tty)
     except CannotRunError as error:
-        say(f"mesosctl: {error}", err=True)
+        echo(f"mesosctl: {error}", escape=True, err=True)
         return error.code
     except MesosctlError as error:
         if not isinstance(error, UsageError):

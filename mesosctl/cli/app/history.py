@@ -9,9 +9,8 @@ import click
 
 from mesosctl.cli.common import output_option, table
 from mesosctl.cli.connection import connection_options, id_argument
-from mesosctl.cli.layout import say
 from mesosctl.cli.output.times import age_of
-from mesosctl.cli.screen import render
+from mesosctl.cli.screen import echo, render
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.diff import contrast
 from mesosctl.inspection.apps.history import AppPast, SpecVersion, past_of
@@ -46,7 +45,7 @@ def _show(past: AppPast) -> None:
         rows = [row for version in past.versions for row in _version_rows(version)]
         table([("VERSION", "AGE", "BY", "FAILURES", "CHANGE"), *rows])
     if past.versions and past.events:
-        say()
+        echo()
     if past.events:
         table([("TIME", "AGE", "BY", "EVENT"), *(_event_row(event.answer) for event in past.events)])
 

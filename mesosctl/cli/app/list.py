@@ -9,8 +9,7 @@ import click
 
 from mesosctl.cli.common import output_option, table
 from mesosctl.cli.connection import connection_options
-from mesosctl.cli.layout import say
-from mesosctl.cli.screen import render
+from mesosctl.cli.screen import echo, render
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.listing import ListedApp, list_apps
 from mesosctl.support.text import plural, printable
@@ -34,7 +33,7 @@ def _document(apps: Sequence[ListedApp]) -> dict[str, object]:
 
 def _show(apps: Sequence[ListedApp]) -> None:
     if not apps:
-        say("no apps")
+        echo("no apps")
         return
     apps = sorted(apps, key=lambda app: app.state.id)
     rows = [_HEADING, *map(_row, apps)]
@@ -42,7 +41,7 @@ def _show(apps: Sequence[ListedApp]) -> None:
     room = max(shutil.get_terminal_size((120, 40)).columns - used, 20)
     table([(*row[:-1], _cut(printable(row[-1]), room)) for row in rows])
     if notes := [_note(app) for app in apps if app.state.cause or app.state.progress]:
-        say("\n".join(["", *notes]))
+        echo("\n".join(["", *notes]), escape=True)
 
 
 def _row(app: ListedApp) -> tuple[str, ...]:

@@ -8,7 +8,6 @@ from contextlib import suppress
 import click
 
 from mesosctl.cli.connection import connection_options, id_argument
-from mesosctl.cli.layout import say
 from mesosctl.cli.screen import echo
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -75,7 +74,7 @@ def _show(items: Iterable[LogLines | MesosctlError]) -> None:
     """The second file goes to standard error."""
     for item in items:
         if isinstance(item, MesosctlError):
-            say(f"mesosctl: {item}", err=True)
+            echo(f"mesosctl: {item}", escape=True, err=True)
             continue
         prefix = _label(item) if item.needs_label else ""
         for line in item.lines:

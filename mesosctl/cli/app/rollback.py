@@ -10,13 +10,12 @@ from mesosctl.cli.app.options import deployment_options, force_option, release_o
 from mesosctl.cli.common import needless_yes_option, yes_option
 from mesosctl.cli.connection import id_argument
 from mesosctl.cli.envelope import documented
-from mesosctl.cli.layout import say
 from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.times import ago
 from mesosctl.cli.output.verdict import accept_mistake_option
 from mesosctl.cli.perform import perform
-from mesosctl.cli.screen import Fields
+from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.events import AppsOutcome
@@ -61,9 +60,9 @@ def rollback(
 class AppRollbackView(AppsView[AppRollbackPlan]):
     def show_change(self, plan: AppRollbackPlan, change: SpecChange, *, dry_run: bool) -> bool:
         if not plan.pending:
-            say(f"{change.id} already has the definition of version {plan.version}")
+            echo(f"{change.id} already has the definition of version {plan.version}", escape=True)
             return False
-        say(f"{change.id} {will(dry_run)} be rolled back to version {plan.version}{ago(plan.version)}:")
+        echo(f"{change.id} {will(dry_run)} be rolled back to version {plan.version}{ago(plan.version)}:", escape=True)
         show_diff(line for line in change.diff[2:] if dry_run or line[0] in "+-")
         return True
 
@@ -99,15 +98,15 @@ class CancelView(AppsView[CancelPlan]):
     def show_plan(self, plan: CancelPlan, *, dry_run: bool) -> None:
         self._abandoned = plan.deployment if plan.keeps else None
         if not plan.deployment:
-            self.tell(
+            self.show_unless_quiet(
                 f"{plan.id} is not being deployed; to undo its last change: {self._suggest(f'rollback {plan.id}')}"
             )
         super().show_plan(plan, dry_run=dry_run)
 
     def show_change(self, plan: CancelPlan, change: SpecChange, *, dry_run: bool) -> bool:
-        say(f"{change.id} {will(dry_run)} {_EFFECTS_OF_CANCELLING[change.kind]}")
+        echo(f"{change.id} {will(dry_run)} {_EFFECTS_OF_CANCELLING[change.kind]}", escape=True)
         return False
 
     def show_outcome(self, outcome: AppsOutcome) -> None:
         if self._abandoned:
-            self.tell(f"✔ the deployment {self._abandoned} is cancelled", "green")
+            self.show_unless_quiet(f"✔ the deployment {self._abandoned} is cancelled", "green")

@@ -7,10 +7,10 @@ import click
 from mesosctl.cli.app.options import force_option, release_options
 from mesosctl.cli.common import needless_yes_option
 from mesosctl.cli.envelope import documented
-from mesosctl.cli.layout import say
 from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.verdict import accept_mistake_option
 from mesosctl.cli.perform import perform
+from mesosctl.cli.screen import echo
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.events import AppsOutcome
@@ -80,11 +80,11 @@ class RunView(AppsView[ReleasePlan]):
         if plan.of_kind(ChangeKind.UPDATE):  # the refusal shows how they differ
             return False
         if change.kind is ChangeKind.CREATE:
-            say(f"{change.id} {will(dry_run)} be created")
+            echo(f"{change.id} {will(dry_run)} be created", escape=True)
         else:
-            say(f"{change.id} already exists and matches the definition")
+            echo(f"{change.id} already exists and matches the definition", escape=True)
         return True
 
     def show_outcome(self, outcome: AppsOutcome) -> None:
         if outcome and self._port_hint:
-            self.tell(f"  ({self._port_hint})")
+            self.show_unless_quiet(f"  ({self._port_hint})")

@@ -13,10 +13,9 @@ import click
 
 from mesosctl.cli.common import output_option, table
 from mesosctl.cli.connection import connection_options, id_argument
-from mesosctl.cli.layout import say
 from mesosctl.cli.output.app_access import access_lines, excerpt_lines, warning_lines
 from mesosctl.cli.output.times import age_of, ago
-from mesosctl.cli.screen import render, yaml_text
+from mesosctl.cli.screen import echo, render, yaml_text
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.details import AppDetails, details, stored_version, version_names
 from mesosctl.shared.marathon_model.single_instance import MAY_RUN_TWICE, NEVER_TWICE
@@ -47,14 +46,14 @@ def show(id: str, version: str | None, output: str, connection: ClusterConnectio
         render(
             version_names(connection, id),
             output,
-            text=lambda names: say("\n".join(names)),
+            text=lambda names: echo("\n".join(names), escape=True),
             document=lambda names: {"versions": names},
         )
     else:
         render(
             stored_version(connection, id, version),
             output,
-            text=lambda stored: say(yaml_text(stored.definition).rstrip()),
+            text=lambda stored: echo(yaml_text(stored.definition).rstrip(), escape=True),
             document=lambda stored: {stored.kind: stored.definition},
         )
 
@@ -65,39 +64,42 @@ def _document(app: AppDetails) -> dict[str, object]:
 
 def _show(app: AppDetails) -> None:
     state = app.state
-    say(f"{state.id}  {state.status}, {state.summary}", colour=COLOURS.get(state.status))
-    say(f"version {state.version}{ago(state.version)}")
+    echo(f"{state.id}  {state.status}, {state.summary}", escape=True, colour=COLOURS.get(state.status))
+    echo(f"version {state.version}{ago(state.version)}", escape=True)
     for line in access_lines(app.access):
-        say(line)
+        echo(line, escape=True)
     for volume in app.access.volumes:
-        say(f"volume: {volume.path} on {volume.host} ({volume.size:g} MB)")
+        echo(f"volume: {volume.path} on {volume.host} ({volume.size:g} MB)", escape=True)
     for line in warning_lines(app.access):
-        say(line, colour="yellow")
+        echo(line, escape=True, colour="yellow")
     if app.may_run_twice:
-        say(f"warning: {MAY_RUN_TWICE}; {NEVER_TWICE}", colour="yellow")
+        echo(f"warning: {MAY_RUN_TWICE}; {NEVER_TWICE}", escape=True, colour="yellow")
     _show_deployments_and_problems(app)
     _show_instances(app)
     _show_replaced_tasks(app)
-    say()
-    say(yaml_text({name: value for name, value in app.definition.items() if value not in ({}, [], None)}).rstrip())
+    echo()
+    echo(
+        yaml_text({name: value for name, value in app.definition.items() if value not in ({}, [], None)}).rstrip(),
+        escape=True,
+    )
 
 
 def _show_deployments_and_problems(app: AppDetails) -> None:
     state = app.state
     progress = "" if state.progress in ("", state.cause) else f": {state.progress}"
     for id in state.deployments:
-        say(f"deployment {id}{progress}")
+        echo(f"deployment {id}{progress}", escape=True)
     if state.cause and state.waiting and (state.status == "waiting" or not state.diagnosis):
-        say(f"{state.waiting.count} waiting: {state.cause}", colour="yellow")
+        echo(f"{state.waiting.count} waiting: {state.cause}", escape=True, colour="yellow")
     elif state.cause and state.status != "unserved":  # the warnings already say why an app is unserved
-        say(f"{state.status}: {state.cause}", colour=COLOURS.get(state.status))
+        echo(f"{state.status}: {state.cause}", escape=True, colour=COLOURS.get(state.status))
     if state.failure:
-        say(f"last failure: {state.failure}", colour="red")
-        say(f"  {state.failure.task}{ago(state.failure.at)}")
+        echo(f"last failure: {state.failure}", escape=True, colour="red")
+        echo(f"  {state.failure.task}{ago(state.failure.at)}", escape=True)
     if app.excerpt:
         for heading, lines in excerpt_lines(app.excerpt):
             for line in (heading, *lines):
-                say(f"  {line}")
+                echo(f"  {line}", escape=True)
 
 
 def _show_instances(app: AppDetails) -> None:
@@ -113,15 +115,15 @@ def _show_instances(app: AppDetails) -> None:
         age = age_of(instance.since)
         addresses = " ".join(app.addresses[instance.task]) or instance.host
         rows.append((instance.task, task_state, health, addresses, f"{age} ago" if age else ""))
-    say()
+    echo()
     table(rows, fold=1)
 
 
 def _show_replaced_tasks(app: AppDetails) -> None:
     if not app.replaced:
         return
-    say()
-    say("Replaced, but possibly still running:", colour="yellow")
+    echo()
+    echo("Replaced, but possibly still running:", colour="yellow")
     for task in app.replaced:
         fate = "it will be killed if its host returns" if task.given_up else "it may stay if its host returns"
-        say(f"  {task.id} on {task.host}, lost{ago(task.unreachable_since)}; {fate}")
+        echo(f"  {task.id} on {task.host}, lost{ago(task.unreachable_since)}; {fate}", escape=True)

@@ -12,9 +12,8 @@ from pathlib import Path
 import click
 
 from mesosctl.cli.common import RunOptions, inventory_option, run_options
-from mesosctl.cli.layout import wrapped
 from mesosctl.cli.output.summary import failures_document
-from mesosctl.cli.screen import Fields, echo, render
+from mesosctl.cli.screen import Fields, echo, render, wrapped
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection import alert_delivery

@@ -16,9 +16,8 @@ from pathlib import Path
 import click
 
 from mesosctl.cli.common import RunOptions, inventory_option, run_options
-from mesosctl.cli.layout import wrapped
 from mesosctl.cli.output.health_lines import app_lines, certificate_lines
-from mesosctl.cli.screen import Fields, echo, render
+from mesosctl.cli.screen import Fields, echo, render, wrapped
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.agent_probes import ProbeVerdict

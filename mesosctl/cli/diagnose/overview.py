@@ -9,8 +9,7 @@ import click
 
 from mesosctl.cli.common import output_option, table
 from mesosctl.cli.connection import complete_id, connection_options
-from mesosctl.cli.layout import say
-from mesosctl.cli.screen import render
+from mesosctl.cli.screen import echo, render
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.overview import (
     RESOURCES,
@@ -55,7 +54,7 @@ def _show_nodes(listed: Sequence[AgentOverview]) -> None:
     if listed:
         table([("HOST", "STATE", "TASKS", "CPUS", "USED", "MEM", "USED", "DISK", "USED"), *map(_node_row, listed)], 3)
     else:
-        say("No agent is registered")
+        echo("No agent is registered")
 
 
 @click.command(short_help="List the tasks of all frameworks, with allocated and real use.")
@@ -90,13 +89,13 @@ def tasks(
     listing = list_tasks(connection, apps=(*ids, *apps), hosts=hosts, framework=framework, sort=sort)
     if error := listing.marathon_error:
         reason = ": ".join(filter(None, (error.where, error.what)))
-        say(f"mesosctl: Marathon's own health checks are left out: {reason}", err=True)
+        echo(f"mesosctl: Marathon's own health checks are left out: {reason}", escape=True, err=True)
     render(listing, output, text=_show_tasks, document=lambda listed: {"tasks": list(map(asdict, listed.tasks))})
 
 
 def _show_tasks(listing: TaskListing) -> None:
     if not listing.tasks:
-        say("No task matches" if listing.is_filtered else "There are no tasks")
+        echo("No task matches" if listing.is_filtered else "There are no tasks", escape=True)
         return
     rows = [("APP", "TASK", "HOST", "STATE", "HEALTH", "AGE", "CPUS", "MEM", "DISK"), *map(_task_row, listing.tasks)]
     has_disk = any(task.disk.allocated or task.disk.used for task in listing.tasks)

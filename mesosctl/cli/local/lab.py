@@ -103,8 +103,8 @@ def up(
             return ExitCode.OK
         return would(f"create the lab {name} with {plural(hosts, 'host')}", output)
     kind = labs.ImageKind.BAKED if baked else labs.ImageKind.PLAIN
-    with _progress() as tell:
-        made = labs.up(name, hosts, kind, tell, system)
+    with _progress() as progress:
+        made = labs.up(name, hosts, kind, progress, system)
     text = made.inventory_text()
     if inventory:
         made.copy_inventory(inventory)
@@ -243,8 +243,8 @@ def load(name: str, image: str, hosts: tuple[str, ...], dry_run: bool) -> ExitCo
     """
     if dry_run:
         return would(f"load {image} on {_known(name, hosts) or 'all hosts with a running engine'}")
-    with _progress() as tell:
-        loaded = labs.load(labs.find(name), image, hosts, tell)
+    with _progress() as progress:
+        loaded = labs.load(labs.find(name), image, hosts, progress)
     echo(f"loaded: {image} on {', '.join(host.name for host in loaded)}")
     return ExitCode.OK
 

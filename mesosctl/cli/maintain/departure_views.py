@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 from dataclasses import asdict, dataclass
-from functools import partial
 
 from mesosctl.cli.cluster_view import ClusterView
-from mesosctl.cli.layout import tell
 from mesosctl.cli.maintain.draining import moves_document, show_moves
 from mesosctl.cli.output import restarts, versions
 from mesosctl.cli.output.summary import exit_code
@@ -144,11 +142,16 @@ def _show_restarts_of_successor(plan: Succession, cluster: Cluster) -> None:
 def _show_upgrade(plan: Update, cluster: Cluster) -> None:
     if not (upgrade := plan.upgrade):
         return
-    say = partial(tell, always=True)  # the document has no versions
-    say("\nThis also changes the version of the cluster, without a canary and without a rollback.")
+
+    # The document has no versions, so these lines are printed with --output too.
+    echo(
+        "\nThis also changes the version of the cluster, without a canary and without a rollback.",
+        wrap=True,
+        always=True,
+    )
     for line in versions.forward(cluster, upgrade.dry_run, upgrade.before, {}):
-        say(line)
-    say("Services will restart one at a time. To have both, first run: mesosctl upgrade")
+        echo(line, wrap=True, always=True)
+    echo("Services will restart one at a time. To have both, first run: mesosctl upgrade", wrap=True, always=True)
 
 
 def _show_workloads(plan: Departure) -> None:

@@ -18,8 +18,8 @@ from mesosctl.cli.common import (
     run_options,
     yes_option,
 )
-from mesosctl.cli.layout import tell
 from mesosctl.cli.output import status_table
+from mesosctl.cli.screen import echo
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.logs import service_named
@@ -76,9 +76,9 @@ class StopView(ReportView[StopPlan, Outcome]):
         if not plan.pending:
             return
         for outage in plan.outages:
-            tell(outage)
+            echo(outage, wrap=True)
         for deadline in plan.deadlines:
-            tell(f"warning: {deadline}", err=True)
+            echo(f"warning: {deadline}", wrap=True, err=True)
 
 
 @click.command(short_help="Restart a service on all its hosts, without an outage.")
@@ -106,4 +106,4 @@ class ServiceRestartView(ReportView[Plan, Outcome]):
 
     def show_advice(self, done: Performed[Plan, Outcome], code: ExitCode) -> None:
         if not self.dry_run and code is not ExitCode.INTERRUPTED:
-            tell(f"\nNext: mesosctl {'status' if code is ExitCode.OK else 'doctor, then run this again'}")
+            echo(f"\nNext: mesosctl {'status' if code is ExitCode.OK else 'doctor, then run this again'}", wrap=True)

@@ -8,8 +8,8 @@ import click
 
 from mesosctl.cli.cluster_view import ReportView
 from mesosctl.cli.common import RunOptions, change_options, inventory_option, run_options
-from mesosctl.cli.layout import tell
 from mesosctl.cli.output import summary, versions
+from mesosctl.cli.screen import echo
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.model import Cluster
@@ -77,11 +77,11 @@ class UpgradeView(ReportView[UpgradePlan, Upgraded]):
         if not done.outcome:
             return
         if done.outcome.canary_failure:
-            tell(f"\n{versions.after_canary_failure(done.outcome.canary_failure, 'upgrade')}")
+            echo(f"\n{versions.after_canary_failure(done.outcome.canary_failure, 'upgrade')}", wrap=True)
         elif code is ExitCode.OK:
-            tell(f"\nNext: {FINALIZE}, or {ROLL_BACK}")
+            echo(f"\nNext: {FINALIZE}, or {ROLL_BACK}", wrap=True)
         else:
-            tell(f"\nNext: run this again, or roll back: {ROLL_BACK}")
+            echo(f"\nNext: run this again, or roll back: {ROLL_BACK}", wrap=True)
 
     def exit_code(self, done: Performed[UpgradePlan, Upgraded]) -> ExitCode:
         if self.has_summary(done):
@@ -107,7 +107,7 @@ def rollback(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: Run
 class RollbackView(ReportView[RollbackPlan, Outcome]):
     def show_plan(self, plan: RollbackPlan, *, dry_run: bool) -> None:
         for line in versions.way_back(plan.before, plan.former):
-            tell(line)
+            echo(line, wrap=True)
         if agents := list(plan.former.without_trash):
             self.session.warn(
                 f"{host_list(agents, 60)}: the previous version has no trash. Destroyed volumes will be deleted "
@@ -119,15 +119,16 @@ class RollbackView(ReportView[RollbackPlan, Outcome]):
 
     def show_advice(self, done: Performed[RollbackPlan, Outcome], code: ExitCode) -> None:
         if done.plan.hosts and code in (ExitCode.OK, ExitCode.FAILED):
-            tell("\nGo back to the previous inventory and mesosctl too, or `bootstrap` will upgrade again.")
-            tell(f"\nNext: {'mesosctl status' if code is ExitCode.OK else f'run this again: {ROLL_BACK}'}")
+            echo("\nGo back to the previous inventory and mesosctl too, or `bootstrap` will upgrade again.", wrap=True)
+            echo(f"\nNext: {'mesosctl status' if code is ExitCode.OK else f'run this again: {ROLL_BACK}'}", wrap=True)
 
 
 class FinalizeView(ReportView[FinalizePlan, Outcome]):
     def show_plan(self, plan: FinalizePlan, *, dry_run: bool) -> None:
         if plan.upgraded:
-            tell(*versions.present(self.cluster, plan.upgraded))
-            tell("These versions will be kept, and rollback will no longer be possible.")
+            for line in versions.present(self.cluster, plan.upgraded):
+                echo(line, wrap=True)
+            echo("These versions will be kept, and rollback will no longer be possible.", wrap=True)
         super().show_plan(plan, dry_run=dry_run)
 
     def has_summary(self, done: Performed[FinalizePlan, Outcome]) -> bool:
@@ -136,29 +137,29 @@ class FinalizeView(ReportView[FinalizePlan, Outcome]):
 
     def show_advice(self, done: Performed[FinalizePlan, Outcome], code: ExitCode) -> None:
         if not self.has_summary(done):
-            tell("there is no upgrade to finalize", err=True)
+            echo("there is no upgrade to finalize", wrap=True, err=True)
         elif code is ExitCode.OK:
-            tell("\nNext: mesosctl plan, which shows what else this version of mesosctl would change")
+            echo("\nNext: mesosctl plan, which shows what else this version of mesosctl would change", wrap=True)
 
 
 def _show_versions(cluster: Cluster, plan: UpgradePlan) -> None:
     if not plan.canaries:
         if not plan.report.failed:
             present = {name: host.version or "no version" for name, host in plan.before.items()}
-            tell(f"All hosts are up to date: Mesos {versions_text(present)}")
+            echo(f"All hosts are up to date: Mesos {versions_text(present)}", wrap=True)
         return
     resumes = any(host.upgrading for host in plan.before.values())
     without_versions = "This continues an unfinished upgrade" if resumes else "Configuration only"
     for line in [*versions.forward(cluster, plan.report, plan.before, plan.packages)] or [without_versions]:
-        tell(line)
+        echo(line, wrap=True)
     restarts: dict[str, list[str]] = {}
     for name, result in plan.report.results():
         if result.status is Status.PENDING and Action.RESTART in result.actions:
             restarts.setdefault(result.subject, []).append(name)
     for service, names in restarts.items():
-        tell(f"  {service} will restart on {host_list(names, 60)}")
+        echo(f"  {service} will restart on {host_list(names, 60)}", wrap=True)
     for note, names_concerned in plan.notes.items():
-        tell(f"{host_list(names_concerned, 60)}: {note}")
+        echo(f"{host_list(names_concerned, 60)}: {note}", wrap=True)
     if plan.finalizes_earlier:
-        tell(versions.FINALIZES_EARLIER)
-    tell(versions.canary_line(plan.canaries))
+        echo(versions.FINALIZES_EARLIER, wrap=True)
+    echo(versions.canary_line(plan.canaries), wrap=True)

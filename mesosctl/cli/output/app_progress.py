@@ -7,10 +7,9 @@ import time
 from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING
 
-from mesosctl.cli.layout import say
 from mesosctl.cli.output.app_access import excerpt_lines
 from mesosctl.cli.output.display import lively
-from mesosctl.cli.screen import screen
+from mesosctl.cli.screen import echo, screen
 from mesosctl.inspection.apps.logs import LogExcerpt
 from mesosctl.inspection.apps.waiting import Snapshot
 from mesosctl.shared.marathon_model.answers.diagnosis import WaitsFor
@@ -47,7 +46,7 @@ class ProgressDisplay:
             )
             self._live.start()
         else:
-            say(title)
+            echo(title, escape=True)
             self._display = AppLines()
 
     def show(self, snapshot: Snapshot) -> None:
@@ -69,7 +68,7 @@ class ProgressDisplay:
 
 def show_excerpt(id: str, excerpt: LogExcerpt) -> None:
     for heading, lines in excerpt_lines(excerpt):
-        say("\n  ".join([f"{id}: {heading}", *lines]), err=True)
+        echo("\n  ".join([f"{id}: {heading}", *lines]), escape=True, err=True)
 
 
 class AppLines:
@@ -94,7 +93,7 @@ class AppLines:
         if self._said.get(about, "") != (key or line):
             self._said[about] = key or line
             if line:
-                say(line)
+                echo(line, escape=True)
 
 
 def _delay(snapshot: Snapshot, app: AppState) -> str:

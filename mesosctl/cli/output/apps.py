@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from mesosctl.cli.layout import say
 from mesosctl.cli.output.app_access import access_lines, warning_lines
 from mesosctl.cli.output.app_progress import ProgressDisplay, show_excerpt
 from mesosctl.cli.output.operation import OperationView
@@ -54,9 +53,9 @@ class AppsView(OperationView[AnyPlan, AppEvent, AppsOutcome]):
     def own_app_fields(self, plan: AnyPlan, change: SpecChange) -> Fields:
         return {}
 
-    def tell(self, line: str, colour: str | None = None) -> None:
+    def show_unless_quiet(self, line: str, colour: str | None = None) -> None:
         if not self.quiet:
-            say(line, colour=colour)
+            echo(line, escape=True, colour=colour)
 
     def show_plan(self, plan: AnyPlan, *, dry_run: bool) -> None:
         if plan.verdict.refusals:  # nothing would happen, and the error says why
@@ -67,12 +66,12 @@ class AppsView(OperationView[AnyPlan, AppEvent, AppsOutcome]):
             _show_losses(plan.losses)
         show_warnings(plan.verdict, plan.accepted)
         for text in (*plan.warnings, *(_replacement(running, dry_run=dry_run) for running in plan.replaced)):
-            say(f"warning: {text}", colour="yellow", err=True)
+            echo(f"warning: {text}", escape=True, colour="yellow", err=True)
 
     def show_event(self, event: AppEvent) -> None:
         match event:
             case LeftRunning():
-                self.tell(event.title)
+                self.show_unless_quiet(event.title)
             case WatchBegan():
                 self._progress = ProgressDisplay(event.title, event.ids, quiet=self.quiet or not event.title)
             case Snapshot() if self._progress:
@@ -84,11 +83,11 @@ class AppsView(OperationView[AnyPlan, AppEvent, AppsOutcome]):
             case WatchEnded():
                 self.close(succeeded=event.succeeded)
             case ReleaseHasFailed() if not self.quiet:
-                say(f"✘ {event.text}", colour="red", err=True)
+                echo(f"✘ {event.text}", escape=True, colour="red", err=True)
             case AppReport():
                 self._show_report(event)
             case Advice():
-                say(event.text, err=True)
+                echo(event.text, escape=True, err=True)
 
     def is_recorded(self, event: AppEvent) -> bool:
         return not isinstance(event, Snapshot)
@@ -122,14 +121,14 @@ class AppsView(OperationView[AnyPlan, AppEvent, AppsOutcome]):
         is_fine = report.works and not report.access.warns_of_loss
         if self.quiet:
             for warning in () if is_fine else warnings:
-                say(f"{report.id}: {warning}", err=True)
+                echo(f"{report.id}: {warning}", escape=True, err=True)
             return
         summary = f"{report.id} is {report.reached}" + (f": {report.state.summary}" if report.state else "")
-        say(f"✔ {summary}" if is_fine else f"! {summary}", colour="green" if is_fine else "yellow")
+        echo(f"✔ {summary}" if is_fine else f"! {summary}", escape=True, colour="green" if is_fine else "yellow")
         for line in (*report.addresses, *access_lines(report.access)):
-            say(f"  {line}")
+            echo(f"  {line}", escape=True)
         for warning in warnings:
-            say(f"  {warning}", colour="yellow")
+            echo(f"  {warning}", escape=True, colour="yellow")
 
 
 def will(dry_run: bool) -> str:
@@ -139,7 +138,10 @@ def will(dry_run: bool) -> str:
 def _show_losses(losses: DestructionLosses) -> None:
     if losses.holdings is None:
         for id in losses.with_volumes:
-            say(f"  {id}: its persistent volumes will be destroyed; listing them needs an inventory (-i FILE)")
+            echo(
+                f"  {id}: its persistent volumes will be destroyed; listing them needs an inventory (-i FILE)",
+                escape=True,
+            )
         return
     tasks = (task for agent in losses.holdings for task in agent.tasks)
     for line in (*task_lines(tasks), *release_lines(losses.holdings)):

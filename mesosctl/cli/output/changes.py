@@ -8,8 +8,8 @@ from dataclasses import dataclass, field, replace
 
 import click
 
-from mesosctl.cli.layout import fitted, wrapped
 from mesosctl.cli.output.phrases import added_kind, on_hosts, phrase
+from mesosctl.cli.screen import fitted, wrapped
 from mesosctl.model.report import Report, Result, Status
 from mesosctl.support.text import plural
 

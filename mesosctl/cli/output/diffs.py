@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from mesosctl.cli.layout import say
+from mesosctl.cli.screen import echo
 
 _COLOURS = {"+": "green", "-": "red", "@": "cyan"}
 
@@ -12,4 +12,4 @@ _COLOURS = {"+": "green", "-": "red", "@": "cyan"}
 def show_diff(lines: Iterable[str]) -> None:
     """Print a unified diff."""
     for line in lines:
-        say(line, colour=_COLOURS.get(line[:1]))
+        echo(line, escape=True, colour=_COLOURS.get(line[:1]))

@@ -8,8 +8,8 @@ import click
 
 from mesosctl.cli import questions
 from mesosctl.cli.common import table
-from mesosctl.cli.layout import GAP, fitted, width
-from mesosctl.cli.screen import echo
+from mesosctl.cli.layout import GAP
+from mesosctl.cli.screen import echo, fitted, width
 from mesosctl.model.changed_host_keys import replace_command
 from mesosctl.operations.access.host_trust import KeyDecision, KeyVerdict, TrustPlan
 from mesosctl.support.text import host_ranges
@@ -25,7 +25,7 @@ def show(plan: TrustPlan) -> None:
     table(rows)
     for decision in plan.decisions:
         if decision.server.problem:
-            echo(fitted(f"\n{decision.server.problem}"))
+            echo(f"\n{decision.server.problem}", wrap=True)
     for alarm in _alarms(plan):
         echo(click.style(fitted(f"\n{alarm}"), fg="red", bold=True))
 

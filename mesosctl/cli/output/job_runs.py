@@ -10,7 +10,6 @@ from typing import Any
 import msgspec
 
 from mesosctl.cli.common import table
-from mesosctl.cli.layout import say
 from mesosctl.cli.output.operation import OperationView
 from mesosctl.cli.screen import echo, would
 from mesosctl.errors import ExitCode
@@ -48,7 +47,7 @@ class RunJobView(OperationView[JobRunPlan, RunEvent, RunStatus]):
     def show_outcome(self, outcome: RunStatus) -> None:
         if outcome.status == RunState.FAILED:
             self.failed = outcome
-            say(f"mesosctl: run {outcome.id} of {outcome.job_id} failed: {outcome.message}", err=True)
+            echo(f"mesosctl: run {outcome.id} of {outcome.job_id} failed: {outcome.message}", escape=True, err=True)
 
     def exit_code(self, outcome: RunStatus) -> ExitCode:
         return ExitCode.FAILED if self.failed else ExitCode.OK
@@ -63,7 +62,7 @@ class RunJobView(OperationView[JobRunPlan, RunEvent, RunStatus]):
 
 
 def show_remark(job: str, text: str) -> None:
-    say(f"{job}: {text}", err=True)
+    echo(f"{job}: {text}", escape=True, err=True)
 
 
 def write_output(stream: str, text: str) -> None:
@@ -72,12 +71,12 @@ def write_output(stream: str, text: str) -> None:
 
 def show_jobs(jobs: Sequence[JobStatus]) -> None:
     if not jobs:
-        say("no jobs")
+        echo("no jobs")
         return
     _table([("ID", "SCHEDULE", "NEXT RUN", "ACTIVE", "LAST RESULT", "LAST SUCCESS"), *map(_job_row, jobs)])
     if notes := [f"{job.id}: {note}" for job in jobs if (note := trouble(job))]:
         for line in ("", *notes):
-            say(line)
+            echo(line, escape=True)
 
 
 def jobs_document(jobs: Sequence[JobStatus]) -> object:
@@ -88,10 +87,13 @@ def jobs_document(jobs: Sequence[JobStatus]) -> object:
 def show_history(job: JobStatus) -> None:
     runs, history = runs_of(job), job.history or RunHistory()
     if not runs:
-        say(f"{job.id} has not run yet")
+        echo(f"{job.id} has not run yet", escape=True)
         return
     _table([("RUN", "CREATED", "TOOK", "RESULT", "MESSAGE"), *map(_run_row, runs)])
-    say(f"\nin total: {history.success_count} succeeded, {history.failure_count} failed, {history.missed_count} missed")
+    echo(
+        f"\nin total: {history.success_count} succeeded, {history.failure_count} failed, {history.missed_count} missed",
+        escape=True,
+    )
 
 
 def history_document(job: JobStatus) -> object:

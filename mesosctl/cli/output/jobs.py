@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from mesosctl.cli.layout import say
 from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.job_runs import local_time
 from mesosctl.cli.output.operation import OperationView
 from mesosctl.cli.output.verdict import show_warnings, verdict_document
+from mesosctl.cli.screen import echo
 from mesosctl.operations.apps.jobs import JobApplied, JobRemoval, JobRemovalPlan, JobsPlan
 from mesosctl.support.text import plural
 
@@ -25,16 +25,16 @@ class ApplyJobsView(OperationView[JobsPlan, JobApplied, None]):
     def show_plan(self, plan: JobsPlan, *, dry_run: bool) -> None:
         self._dry_run = dry_run
         for warning in plan.warnings:
-            say(f"warning: {warning}", err=True)
+            echo(f"warning: {warning}", escape=True, err=True)
         show_warnings(plan.verdict, plan.accepted)
         for change in plan.changes:
             show_diff(change.diff)
             if dry_run:
-                say(f"{change.id} {_PLANNED[change.kind]}")
+                echo(f"{change.id} {_PLANNED[change.kind]}", escape=True)
 
     def show_event(self, event: JobApplied) -> None:
         line = f"{event.change.id} {_DONE[event.change.kind]}"
-        say(f"{line}; next run: {local_time(event.next_run_at)}" if event.next_run_at else line)
+        echo(f"{line}; next run: {local_time(event.next_run_at)}" if event.next_run_at else line, escape=True)
 
     def document(self, plan: JobsPlan | None, events: Sequence[JobApplied], outcome: None) -> Mapping[str, object]:
         if plan is None:
@@ -68,4 +68,4 @@ class DestroyJobsView(OperationView[JobRemovalPlan, JobRemoval, None]):
 
 def _show_removal(removal: JobRemoval, verb: str) -> None:
     line = f"{removal.id} {verb}"
-    say(f"{line}, and {plural(removal.active_runs, 'run')} stopped" if removal.active_runs else line)
+    echo(f"{line}, and {plural(removal.active_runs, 'run')} stopped" if removal.active_runs else line, escape=True)

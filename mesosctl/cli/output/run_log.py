@@ -12,10 +12,9 @@ from dataclasses import replace
 
 import click
 
-from mesosctl.cli.layout import fitted
 from mesosctl.cli.output.changes import CHANGES, COLOURS, heading
 from mesosctl.cli.output.phrases import added_kind, on_hosts, phrase
-from mesosctl.cli.screen import echo
+from mesosctl.cli.screen import echo, fitted
 from mesosctl.engine.run import FACTS_STAGE
 from mesosctl.model.report import HostFailure, Result, Status
 from mesosctl.operations import record
@@ -168,4 +167,4 @@ def _paint(status: Status) -> str:
 def log_line(line: str) -> None:
     """Print from a worker thread. It lacks click's context, which turns colours off for NO_COLOR."""
     with suppress(BrokenPipeError):  # a reader that went away (`| head`) must not end a run that changes hosts
-        echo(line, color=False if os.environ.get("NO_COLOR") else None)
+        echo(line, strip_colours=bool(os.environ.get("NO_COLOR")))

@@ -7,8 +7,8 @@ from datetime import datetime
 from typing import Never
 
 from mesosctl.cli.common import table
-from mesosctl.cli.layout import say
 from mesosctl.cli.output.operation import OperationView
+from mesosctl.cli.screen import echo
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.base import P, R
 from mesosctl.operations.apps.secrets import SecretRemovalPlan, SecretRollbackPlan, SetSecretPlan, StoredSecret
@@ -28,9 +28,9 @@ class _SecretView(OperationView[P, Never, R]):
 
     def _show_outdated(self, secret: SecretStatus) -> None:
         if secret.outdated:
-            say("Running tasks will keep the old value until you restart them:")
+            echo("Running tasks will keep the old value until you restart them:")
         for id in secret.outdated:
-            say(f"  {self._connection.command(f'restart {id}')}")
+            echo(f"  {self._connection.command(f'restart {id}')}", escape=True)
 
     def _fields(self, secret: SecretStatus | None) -> dict[str, object]:
         return {"cluster": self._connection.name, "name": self._name, "used_by": list(secret.used_by) if secret else []}
@@ -39,10 +39,10 @@ class _SecretView(OperationView[P, Never, R]):
 class SetSecretView(_SecretView[SetSecretPlan, StoredSecret]):
     def show_plan(self, plan: SetSecretPlan, *, dry_run: bool) -> None:
         if dry_run:
-            say(f"{self._name} would be {'replaced' if plan.replaced else 'created'}")
+            echo(f"{self._name} would be {'replaced' if plan.replaced else 'created'}", escape=True)
 
     def show_outcome(self, outcome: StoredSecret) -> None:
-        say(_STORED[outcome.change].format(self._name))
+        echo(_STORED[outcome.change].format(self._name), escape=True)
         self._show_outdated(outcome.secret)
 
     def document(
@@ -58,10 +58,13 @@ class SetSecretView(_SecretView[SetSecretPlan, StoredSecret]):
 class SecretRollbackView(_SecretView[SecretRollbackPlan, SecretStatus]):
     def show_plan(self, plan: SecretRollbackPlan, *, dry_run: bool) -> None:
         if dry_run:
-            say(f"{self._name} would return to the value that was set at {_minute(plan.target.changed_at)} UTC")
+            echo(
+                f"{self._name} would return to the value that was set at {_minute(plan.target.changed_at)} UTC",
+                escape=True,
+            )
 
     def show_outcome(self, outcome: SecretStatus) -> None:
-        say(f"Rolled back the secret {self._name} to its previous value.")
+        echo(f"Rolled back the secret {self._name} to its previous value.", escape=True)
         self._show_outdated(outcome)
 
     def document(
@@ -74,12 +77,12 @@ class SecretRemovalView(_SecretView[SecretRemovalPlan, SecretStatus]):
     def show_plan(self, plan: SecretRemovalPlan, *, dry_run: bool) -> None:
         if plan.secret.used_by:
             users = ", ".join(map(plan.secret.user, plan.secret.used_by))
-            say(f"No new tasks of {users} will start until the secret is set again.")
+            echo(f"No new tasks of {users} will start until the secret is set again.", escape=True)
         if dry_run:
-            say(f"{self._name} would be removed")
+            echo(f"{self._name} would be removed", escape=True)
 
     def show_outcome(self, outcome: SecretStatus) -> None:
-        say(f"Removed the secret {self._name}.")
+        echo(f"Removed the secret {self._name}.", escape=True)
 
     def document(
         self, plan: SecretRemovalPlan | None, events: Sequence[Never], outcome: SecretStatus | None
@@ -91,9 +94,9 @@ def show_secrets(secrets: Sequence[SecretStatus], cluster: str) -> None:
     if secrets:
         table([("NAME", "CHANGED (UTC)", "BY", "USED BY"), *map(_row, secrets)], fold=3)
     else:
-        say(f"{cluster} has no secrets for this login. Add one: mesosctl secret set GROUP/NAME")
+        echo(f"{cluster} has no secrets for this login. Add one: mesosctl secret set GROUP/NAME", escape=True)
     for problem in dict.fromkeys(secret.problem for secret in secrets if secret.problem):
-        say(f"error: {problem}", err=True)
+        echo(f"error: {problem}", escape=True, err=True)
 
 
 def secret_document(secret: SecretStatus) -> dict[str, object]:

@@ -9,10 +9,9 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.layout import wrapped
 from mesosctl.cli.output import versions
 from mesosctl.cli.output.health_lines import app_lines, certificate_lines
-from mesosctl.cli.screen import echo
+from mesosctl.cli.screen import echo, wrapped
 from mesosctl.inspection import control_machine, work_causes
 from mesosctl.inspection.pages import ForwardedPage, forwarded_pages
 from mesosctl.inspection.status import ClusterStatus

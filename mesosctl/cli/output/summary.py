@@ -22,7 +22,6 @@ from typing import Any
 import click
 
 from mesosctl.cli.common import RunOptions
-from mesosctl.cli.layout import fitted
 from mesosctl.cli.output.changes import COLOURS
 from mesosctl.cli.screen import echo, render, screen
 from mesosctl.errors import ExitCode
@@ -45,7 +44,7 @@ def show(report: Report, options: RunOptions, *, with_text: bool = True) -> None
 def show_text(report: Report) -> None:
     size = shutil.get_terminal_size((100, 40))
     height = size.lines if screen.stream.isatty() else UNLIMITED
-    echo(fitted("\n".join(lines(report, size.columns, height))))
+    echo("\n".join(lines(report, size.columns, height)), wrap=True)
 
 
 def show_remarks(report: Report) -> None:
@@ -53,7 +52,7 @@ def show_remarks(report: Report) -> None:
     width = shutil.get_terminal_size((100, 40)).columns
     failures = ["", _headline(report), *_kinds_of_failures(report, width)] if report.failures else []
     for line in [*failures, *_notes(report, width)]:
-        echo(fitted(line))
+        echo(line, wrap=True)
 
 
 def exit_code(report: Report) -> ExitCode:

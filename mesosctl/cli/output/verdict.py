@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 import click
 from msgspec.structs import asdict
 
-from mesosctl.cli.layout import say
+from mesosctl.cli.screen import echo
 from mesosctl.operations.apps.admission import finding_text
 from mesosctl.shared.marathon_model.answers.verdict import Consequences, Finding, GainedAndLost, Verdict
 from mesosctl.support.text import plural
@@ -26,14 +26,14 @@ def show_consequences(verdict: Verdict, id: str, *, dry_run: bool) -> None:
     for consequences in verdict.consequences:
         if consequences.id == id:
             for line, colour in _lines(consequences, "would" if dry_run else "will"):
-                say(f"  {line}", colour=colour)
+                echo(f"  {line}", escape=True, colour=colour)
 
 
 def show_warnings(verdict: Verdict, accepted: Collection[str] = ()) -> None:
     """The warnings, and the probable mistakes that the user has accepted."""
     for finding in (*(mistake for mistake in verdict.mistakes if mistake.code in accepted), *verdict.warnings):
         text = ": ".join(filter(None, ("warning", finding.id, finding_text(finding))))
-        say(f"{text}; {finding.fix}" if finding.fix else text, colour="yellow", err=True)
+        echo(f"{text}; {finding.fix}" if finding.fix else text, escape=True, colour="yellow", err=True)
 
 
 def verdict_document(verdict: Verdict) -> dict[str, object]:

@@ -16,10 +16,9 @@ from mesosctl.cli.common import (
     yes_option,
 )
 from mesosctl.cli.envelope import documented
-from mesosctl.cli.layout import tell
 from mesosctl.cli.output.rotation import pause_option, paused_lines
 from mesosctl.cli.output.status_table import login_lines
-from mesosctl.cli.screen import Fields
+from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.model.state import ClusterState
@@ -56,27 +55,38 @@ class SecretsRecoveryView(ClusterView[RecoveryPlan, Rotated]):
     def show_plan(self, plan: RecoveryPlan, *, dry_run: bool) -> None:
         name, path = self.cluster.name, ClusterState(self.cluster.state_dir).secrets
         if not plan.pending:
-            tell(f"Nothing to recover: this machine has the certificates and passwords of {name}.")
+            echo(f"Nothing to recover: this machine has the certificates and passwords of {name}.", wrap=True)
             if plan.behind:
-                tell(f"Those on {host_list(plan.behind, 60)} are from before a rotation. Next: mesosctl bootstrap")
+                echo(
+                    f"Those on {host_list(plan.behind, 60)} are from before a rotation. Next: mesosctl bootstrap",
+                    wrap=True,
+                )
             return
         if plan.recovered:
             hosts = plan.recovered.hosts
-            tell(f"The passwords and the certificates of {plural(len(hosts), 'host')} will be stored in {path}.")
+            echo(
+                f"The passwords and the certificates of {plural(len(hosts), 'host')} will be stored in {path}.",
+                wrap=True,
+            )
         if plan.replaces:
-            tell(f"That file currently has different ones. They will be kept as {path.name}{KEPT}.")
+            echo(f"That file currently has different ones. They will be kept as {path.name}{KEPT}.", wrap=True)
         if plan.unreachable:
-            tell(f"They cannot be replaced yet, because {host_list(plan.unreachable, 60)} cannot be reached.")
+            echo(
+                f"They cannot be replaced yet, because {host_list(plan.unreachable, 60)} cannot be reached.", wrap=True
+            )
             return
-        tell("The certificate authority, all certificates and all passwords will be replaced.")
-        tell("Services will restart one at a time, up to three times. Tasks will keep running.")
+        echo("The certificate authority, all certificates and all passwords will be replaced.", wrap=True)
+        echo("Services will restart one at a time, up to three times. Tasks will keep running.", wrap=True)
 
     def show_outcome(self, plan: RecoveryPlan, outcome: Rotated) -> None:
         if outcome.is_paused:
-            tell(*paused_lines(self.cluster, "recover secrets"))
+            for line in paused_lines(self.cluster, "recover secrets"):
+                echo(line, wrap=True)
             return
-        tell("", *login_lines(self.cluster))
-        tell("\nNext: mesosctl keys rotate, if the SSH keys were lost too; then mesosctl state export FILE")
+        echo("", wrap=True)
+        for line in login_lines(self.cluster):
+            echo(line, wrap=True)
+        echo("\nNext: mesosctl keys rotate, if the SSH keys were lost too; then mesosctl state export FILE", wrap=True)
 
     def document(self, plan: RecoveryPlan | None, outcome: Rotated | None) -> Fields:
         if not plan:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 
 import click
@@ -19,7 +18,6 @@ from mesosctl.cli.common import (
     inventory_option,
     run_options_with_stages,
 )
-from mesosctl.cli.layout import tell
 from mesosctl.cli.output import summary, versions
 from mesosctl.cli.output.tasks_and_volumes import deletion_lines, task_lines
 from mesosctl.cli.questions import require_operator
@@ -119,22 +117,22 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
         if plan.report and plan.pending and not (dry_run or self.yes):
             summary.show_remarks(plan.report)
         if plan.exposure:  # last, so that it stands next to the question
-            tell(f"warning: {plan.exposure}", err=True)
+            echo(f"warning: {plan.exposure}", wrap=True, err=True)
 
     def show_advice(self, done: Performed[BootstrapPlan, Upgraded], code: ExitCode) -> None:
         if not done.outcome:
             return
         if failure := done.outcome.canary_failure:
-            tell(f"\n{versions.after_canary_failure(failure, 'bootstrap')}")
-            tell("If the inventory has a change that all hosts must make together, add --no-canary.")
+            echo(f"\n{versions.after_canary_failure(failure, 'bootstrap')}", wrap=True)
+            echo("If the inventory has a change that all hosts must make together, add --no-canary.", wrap=True)
         elif code is ExitCode.OK and (loss := done.plan.lost_data):
-            tell(f"\n{loss.title}. Next: {loss.fix}")
+            echo(f"\n{loss.title}. Next: {loss.fix}", wrap=True)
         elif code is ExitCode.OK and done.outcome.report.count(Status.CHANGED):
             # Services that are enabled but not started belong to a cluster that does not run yet.
             is_idle = any(result.actions == {Action.ENABLE} for _, result in done.outcome.report.results())
             can_undo = done.plan.upgrade and not done.plan.upgrade.other_changes
             undo = "; mesosctl rollback restores the previous version" if can_undo else ""
-            tell(f"\nNext: mesosctl {'start-cluster' if is_idle else 'status'}{undo}")
+            echo(f"\nNext: mesosctl {'start-cluster' if is_idle else 'status'}{undo}", wrap=True)
 
 
 def _show_versions(cluster: Cluster, plan: BootstrapPlan) -> None:
@@ -143,20 +141,25 @@ def _show_versions(cluster: Cluster, plan: BootstrapPlan) -> None:
         return
     if not upgrade:
         if new := versions.new_zookeeper(cluster, plan.report):
-            tell(f"\nWill install ZooKeeper {versions_text(new)} on {host_list(new, 50)}")
+            echo(f"\nWill install ZooKeeper {versions_text(new)} on {host_list(new, 50)}", wrap=True)
         return
-    say = partial(tell, always=True)  # the document has no versions
-    say("\nThis changes the version. The previous one will be kept for `mesosctl rollback`.")
+
+    # The document has no versions, so these lines are printed with --output too.
+    echo("\nThis changes the version. The previous one will be kept for `mesosctl rollback`.", wrap=True, always=True)
     for line in versions.forward(cluster, plan.report, upgrade.before, {}):
-        say(line)
+        echo(line, wrap=True, always=True)
     if upgrade.finalizes_earlier:
-        say(versions.FINALIZES_EARLIER)
+        echo(versions.FINALIZES_EARLIER, wrap=True, always=True)
     if upgrade.why_no_canary:
-        say(f"No canary: {upgrade.why_no_canary}. Services will still restart one at a time.")
+        echo(f"No canary: {upgrade.why_no_canary}. Services will still restart one at a time.", wrap=True, always=True)
     else:
-        say(versions.canary_line(upgrade.canaries))
+        echo(versions.canary_line(upgrade.canaries), wrap=True, always=True)
     if upgrade.other_changes:
-        say("The inventory's other changes can prevent a rollback. To be sure of one, upgrade without them first.")
+        echo(
+            "The inventory's other changes can prevent a rollback. To be sure of one, upgrade without them first.",
+            wrap=True,
+            always=True,
+        )
 
 
 @click.command(short_help="Undo everything that mesosctl changed on the hosts.")

@@ -44,37 +44,38 @@ def take_over(
     text = inventory.text(draft, others, path)
     if output == "-":
         echo(text, nl=False)
-        _tell(draft, others, given, "")
+        _show_findings(draft, others, given, "")
         return ExitCode.OK
     write_new(path, text)
-    _tell(draft, others, given, output)
+    _show_findings(draft, others, given, output)
     if unknown := store_keys(load_inventory(path, require_secrets=False), {other.name for other in others}):
         echo(f"\nThe host keys of {host_list(unknown, 60)} are not known.\nfirst: mesosctl hosts trust {output}")
     echo(f"\nnext: mesosctl plan {output} --accept zookeeper-foreign --accept mesos-foreign")
     return ExitCode.OK
 
 
-def _tell(draft: Draft, others: Sequence[takeover.Other], given: Sequence[GivenHost], written: str) -> None:
+def _show_findings(draft: Draft, others: Sequence[takeover.Other], given: Sequence[GivenHost], written: str) -> None:
     """Print what was found, and what the operator has to provide or know. `written` is the inventory's file, or "" if
     the inventory was printed; the notes then go to standard error."""
+    to_stderr = not written
 
-    def say(text: str) -> None:
-        echo(text, err=not written)
-
-    say(f"{written} written:" if written else "found:")
+    echo(f"{written} written:" if written else "found:", err=to_stderr)
     for name, keys in draft.hosts.items():
-        say(f"  {name} ({keys['address']}): {', '.join(keys['roles'])}")
+        echo(f"  {name} ({keys['address']}): {', '.join(keys['roles'])}", err=to_stderr)
     if others:
-        say("\nThese hosts belong to the cluster and were not read; their roles are as the other hosts report them:")
+        echo(
+            "\nThese hosts belong to the cluster and were not read; their roles are as the other hosts report them:",
+            err=to_stderr,
+        )
         for other in others:
-            say(f"  {other.name} ({other.address})")
+            echo(f"  {other.name} ({other.address})", err=to_stderr)
         every = " ".join([*(target.address for target in given), *(other.address for other in others)])
-        say(f"To read them too: mesosctl init --from {every} --output ANOTHER_FILE")
+        echo(f"To read them too: mesosctl init --from {every} --output ANOTHER_FILE", err=to_stderr)
     if draft.remarks:
-        say("\nOn the hosts, but not in the inventory:")
+        echo("\nOn the hosts, but not in the inventory:", err=to_stderr)
         for remark in draft.grouped:
-            say(f"  - {remark}")
+            echo(f"  - {remark}", err=to_stderr)
     if draft.secrets:
-        say("\nSecrets are not written to the inventory. Set these variables first:")
+        echo("\nSecrets are not written to the inventory. Set these variables first:", err=to_stderr)
         for needed in draft.secrets.values():
-            say(f"  {needed.variable}: {needed.what}")
+            echo(f"  {needed.variable}: {needed.what}", err=to_stderr)

@@ -150,7 +150,7 @@ def _run_checks(
     order = {host.name: index for index, host in enumerate(hosts)}
     findings: list[VerifyResult] = []
 
-    def tell(finding: VerifyResult) -> None:
+    def record_finding(finding: VerifyResult) -> None:
         findings.append(finding)
         progress.update(1)
 
@@ -161,7 +161,7 @@ def _run_checks(
         hidden=not lively(sys.stderr),
     ) as progress:
         selection = Selection(hosts, role, words, folders)
-        omissions = run(session.cluster, selection, parallel=session.options.parallel, tell=tell)
+        omissions = run(session.cluster, selection, parallel=session.options.parallel, tell=record_finding)
     if session.cluster.mesos.tls:
         session.look_at_certificates()  # the checks have run in other processes
     return sorted(findings, key=lambda finding: order.get(finding.host, len(order))), omissions

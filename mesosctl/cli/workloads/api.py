@@ -15,7 +15,6 @@ import click
 
 from mesosctl.cli.common import dry_run_option
 from mesosctl.cli.connection import announce, connection_options
-from mesosctl.cli.layout import say
 from mesosctl.cli.screen import echo, would
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -64,7 +63,11 @@ def api(
         answer = server.open(call.method, call.target, call.body, call.headers, None)
         if verbose:
             lines = (f"{name}: {value}" for name, value in answer.getheaders())
-            say("\n".join((f"{server.url}{call.target}: {answer.status} {answer.reason}", *lines, "")), err=True)
+            echo(
+                "\n".join((f"{server.url}{call.target}: {answer.status} {answer.reason}", *lines, "")),
+                escape=True,
+                err=True,
+            )
         _print(answer, _pieces(answer, server.url))
     if answer.status >= 300:
         fixes = {401: "check the login: --user NAME", 307: f"it redirects to {answer.getheader('Location')}"}

@@ -11,10 +11,10 @@ import click
 from mesosctl.cli.common import dry_run_option, needless_yes_option, yes_option
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.envelope import conclude, documented
-from mesosctl.cli.layout import say
 from mesosctl.cli.output import secrets as views
 from mesosctl.cli.perform import perform
 from mesosctl.cli.questions import ask_secret
+from mesosctl.cli.screen import echo
 from mesosctl.definitions.secret_values import checked_name, read_value
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -60,7 +60,7 @@ def _value(name: str, *, raw: bool) -> bytes:
     source = io.BytesIO(_prompt(name).encode()) if sys.stdin.isatty() else sys.stdin.buffer
     value = read_value(source, raw=raw)
     for warning in value.warnings:
-        say(f"warning: {warning}", err=True)
+        echo(f"warning: {warning}", escape=True, err=True)
     return value.data
 
 

@@ -5,8 +5,9 @@ import sys
 import click
 import pytest
 
-from mesosctl.cli.layout import columns, wrapped
+from mesosctl.cli.layout import columns
 from mesosctl.cli.output.run_log import VerboseLog
+from mesosctl.cli.screen import wrapped
 from mesosctl.model.report import Result, Status
 
 ROW = ("h1", "192.0.2.11:22", "ecdsa-sha2-nistp256", "SHA256:" + "x" * 43, "the inventory")

@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 import pytest
 
-from mesosctl.cli.layout import fitted
+from mesosctl.cli.screen import fitted
 from mesosctl.model import origins
 from mesosctl.resources.types import Account, Archive, Block, Directory, File, Link, Packages, Service
 from mesosctl.transport import TransportError

@@ -57,7 +57,7 @@ def test_views_only_print_and_their_documents_do_not():
         assert {call for call in calls(view) if call.startswith("self.session.")} <= {"self.session.warn"}, view.name
         for method in view.body:
             if isinstance(method, ast.FunctionDef) and method.name in ("document", "exit_code"):
-                assert not calls(method) & {"echo", "say", "tell", "render", "summary.show"}, view.name
+                assert not calls(method) & {"echo", "render", "summary.show"}, view.name
 
 
 @pytest.mark.parametrize(

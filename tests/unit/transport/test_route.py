@@ -177,7 +177,7 @@ BASTION = "ssh: {jump: gate}\n"
 def test_status_prints_a_tunnel_to_the_pages_of_the_leaders(tmp_path, monkeypatch, capsys) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(pages, "is_in_use", lambda port: False)
-    monkeypatch.setattr("mesosctl.cli.layout.width", lambda err: 40)
+    monkeypatch.setattr("mesosctl.cli.screen.width", lambda err: 40)
     text = status_text(tmp_path, LISTS + BASTION, capsys, marathon="m3", master="m2")
     command = "mesosctl ssh m2 -N -L 8080:10.0.0.13:8080 -L 5050:10.0.0.12:5050"
     assert f"\n    {command}\n" in text
