@@ -1,4 +1,4 @@
-"""The views of operations on a session's cluster."""
+"""The views of operations on hosts. `view.py` describes the whole family."""
 
 from __future__ import annotations
 
@@ -6,20 +6,20 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from mesosctl.cli.output import changes, summary
-from mesosctl.cli.output.plan_view import PlanView
 from mesosctl.cli.output.run_log import titles_of
 from mesosctl.cli.screen import echo, screen
+from mesosctl.cli.view import View
 from mesosctl.errors import ExitCode
 from mesosctl.model import Cluster
-from mesosctl.operations.base import P, Plan, R
-from mesosctl.operations.runner import Performed
+from mesosctl.model.report import Report
+from mesosctl.operations.base import Outcome, P, Plan, R
 
 if TYPE_CHECKING:
     from mesosctl.cli.session import Session
 
 
 @dataclass
-class ClusterView(PlanView[P, R]):
+class ClusterView(View[P, R]):
     """The view of an operation on a session's cluster. The session adds the fields `cluster` and `runs`."""
 
     session: Session
@@ -30,9 +30,11 @@ class ClusterView(PlanView[P, R]):
         return self.session.cluster
 
     def show_changes(self, plan: Plan, *, diffs: bool) -> None:
-        """Print the changes in the report of a plan, if it has one."""
-        if not plan.report or screen.hidden_by:  # it takes time to format the changes of many hosts
+        """Print the changes that the dry run of a plan has found, if one was made."""
+        # Formatting the changes of many hosts takes time, so it is skipped if a document hides the text.
+        if not plan.report or screen.hidden_by:
             return
+
         titles = titles_of(step.stage for step in plan.steps)
         if diffs or self.session.options.verbose:
             lines = changes.lines(plan.report, titles, diffs=diffs)
@@ -43,26 +45,35 @@ class ClusterView(PlanView[P, R]):
 
 
 class ReportView(ClusterView[P, R]):
-    """The view of an operation that one report describes: it gives the summary, the document and the exit code."""
+    """The view of an operation whose result is one `Report`: what has changed or failed on each host.
+
+    The summary, the document and the exit code all follow from that report. A subclass usually adds only its advice.
+    """
 
     needs_operator = True
 
     def show_plan(self, plan: P, *, dry_run: bool) -> None:
         self.show_changes(plan, diffs=self.diff or dry_run)
 
-    def show_result(self, done: Performed[P, R]) -> None:
-        if self.diff and done.outcome:
-            self.show_changes(Plan(steps=done.plan.steps, report=done.outcome.report), diffs=True)
-        if done.report:
-            summary.show(done.report, self.session.options, with_text=self.has_summary(done))
-        self.show_advice(done, self.exit_code(done))
+    def show_result(self, plan: P, outcome: R | None) -> None:
+        if self.diff and outcome:
+            self.show_changes(Plan(steps=plan.steps, report=outcome.report), diffs=True)
+        if report := final_report(plan, outcome):
+            summary.show(report, self.session.options, with_text=self.has_summary(plan, outcome))
+        self.show_advice(plan, outcome, self.exit_code(plan, outcome))
 
-    def has_summary(self, done: Performed[P, R]) -> bool:
+    def has_summary(self, plan: P, outcome: R | None) -> bool:
         """Whether people get the summary of the report. Programs always get the report."""
         return True
 
-    def show_advice(self, done: Performed[P, R], code: ExitCode) -> None:
+    def show_advice(self, plan: P, outcome: R | None, code: ExitCode) -> None:
         """Print what to do next."""
 
-    def exit_code(self, done: Performed[P, R]) -> ExitCode:
-        return summary.exit_code(done.report) if done.report else ExitCode.OK
+    def exit_code(self, plan: P, outcome: R | None) -> ExitCode:
+        report = final_report(plan, outcome)
+        return summary.exit_code(report) if report else ExitCode.OK
+
+
+def final_report(plan: Plan, outcome: Outcome | None) -> Report | None:
+    """Return the report that stands for an operation: that of the real run, or else that of the dry run."""
+    return outcome.report if outcome else plan.report

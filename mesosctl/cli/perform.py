@@ -1,54 +1,64 @@
-"""Runs an operation on Marathon for a command: shows its plan, asks, applies it, and prints the document."""
+"""Performs the operations that need no SSH: those on Marathon, and those on this machine's files.
+
+Operations on hosts go through `Session.perform` instead. All three ways plan, show the plan, ask, apply and show the
+result, and all show it through a view (`view.py`).
+"""
 
 from __future__ import annotations
 
-from contextlib import closing
+from typing import TYPE_CHECKING
 
 from mesosctl.cli.connection import announce
-from mesosctl.cli.envelope import conclude, reporting_errors
-from mesosctl.cli.output.operation import OperationView
 from mesosctl.cli.questions import about, confirm
-from mesosctl.cli.screen import Fields
+from mesosctl.cli.view import MarathonView, Presenter, View
 from mesosctl.errors import ExitCode
-from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.operations.apps.base import E, MarathonOperation, P, R
+
+if TYPE_CHECKING:  # commands on apps must start without the code that works on hosts
+    from mesosctl.inspection.apps.connection import ClusterConnection
+    from mesosctl.operations.apps import base as marathon
+    from mesosctl.operations.base import P, R
+    from mesosctl.operations.local import LocalOperation
 
 
-def perform(
-    operation: MarathonOperation[P, E, R],
-    view: OperationView[P, E, R],
+def perform_on_marathon(
+    operation: marathon.MarathonOperation[marathon.P, marathon.E, marathon.R],
+    view: MarathonView[marathon.P, marathon.E, marathon.R],
     connection: ClusterConnection,
     *,
     dry_run: bool,
     yes: bool = False,
     quiet: bool = False,
 ) -> ExitCode:
-    """For a command that is `documented`. With `quiet` the cluster is not named. Raises MesosctlError."""
-    plan: P | None = None
-    events: list[E] = []
-    outcome: R | None = None
+    """Perform an operation on apps, jobs or secrets, and return the exit code. Raises MesosctlError.
 
-    def emit(event: E) -> None:
-        if view.is_recorded(event):
-            events.append(event)
-        view.show_event(event)
-
-    def fields() -> Fields:
-        return dict(view.document(plan, events, outcome))
-
-    with reporting_errors(fields), closing(view):
+    The command first prints which cluster it works on, unless it is `quiet`. Ctrl-C ends only the command: Marathon
+    carries on with a deployment that it has accepted.
+    """
+    presenter = Presenter(view, dry_run=dry_run)
+    with presenter.reporting_errors():
         if not quiet:
             announce(connection)
+
         plan = operation.plan(connection)
-        view.show_plan(plan, dry_run=dry_run or plan.refusal is not None)
+        presenter.show_plan(plan, is_refused=plan.refusal is not None)
         if plan.refusal:
             raise plan.refusal
-        if dry_run:
-            code = ExitCode.CHANGES_PENDING if plan.pending else ExitCode.OK
-        else:
+
+        # A plan that changes nothing is applied too, because it may have to wait for an app to become healthy.
+        outcome = None
+        if not dry_run:
             if plan.question and not yes:
                 confirm(about(connection.name, plan.question))
-            outcome = operation.apply(plan, connection, emit)
-            view.show_outcome(outcome)
-            code = view.exit_code(outcome)
-    return conclude(code, fields)
+            outcome = operation.apply(plan, connection, view.receive_event)
+
+        presenter.show_result(plan, outcome)
+    return presenter.conclude()
+
+
+def perform_locally(operation: LocalOperation[P, R], view: View[P, R], *, yes: bool, dry_run: bool) -> ExitCode:
+    """Perform an operation that writes only to this machine, and return the exit code. Raises MesosctlError."""
+    presenter = Presenter(view, dry_run=dry_run)
+    with presenter.reporting_errors():
+        done = operation.perform(dry_run=dry_run, show=presenter.show_plan, ask=None if yes else confirm)
+        presenter.show_result(done.plan, done.outcome)
+    return presenter.conclude()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
 from pathlib import Path
@@ -11,9 +11,8 @@ from typing import TYPE_CHECKING
 from mesosctl.cli import envelope, questions
 from mesosctl.cli.common import RunOptions
 from mesosctl.cli.output import display, summary
-from mesosctl.cli.output.plan_view import PlanView
-from mesosctl.cli.present import present
 from mesosctl.cli.screen import Fields, echo, name_cluster
+from mesosctl.cli.view import Presenter, View
 from mesosctl.engine.limit import Limit, parse
 from mesosctl.engine.run import Options, Run
 from mesosctl.errors import ExitCode
@@ -126,22 +125,23 @@ class Session(Events):
     def perform(
         self,
         operation: Operation[P, R],
-        view: PlanView[P, R],
+        view: View[P, R],
         *,
         yes: bool,
         dry_run: bool,
         accepted: Collection[str] = (),
     ) -> ExitCode:
         """Perform an operation, and show it through a view; see `runner.perform`."""
-
-        def perform(show: Callable[[P], None]) -> runner.Performed[P, R]:
+        presenter = Presenter(view, dry_run=dry_run, shared_fields=lambda: self._fields(dry_run=dry_run))
+        with presenter.reporting_errors():
             if view.needs_operator and not (yes or dry_run):
                 questions.require_operator(f"add {view.yes_option}, or --dry-run")
             self._identify(dry_run=dry_run)
-            context = replace(self.context, diff=view.diff or dry_run, accepted=Accepted(accepted))
-            return runner.perform(operation, context, dry_run=dry_run, yes=yes, show=show)
 
-        return present(view, perform, dry_run=dry_run, shared_fields=lambda: self._fields(dry_run=dry_run))
+            context = replace(self.context, diff=view.diff or dry_run, accepted=Accepted(accepted))
+            done = runner.perform(operation, context, dry_run=dry_run, yes=yes, show=presenter.show_plan)
+            presenter.show_result(done.plan, done.outcome)
+        return presenter.conclude()
 
     def _identify(self, *, dry_run: bool) -> None:
         self._leave_namesake()

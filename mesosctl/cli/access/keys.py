@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.cluster_view import ReportView
+from mesosctl.cli.cluster_view import ReportView, final_report
 from mesosctl.cli.common import RunOptions, dry_run_option, inventory_option, run_options, yes_option
 from mesosctl.cli.output import key_list
 from mesosctl.cli.screen import render
@@ -18,7 +18,6 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.operations.access.keys import PushKeys, RevokeKeys, RevokeOperator, RotatedKeys, RotateKeys
 from mesosctl.operations.access.revocation import KEY_ACCEPTED
 from mesosctl.operations.base import Plan
-from mesosctl.operations.runner import Performed
 from mesosctl.support.text import host_list
 
 NAMES_SHOWN = 60
@@ -71,19 +70,20 @@ def rotate(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCode:
 class KeyRotationView(ReportView[Plan, RotatedKeys]):
     inventory: Path
 
-    def show_advice(self, done: Performed[Plan, RotatedKeys], code: ExitCode) -> None:
-        if not (done.outcome and done.report and done.report.failed):
+    def show_advice(self, plan: Plan, outcome: RotatedKeys | None, code: ExitCode) -> None:
+        report = final_report(plan, outcome)
+        if not (outcome and report and report.failed):
             return
-        failed = host_list(done.report.failures, NAMES_SHOWN)
-        if done.outcome.adopted:
-            is_only_outside = all(failure.cause == KEY_ACCEPTED for failure in done.report.failures.values())
+        failed = host_list(report.failures, NAMES_SHOWN)
+        if outcome.adopted:
+            is_only_outside = all(failure.cause == KEY_ACCEPTED for failure in report.failures.values())
             last_step = "delete those lines, and check with" if is_only_outside else "run"
             self.session.warn(
                 f"\nThe new keys are in use. {failed} may still accept old ones too. To finish, {last_step}\n"
                 f"    mesosctl keys {'show' if is_only_outside else 'push'} {self.inventory}"
             )
         else:
-            why = "it was interrupted" if done.report.interrupted else f"{failed} did not accept the new keys"
+            why = "it was interrupted" if report.interrupted else f"{failed} did not accept the new keys"
             self.session.warn(
                 f"\nNot rotated yet: {why}. All hosts still accept the old keys.\n"
                 "Run it again once the hosts are back or removed from the inventory."

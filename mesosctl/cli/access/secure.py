@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.cluster_view import ClusterView
+from mesosctl.cli.cluster_view import ClusterView, final_report
 from mesosctl.cli.common import (
     RunOptions,
     accept_option,
@@ -27,7 +27,6 @@ from mesosctl.model import Cluster
 from mesosctl.model.distribution import Capability
 from mesosctl.model.report import Report
 from mesosctl.operations.access.secure import Rotated, Secure, SecureChange, SecurePlan, not_rotated
-from mesosctl.operations.runner import Performed
 
 EXPORT = "mesosctl state export FILE, to keep a copy of the new keys"
 
@@ -78,20 +77,20 @@ class SecureView(ClusterView[SecurePlan, Rotated]):
         self.show_changes(plan, diffs=dry_run)
         _announce(self.cluster, self.change, plan)
 
-    def show_result(self, done: Performed[SecurePlan, Rotated]) -> None:
-        if done.outcome and done.outcome.is_paused:
+    def show_result(self, plan: SecurePlan, outcome: Rotated | None) -> None:
+        if outcome and outcome.is_paused:
             for line in paused_lines(self.cluster, "secure --rotate"):
                 echo(line, wrap=True)
             return
-        if report := self._report(done):
+        if report := self._report(plan, outcome):
             summary.show(report, self.session.options)
-        if self.exit_code(done) is ExitCode.OK:
+        if self.exit_code(plan, outcome) is ExitCode.OK:
             for line in login_lines(replace(self.cluster, secure=True)):
                 echo(line, wrap=True)
             echo(f"\nNext: {EXPORT if self.makes_keys and not self.dry_run else 'mesosctl status'}", wrap=True)
 
-    def exit_code(self, done: Performed[SecurePlan, Rotated]) -> ExitCode:
-        if report := self._report(done):
+    def exit_code(self, plan: SecurePlan, outcome: Rotated | None) -> ExitCode:
+        if report := self._report(plan, outcome):
             return summary.exit_code(report)
         return ExitCode.CHANGES_PENDING if self.dry_run else ExitCode.OK
 
@@ -102,13 +101,13 @@ class SecureView(ClusterView[SecurePlan, Rotated]):
         if outcome and outcome.is_paused:
             fields["paused"] = True
         elif plan and (outcome or self.dry_run or not plan.pending):
-            report = self._report(Performed(plan, outcome))
+            report = self._report(plan, outcome)
             fields |= summary.document(report) if report else {}
         return fields
 
-    def _report(self, done: Performed[SecurePlan, Rotated]) -> Report | None:
+    def _report(self, plan: SecurePlan, outcome: Rotated | None) -> Report | None:
         """Return the report that stands for the operation. Only a bootstrap has one: the others take several runs."""
-        return done.report if self.change is SecureChange.BOOTSTRAP else None
+        return final_report(plan, outcome) if self.change is SecureChange.BOOTSTRAP else None
 
 
 def _announce(cluster: Cluster, change: SecureChange, plan: SecurePlan) -> None:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.cluster_view import ClusterView
+from mesosctl.cli.cluster_view import ClusterView, final_report
 from mesosctl.cli.common import (
     RunOptions,
     dry_run_option,
@@ -30,7 +30,6 @@ from mesosctl.model.users import LEVELS, Level, UserRecord
 from mesosctl.operations.access.users import AddUser, RemoveUser, UserPlan
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.known_users import current_users
-from mesosctl.operations.runner import Performed
 from mesosctl.support.text import host_list
 from mesosctl.transport.route import Routes, Way
 
@@ -81,8 +80,9 @@ def add(
 
 
 class UserView(ClusterView[UserPlan, Outcome]):
-    def exit_code(self, done: Performed[UserPlan, Outcome]) -> ExitCode:
-        return exit_code(done.report) if done.report else ExitCode.CHANGES_PENDING
+    def exit_code(self, plan: UserPlan, outcome: Outcome | None) -> ExitCode:
+        report = final_report(plan, outcome)
+        return exit_code(report) if report else ExitCode.CHANGES_PENDING
 
     def document(self, plan: UserPlan | None, outcome: Outcome | None) -> Fields:
         fields: Fields = {"user": _document(plan.user)} if plan else {}

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-
 import click
 
 from mesosctl.cli.app.options import force_option, release_options, rollback_option
@@ -13,7 +11,7 @@ from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.jobs import ApplyJobsView
 from mesosctl.cli.output.verdict import accept_mistake_option, findings_document
-from mesosctl.cli.perform import perform
+from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -65,7 +63,7 @@ def apply(
         force=force,
         accepted=accepted,
     )
-    return perform(operation, ApplyView(quiet=quiet), connection, dry_run=dry_run, yes=yes, quiet=quiet)
+    return perform_on_marathon(operation, ApplyView(quiet=quiet), connection, dry_run=dry_run, yes=yes, quiet=quiet)
 
 
 class ApplyView(AppsView[ApplyPlan]):
@@ -79,17 +77,16 @@ class ApplyView(AppsView[ApplyPlan]):
             self._jobs.show_plan(plan.jobs, dry_run=dry_run)
 
     def show_event(self, event: AppEvent) -> None:
-        if isinstance(event, JobApplied) and not self.quiet:
-            self._jobs.show_event(event)
+        if isinstance(event, JobApplied):
+            self._jobs.events.append(event)
+            if not self.quiet:
+                self._jobs.show_event(event)
         super().show_event(event)
 
-    def document(
-        self, plan: ApplyPlan | None, events: Sequence[AppEvent], outcome: AppsOutcome | None
-    ) -> Mapping[str, object]:
-        document = dict(super().document(plan, events, outcome))
+    def document(self, plan: ApplyPlan | None, outcome: AppsOutcome | None) -> Fields:
+        document = super().document(plan, outcome)
         if plan and plan.jobs:
-            stored = [event for event in events if isinstance(event, JobApplied)]
-            document["jobs"] = self._jobs.document(plan.jobs, stored, None)["jobs"]
+            document["jobs"] = self._jobs.document(plan.jobs, None)["jobs"]
             document["findings"] = [*findings_document(plan.verdict), *findings_document(plan.jobs.verdict)]
         return document
 

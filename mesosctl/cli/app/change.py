@@ -11,7 +11,7 @@ from mesosctl.cli.envelope import documented
 from mesosctl.cli.output.apps import AppsView
 from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.verdict import accept_mistake_option
-from mesosctl.cli.perform import perform
+from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -43,7 +43,7 @@ def scale(
 ) -> ExitCode:
     """Set the number of instances of an app; 0 suspends it."""
     operation = ScaleApp(name=id, instances=instances, options=options, force=force, accepted=accepted)
-    return perform(operation, ScaleView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
+    return perform_on_marathon(operation, ScaleView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
 
 
 class ScaleView(AppsView[AppsPlan]):
@@ -83,7 +83,7 @@ def restart(
     that has changed gets its previous value back.
     """
     operation = RestartApp(name=id, options=options, rolls_back=rollback, force=force)
-    return perform(operation, RestartView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
+    return perform_on_marathon(operation, RestartView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
 
 
 class RestartView(AppsView[RestartPlan]):
@@ -110,7 +110,7 @@ def kill(
     INSTANCE is its host, or a part of its id as `app show` and `app logs` print it.
     """
     operation = KillInstance(name=id, instance=name, options=options)
-    return perform(operation, KillView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
+    return perform_on_marathon(operation, KillView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
 
 
 class KillView(AppsView[KillPlan]):
@@ -150,7 +150,7 @@ def update(
     Fields that a FILE leaves out stay as they are.
     """
     operation = UpdateApp(name=id, arguments=changes, replaces=replace, options=options, force=force, accepted=accepted)
-    return perform(operation, UpdateView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
+    return perform_on_marathon(operation, UpdateView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
 
 
 class UpdateView(AppsView[UpdatePlan]):
@@ -170,4 +170,4 @@ class UpdateView(AppsView[UpdatePlan]):
 def wait(ids: tuple[str, ...], options: WaitOptions, quiet: bool, connection: ClusterConnection) -> ExitCode:
     """Wait until apps are deployed: all instances are running, and healthy if they have health checks."""
     view = AppsView[AppsPlan](quiet=quiet)
-    return perform(AwaitApps(names=ids, options=options), view, connection, dry_run=False, quiet=True)
+    return perform_on_marathon(AwaitApps(names=ids, options=options), view, connection, dry_run=False, quiet=True)

@@ -10,7 +10,7 @@ from mesosctl.cli.connection import complete_id
 from mesosctl.cli.envelope import documented
 from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.verdict import show_consequences
-from mesosctl.cli.perform import perform
+from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -40,7 +40,7 @@ def destroy(
     Lists their tasks and persistent volumes first. Agents with a trash keep the volumes for `mesosctl volume restore`.
     """
     operation = DestroyApps(names=ids, are_groups=group, options=options, force=force)
-    return perform(operation, DestroyView(quiet=quiet), connection, dry_run=dry_run, yes=yes, quiet=quiet)
+    return perform_on_marathon(operation, DestroyView(quiet=quiet), connection, dry_run=dry_run, yes=yes, quiet=quiet)
 
 
 class DestroyView(AppsView[DestroyPlan]):

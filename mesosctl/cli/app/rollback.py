@@ -14,7 +14,7 @@ from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.times import ago
 from mesosctl.cli.output.verdict import accept_mistake_option
-from mesosctl.cli.perform import perform
+from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -54,7 +54,7 @@ def rollback(
     deployment of this app that is in progress is replaced. The result is judged as by `app apply`.
     """
     operation = RollBackApp(name=id, to=to, options=options, force=force, accepted=accepted)
-    return perform(operation, AppRollbackView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
+    return perform_on_marathon(operation, AppRollbackView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
 
 
 class AppRollbackView(AppsView[AppRollbackPlan]):
@@ -86,7 +86,7 @@ def cancel(
     """
     operation = CancelDeployment(name=id, keeps=keep, options=options)
     view = CancelView(quiet=quiet, suggest=connection.command)
-    return perform(operation, view, connection, dry_run=dry_run, yes=yes, quiet=quiet)
+    return perform_on_marathon(operation, view, connection, dry_run=dry_run, yes=yes, quiet=quiet)
 
 
 class CancelView(AppsView[CancelPlan]):
@@ -107,6 +107,6 @@ class CancelView(AppsView[CancelPlan]):
         echo(f"{change.id} {will(dry_run)} {_EFFECTS_OF_CANCELLING[change.kind]}", escape=True)
         return False
 
-    def show_outcome(self, outcome: AppsOutcome) -> None:
+    def show_outcome(self, plan: CancelPlan, outcome: AppsOutcome) -> None:
         if self._abandoned:
             self.show_unless_quiet(f"✔ the deployment {self._abandoned} is cancelled", "green")

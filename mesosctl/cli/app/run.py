@@ -9,7 +9,7 @@ from mesosctl.cli.common import needless_yes_option
 from mesosctl.cli.envelope import documented
 from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.verdict import accept_mistake_option
-from mesosctl.cli.perform import perform
+from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.cli.screen import echo
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -62,7 +62,7 @@ def run(
     definitions = definitions_to_run(files, id=id, instances=instances, cmd=cmd, image=image, port=port)
     operation = RunApps(definitions=definitions, options=options, force=force, accepted=accepted, container_port=port)
     view = RunView(quiet=quiet, port_hint="" if files or port else _port_hint(cmd, image))
-    return perform(operation, view, connection, dry_run=dry_run, quiet=quiet)
+    return perform_on_marathon(operation, view, connection, dry_run=dry_run, quiet=quiet)
 
 
 def _port_hint(cmd: str | None, image: str | None) -> str:
@@ -85,6 +85,6 @@ class RunView(AppsView[ReleasePlan]):
             echo(f"{change.id} already exists and matches the definition", escape=True)
         return True
 
-    def show_outcome(self, outcome: AppsOutcome) -> None:
+    def show_outcome(self, plan: ReleasePlan, outcome: AppsOutcome) -> None:
         if outcome and self._port_hint:
             self.show_unless_quiet(f"  ({self._port_hint})")

@@ -29,7 +29,7 @@ from mesosctl.cli.output.apps import AppsView
 from mesosctl.cli.output.orphaned_workloads import loss_lines, losses_document
 from mesosctl.cli.output.tasks_and_volumes import byte_size, endangered_document, endangered_line
 from mesosctl.cli.output.transfer import meter, pause_length
-from mesosctl.cli.present import perform_locally
+from mesosctl.cli.perform import perform_locally
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, RefusedError, UsageError

@@ -13,9 +13,9 @@ import msgspec
 
 from mesosctl.cli.common import yes_option
 from mesosctl.cli.layout import show_list
-from mesosctl.cli.output.plan_view import PlanView
 from mesosctl.cli.questions import ask_secret
 from mesosctl.cli.screen import Fields, echo
+from mesosctl.cli.view import View
 from mesosctl.errors import UsageError
 from mesosctl.model import Secret
 from mesosctl.operations.backup import contents, previous, sealed
@@ -101,7 +101,7 @@ def saved_document(volume: SavedVolume) -> dict[str, object]:
 
 
 @dataclass
-class SaveView(PlanView[S, BackupWritten]):
+class SaveView(View[S, BackupWritten]):
     file: Path
     held: Callable[[S], Iterable[str]]
     """Describes what the file will hold, a line each."""

@@ -12,9 +12,9 @@ from mesosctl.cli.backup.files import SaveView, contents_document, file_options,
 from mesosctl.cli.common import accept_option, inventory_only_option
 from mesosctl.cli.envelope import documented
 from mesosctl.cli.layout import show_list
-from mesosctl.cli.output.plan_view import PlanView
-from mesosctl.cli.present import perform_locally
+from mesosctl.cli.perform import perform_locally
 from mesosctl.cli.screen import Fields, echo
+from mesosctl.cli.view import View
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.find import DEFAULT, VARIABLE
 from mesosctl.operations.backup import saving
@@ -77,7 +77,7 @@ def import_(
 
 
 @dataclass
-class StateImportView(PlanView[StateImportPlan, StateImported]):
+class StateImportView(View[StateImportPlan, StateImported]):
     file: Path
     archive: Contents
     inventory: Path

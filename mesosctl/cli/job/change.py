@@ -9,7 +9,7 @@ from mesosctl.cli.connection import connection_options
 from mesosctl.cli.envelope import documented
 from mesosctl.cli.output.jobs import ApplyJobsView, DestroyJobsView
 from mesosctl.cli.output.verdict import accept_mistake_option
-from mesosctl.cli.perform import perform
+from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.definitions.files import files_in, read
 from mesosctl.definitions.jobs import as_jobs, job_id
 from mesosctl.errors import ExitCode
@@ -31,7 +31,9 @@ def apply(files: tuple[str, ...], accepted: tuple[str, ...], dry_run: bool, conn
     tasks are left alone.
     """
     definitions = as_jobs(definition for file in files_in(files) for definition in read(file))
-    return perform(ApplyJobs(definitions=definitions, accepted=accepted), ApplyJobsView(), connection, dry_run=dry_run)
+    return perform_on_marathon(
+        ApplyJobs(definitions=definitions, accepted=accepted), ApplyJobsView(), connection, dry_run=dry_run
+    )
 
 
 @click.command(short_help="Destroy jobs with their schedules and history.")
@@ -44,4 +46,4 @@ def apply(files: tuple[str, ...], accepted: tuple[str, ...], dry_run: bool, conn
 def destroy(ids: tuple[str, ...], force: bool, yes: bool, dry_run: bool, connection: ClusterConnection) -> ExitCode:
     """Destroy jobs with their schedules and history."""
     operation = DestroyJobs(ids=[job_id(id) for id in ids], stop_runs=force)
-    return perform(operation, DestroyJobsView(), connection, dry_run=dry_run, yes=yes)
+    return perform_on_marathon(operation, DestroyJobsView(), connection, dry_run=dry_run, yes=yes)

@@ -11,7 +11,7 @@ from mesosctl.cli.common import dry_run_option, needless_yes_option, treat_termi
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.envelope import documented
 from mesosctl.cli.output.job_runs import RunJobView, show_remark, write_output
-from mesosctl.cli.perform import perform
+from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.definitions.jobs import job_id
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -58,7 +58,7 @@ def run(
     job = job_id(id) if id else OneOffTask(cmd=cmd, image=image, cpus=cpus or _CPUS, mem=mem or _MEM)
     operation, view = RunJob(job=job, write=write_output, wait=wait), RunJobView(quiet=quiet)
     treat_termination_as_interrupt()
-    code = perform(operation, view, connection, dry_run=dry_run, quiet=quiet)
+    code = perform_on_marathon(operation, view, connection, dry_run=dry_run, quiet=quiet)
     if view.failed:
         raise click.exceptions.Exit(view.failed.exit_code or ExitCode.FAILED)
     return code

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import asdict, dataclass
 
-from mesosctl.cli.cluster_view import ClusterView
+from mesosctl.cli.cluster_view import ClusterView, final_report
 from mesosctl.cli.maintain.draining import moves_document, show_moves
 from mesosctl.cli.output import restarts, versions
 from mesosctl.cli.output.summary import exit_code
@@ -17,7 +17,6 @@ from mesosctl.operations.access.agent_logins import Revoked, revoked_with
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.hosts.remove import Departure, Update
 from mesosctl.operations.hosts.replace import Succession
-from mesosctl.operations.runner import Performed
 
 
 @dataclass
@@ -78,8 +77,9 @@ class FinishDepartureView(ClusterView[Update, Outcome]):
         needs_rotation = vault is not None and self.host in vault.exposed_to
         echo(f"\n{self.host} has been removed. Next: {_next(self.host, needs_rotation)}")
 
-    def exit_code(self, done: Performed[Update, Outcome]) -> ExitCode:
-        return exit_code(done.report) if done.report else ExitCode.OK
+    def exit_code(self, plan: Update, outcome: Outcome | None) -> ExitCode:
+        report = final_report(plan, outcome)
+        return exit_code(report) if report else ExitCode.OK
 
     def document(self, plan: Update | None, outcome: Outcome | None) -> Fields:
         return {"host": self.host}

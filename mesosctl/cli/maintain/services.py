@@ -26,7 +26,6 @@ from mesosctl.inspection.logs import service_named
 from mesosctl.inspection.status import once_settled
 from mesosctl.operations.base import Outcome, Plan
 from mesosctl.operations.hosts.stop_and_restart import StopCluster, StopPlan, restarting
-from mesosctl.operations.runner import Performed
 from mesosctl.operations.setup.start_cluster import StartCluster
 
 
@@ -104,6 +103,6 @@ def restart(service: str, inventory: Path, dry_run: bool, diff: bool, yes: bool,
 class ServiceRestartView(ReportView[Plan, Outcome]):
     dry_run: bool
 
-    def show_advice(self, done: Performed[Plan, Outcome], code: ExitCode) -> None:
+    def show_advice(self, plan: Plan, outcome: Outcome | None, code: ExitCode) -> None:
         if not self.dry_run and code is not ExitCode.INTERRUPTED:
             echo(f"\nNext: mesosctl {'status' if code is ExitCode.OK else 'doctor, then run this again'}", wrap=True)

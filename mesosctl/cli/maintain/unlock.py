@@ -8,7 +8,7 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.cluster_view import ClusterView
+from mesosctl.cli.cluster_view import ClusterView, final_report
 from mesosctl.cli.common import (
     RunOptions,
     accept_option,
@@ -24,7 +24,6 @@ from mesosctl.cli.session import Session
 from mesosctl.engine.lock_holder import by_run, locks_text
 from mesosctl.errors import ExitCode
 from mesosctl.operations.hosts.unlock import Unlock, Unlocked, UnlockPlan
-from mesosctl.operations.runner import Performed
 from mesosctl.support.text import host_list
 
 
@@ -50,20 +49,22 @@ class UnlockView(ClusterView[UnlockPlan, Unlocked]):
         for _, hosts in by_run(plan.holders):
             echo(locks_text({name: plan.holders[name] for name in hosts}))
 
-    def show_result(self, done: Performed[UnlockPlan, Unlocked]) -> None:
-        failures = done.report.failures if done.report else {}
-        if done.outcome and done.outcome.released:
-            echo(f"released {host_list(done.outcome.released, 60)}. Next: run the interrupted command again")
-        elif not done.plan.pending:
+    def show_result(self, plan: UnlockPlan, outcome: Unlocked | None) -> None:
+        report = final_report(plan, outcome)
+        failures = report.failures if report else {}
+        if outcome and outcome.released:
+            echo(f"released {host_list(outcome.released, 60)}. Next: run the interrupted command again")
+        elif not plan.pending:
             echo("none of the hosts that answered is locked" if failures else "no host is locked")
         for name, failure in failures.items():
             echo(f"{name}: {failure.cause}: {failure.message}", err=True)
 
-    def exit_code(self, done: Performed[UnlockPlan, Unlocked]) -> ExitCode:
-        return ExitCode.FAILED if done.report and done.report.failures else super().exit_code(done)
+    def exit_code(self, plan: UnlockPlan, outcome: Unlocked | None) -> ExitCode:
+        report = final_report(plan, outcome)
+        return ExitCode.FAILED if report and report.failures else super().exit_code(plan, outcome)
 
     def document(self, plan: UnlockPlan | None, outcome: Unlocked | None) -> Fields:
-        report = Performed(plan, outcome).report if plan else None
+        report = final_report(plan, outcome) if plan else None
         return {
             "locks": list(_locks(plan)) if plan else [],
             "released": outcome.released if outcome else [],

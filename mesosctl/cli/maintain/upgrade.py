@@ -6,7 +6,7 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.cluster_view import ReportView
+from mesosctl.cli.cluster_view import ReportView, final_report
 from mesosctl.cli.common import RunOptions, change_options, inventory_option, run_options
 from mesosctl.cli.output import summary, versions
 from mesosctl.cli.screen import echo
@@ -15,7 +15,6 @@ from mesosctl.errors import ExitCode
 from mesosctl.model import Cluster
 from mesosctl.model.report import Action, Status
 from mesosctl.operations.base import Outcome
-from mesosctl.operations.runner import Performed
 from mesosctl.operations.upgrade import choice
 from mesosctl.operations.upgrade.back import Rollback, RollbackPlan
 from mesosctl.operations.upgrade.canary import Upgraded
@@ -70,23 +69,23 @@ class UpgradeView(ReportView[UpgradePlan, Upgraded]):
         if plan.pending and plan.report.failed and not dry_run:
             summary.show_text(plan.report)
 
-    def has_summary(self, done: Performed[UpgradePlan, Upgraded]) -> bool:
-        return bool(done.outcome or done.plan.report.failed)
+    def has_summary(self, plan: UpgradePlan, outcome: Upgraded | None) -> bool:
+        return bool(outcome or plan.report.failed)
 
-    def show_advice(self, done: Performed[UpgradePlan, Upgraded], code: ExitCode) -> None:
-        if not done.outcome:
+    def show_advice(self, plan: UpgradePlan, outcome: Upgraded | None, code: ExitCode) -> None:
+        if not outcome:
             return
-        if done.outcome.canary_failure:
-            echo(f"\n{versions.after_canary_failure(done.outcome.canary_failure, 'upgrade')}", wrap=True)
+        if outcome.canary_failure:
+            echo(f"\n{versions.after_canary_failure(outcome.canary_failure, 'upgrade')}", wrap=True)
         elif code is ExitCode.OK:
             echo(f"\nNext: {FINALIZE}, or {ROLL_BACK}", wrap=True)
         else:
             echo(f"\nNext: run this again, or roll back: {ROLL_BACK}", wrap=True)
 
-    def exit_code(self, done: Performed[UpgradePlan, Upgraded]) -> ExitCode:
-        if self.has_summary(done):
-            return super().exit_code(done)
-        return ExitCode.CHANGES_PENDING if done.plan.pending else ExitCode.OK
+    def exit_code(self, plan: UpgradePlan, outcome: Upgraded | None) -> ExitCode:
+        if self.has_summary(plan, outcome):
+            return super().exit_code(plan, outcome)
+        return ExitCode.CHANGES_PENDING if plan.pending else ExitCode.OK
 
 
 @click.command(short_help="Roll the cluster back to the version before the last upgrade.")
@@ -117,8 +116,8 @@ class RollbackView(ReportView[RollbackPlan, Outcome]):
             self.session.warn(loss)
         super().show_plan(plan, dry_run=dry_run)
 
-    def show_advice(self, done: Performed[RollbackPlan, Outcome], code: ExitCode) -> None:
-        if done.plan.hosts and code in (ExitCode.OK, ExitCode.FAILED):
+    def show_advice(self, plan: RollbackPlan, outcome: Outcome | None, code: ExitCode) -> None:
+        if plan.hosts and code in (ExitCode.OK, ExitCode.FAILED):
             echo("\nGo back to the previous inventory and mesosctl too, or `bootstrap` will upgrade again.", wrap=True)
             echo(f"\nNext: {'mesosctl status' if code is ExitCode.OK else f'run this again: {ROLL_BACK}'}", wrap=True)
 
@@ -131,12 +130,13 @@ class FinalizeView(ReportView[FinalizePlan, Outcome]):
             echo("These versions will be kept, and rollback will no longer be possible.", wrap=True)
         super().show_plan(plan, dry_run=dry_run)
 
-    def has_summary(self, done: Performed[FinalizePlan, Outcome]) -> bool:
+    def has_summary(self, plan: FinalizePlan, outcome: Outcome | None) -> bool:
         # A host that did not answer may be the one that was upgraded.
-        return bool(done.plan.upgraded or not done.report or done.report.failed)
+        report = final_report(plan, outcome)
+        return bool(plan.upgraded or not report or report.failed)
 
-    def show_advice(self, done: Performed[FinalizePlan, Outcome], code: ExitCode) -> None:
-        if not self.has_summary(done):
+    def show_advice(self, plan: FinalizePlan, outcome: Outcome | None, code: ExitCode) -> None:
+        if not self.has_summary(plan, outcome):
             echo("there is no upgrade to finalize", wrap=True, err=True)
         elif code is ExitCode.OK:
             echo("\nNext: mesosctl plan, which shows what else this version of mesosctl would change", wrap=True)

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 
 from mesosctl.cli.output.app_access import access_lines, warning_lines
 from mesosctl.cli.output.app_progress import ProgressDisplay, show_excerpt
-from mesosctl.cli.output.operation import OperationView
 from mesosctl.cli.output.tasks_and_volumes import holdings_document, release_lines, task_lines
 from mesosctl.cli.output.times import age_of
 from mesosctl.cli.output.verdict import show_consequences, show_warnings, verdict_document
 from mesosctl.cli.screen import Fields, echo
+from mesosctl.cli.view import MarathonView
 from mesosctl.inspection.apps.deployments import RunningDeployment
 from mesosctl.inspection.apps.waiting import Snapshot
 from mesosctl.operations.apps.events import (
@@ -30,10 +30,11 @@ from mesosctl.operations.apps.events import (
 from mesosctl.operations.apps.plans import AnyPlan, DestructionLosses, SpecChange
 
 
-class AppsView(OperationView[AnyPlan, AppEvent, AppsOutcome]):
+class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
     """A command's view says what its plan does to each app, and adds its own fields to the document."""
 
     def __init__(self, *, quiet: bool) -> None:
+        super().__init__()
         self.quiet = quiet
         self._progress: ProgressDisplay | None = None
 
@@ -97,9 +98,7 @@ class AppsView(OperationView[AnyPlan, AppEvent, AppsOutcome]):
             self._progress.close(succeeded=succeeded)
             self._progress = None
 
-    def document(
-        self, plan: AnyPlan | None, events: Sequence[AppEvent], outcome: AppsOutcome | None
-    ) -> Mapping[str, object]:
+    def document(self, plan: AnyPlan | None, outcome: AppsOutcome | None) -> Fields:
         """Values of definitions stay out: they may be secrets."""
         if plan is None:
             return {"apps": []}
@@ -112,7 +111,7 @@ class AppsView(OperationView[AnyPlan, AppEvent, AppsOutcome]):
         document["replaced_deployments"] = [running.id for running in plan.replaced]
         if plan.losses and plan.losses.holdings is not None:
             document |= holdings_document(plan.losses.holdings)
-        for event in events:
+        for event in self.events:
             _record(event, document, apps)
         return document
 

@@ -10,8 +10,8 @@ from typing import Any
 import msgspec
 
 from mesosctl.cli.common import table
-from mesosctl.cli.output.operation import OperationView
-from mesosctl.cli.screen import echo, would
+from mesosctl.cli.screen import Fields, echo, would
+from mesosctl.cli.view import MarathonView
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.job_runs import ListedRun, last_result, runs_of, trouble
 from mesosctl.operations.apps.job_run import JobRunPlan, RunEvent, RunRemark, RunStarted
@@ -28,8 +28,9 @@ _STATES: Mapping[str, str] = {
 }
 
 
-class RunJobView(OperationView[JobRunPlan, RunEvent, RunStatus]):
+class RunJobView(MarathonView[JobRunPlan, RunEvent, RunStatus]):
     def __init__(self, *, quiet: bool) -> None:
+        super().__init__()
         self._quiet = quiet
         self.failed: RunStatus | None = None
         """The run, once it has failed."""
@@ -44,20 +45,18 @@ class RunJobView(OperationView[JobRunPlan, RunEvent, RunStatus]):
         elif isinstance(event, RunRemark) and not self._quiet:
             show_remark(event.job, event.text)
 
-    def show_outcome(self, outcome: RunStatus) -> None:
+    def show_outcome(self, plan: JobRunPlan, outcome: RunStatus) -> None:
         if outcome.status == RunState.FAILED:
             self.failed = outcome
             echo(f"mesosctl: run {outcome.id} of {outcome.job_id} failed: {outcome.message}", escape=True, err=True)
 
-    def exit_code(self, outcome: RunStatus) -> ExitCode:
-        return ExitCode.FAILED if self.failed else ExitCode.OK
+    def exit_code(self, plan: JobRunPlan, outcome: RunStatus | None) -> ExitCode:
+        return ExitCode.FAILED if self.failed else super().exit_code(plan, outcome)
 
-    def document(
-        self, plan: JobRunPlan | None, events: Sequence[RunEvent], outcome: RunStatus | None
-    ) -> Mapping[str, object]:
+    def document(self, plan: JobRunPlan | None, outcome: RunStatus | None) -> Fields:
         if plan is None:
             return {}
-        last_known = next((event.run for event in reversed(events) if not isinstance(event, RunRemark)), None)
+        last_known = next((event.run for event in reversed(self.events) if not isinstance(event, RunRemark)), None)
         return {"id": plan.id, "run": _json(outcome or last_known)}
 
 

@@ -2,24 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 
 from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.job_runs import local_time
-from mesosctl.cli.output.operation import OperationView
 from mesosctl.cli.output.verdict import show_warnings, verdict_document
-from mesosctl.cli.screen import echo
-from mesosctl.operations.apps.jobs import JobApplied, JobRemoval, JobRemovalPlan, JobsPlan
+from mesosctl.cli.screen import Fields, echo
+from mesosctl.cli.view import MarathonView
+from mesosctl.operations.apps.jobs import JobApplied, JobChange, JobRemoval, JobRemovalPlan, JobsPlan
 from mesosctl.support.text import plural
 
 _PLANNED = {"create": "would be created", "update": "would be updated", "none": "is unchanged"}
 _DONE = {"create": "created", "update": "updated", "none": "is unchanged"}
 
 
-class ApplyJobsView(OperationView[JobsPlan, JobApplied, None]):
+class ApplyJobsView(MarathonView[JobsPlan, JobApplied, Sequence[JobChange]]):
     """The document lists what a dry run would do, and what a real run has done before it ended."""
 
     def __init__(self) -> None:
+        super().__init__()
         self._dry_run = False
 
     def show_plan(self, plan: JobsPlan, *, dry_run: bool) -> None:
@@ -36,20 +37,21 @@ class ApplyJobsView(OperationView[JobsPlan, JobApplied, None]):
         line = f"{event.change.id} {_DONE[event.change.kind]}"
         echo(f"{line}; next run: {local_time(event.next_run_at)}" if event.next_run_at else line, escape=True)
 
-    def document(self, plan: JobsPlan | None, events: Sequence[JobApplied], outcome: None) -> Mapping[str, object]:
+    def document(self, plan: JobsPlan | None, outcome: Sequence[JobChange] | None) -> Fields:
         if plan is None:
             return {}
-        changes = plan.changes if self._dry_run else [event.change for event in events]
+        changes = plan.changes if self._dry_run else [event.change for event in self.events]
         return {
             "jobs": [{"id": change.id, "change": change.kind} for change in changes],
             "findings": verdict_document(plan.verdict)["findings"],
         }
 
 
-class DestroyJobsView(OperationView[JobRemovalPlan, JobRemoval, None]):
+class DestroyJobsView(MarathonView[JobRemovalPlan, JobRemoval, Sequence[JobRemoval]]):
     """The document lists what a dry run would do, and what a real run has done before it ended."""
 
     def __init__(self) -> None:
+        super().__init__()
         self._planned: Sequence[JobRemoval] = ()
 
     def show_plan(self, plan: JobRemovalPlan, *, dry_run: bool) -> None:
@@ -60,10 +62,8 @@ class DestroyJobsView(OperationView[JobRemovalPlan, JobRemoval, None]):
     def show_event(self, event: JobRemoval) -> None:
         _show_removal(event, "destroyed")
 
-    def document(
-        self, plan: JobRemovalPlan | None, events: Sequence[JobRemoval], outcome: None
-    ) -> Mapping[str, object]:
-        return {"jobs": [{"id": removal.id, "change": "destroy"} for removal in self._planned or events]}
+    def document(self, plan: JobRemovalPlan | None, outcome: Sequence[JobRemoval] | None) -> Fields:
+        return {"jobs": [{"id": removal.id, "change": "destroy"} for removal in self._planned or self.events]}
 
 
 def _show_removal(removal: JobRemoval, verb: str) -> None:

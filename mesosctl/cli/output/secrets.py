@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from datetime import datetime
 from typing import Never
 
 from mesosctl.cli.common import table
-from mesosctl.cli.output.operation import OperationView
-from mesosctl.cli.screen import echo
+from mesosctl.cli.screen import Fields, echo
+from mesosctl.cli.view import MarathonView
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.base import P, R
 from mesosctl.operations.apps.secrets import SecretRemovalPlan, SecretRollbackPlan, SetSecretPlan, StoredSecret
@@ -21,8 +21,9 @@ _STORED = {
 }
 
 
-class _SecretView(OperationView[P, Never, R]):
+class _SecretView(MarathonView[P, Never, R]):
     def __init__(self, connection: ClusterConnection, name: str) -> None:
+        super().__init__()
         self._connection = connection
         self._name = name
 
@@ -41,13 +42,11 @@ class SetSecretView(_SecretView[SetSecretPlan, StoredSecret]):
         if dry_run:
             echo(f"{self._name} would be {'replaced' if plan.replaced else 'created'}", escape=True)
 
-    def show_outcome(self, outcome: StoredSecret) -> None:
+    def show_outcome(self, plan: SetSecretPlan, outcome: StoredSecret) -> None:
         echo(_STORED[outcome.change].format(self._name), escape=True)
         self._show_outdated(outcome.secret)
 
-    def document(
-        self, plan: SetSecretPlan | None, events: Sequence[Never], outcome: StoredSecret | None
-    ) -> Mapping[str, object]:
+    def document(self, plan: SetSecretPlan | None, outcome: StoredSecret | None) -> Fields:
         if outcome:
             return self._fields(outcome.secret) | {"change": outcome.change, "outdated": list(outcome.secret.outdated)}
         if plan:
@@ -63,13 +62,11 @@ class SecretRollbackView(_SecretView[SecretRollbackPlan, SecretStatus]):
                 escape=True,
             )
 
-    def show_outcome(self, outcome: SecretStatus) -> None:
+    def show_outcome(self, plan: SecretRollbackPlan, outcome: SecretStatus) -> None:
         echo(f"Rolled back the secret {self._name} to its previous value.", escape=True)
         self._show_outdated(outcome)
 
-    def document(
-        self, plan: SecretRollbackPlan | None, events: Sequence[Never], outcome: SecretStatus | None
-    ) -> Mapping[str, object]:
+    def document(self, plan: SecretRollbackPlan | None, outcome: SecretStatus | None) -> Fields:
         return self._fields(plan.secret) | {"outdated": list(outcome.outdated) if outcome else []} if plan else {}
 
 
@@ -81,12 +78,10 @@ class SecretRemovalView(_SecretView[SecretRemovalPlan, SecretStatus]):
         if dry_run:
             echo(f"{self._name} would be removed", escape=True)
 
-    def show_outcome(self, outcome: SecretStatus) -> None:
+    def show_outcome(self, plan: SecretRemovalPlan, outcome: SecretStatus) -> None:
         echo(f"Removed the secret {self._name}.", escape=True)
 
-    def document(
-        self, plan: SecretRemovalPlan | None, events: Sequence[Never], outcome: SecretStatus | None
-    ) -> Mapping[str, object]:
+    def document(self, plan: SecretRemovalPlan | None, outcome: SecretStatus | None) -> Fields:
         return self._fields(plan.secret) if plan else {}
 
 

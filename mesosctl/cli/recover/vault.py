@@ -83,7 +83,7 @@ class SecretsRecoveryView(ClusterView[RecoveryPlan, Rotated]):
             for line in paused_lines(self.cluster, "recover secrets"):
                 echo(line, wrap=True)
             return
-        echo("", wrap=True)
+        echo()
         for line in login_lines(self.cluster):
             echo(line, wrap=True)
         echo("\nNext: mesosctl keys rotate, if the SSH keys were lost too; then mesosctl state export FILE", wrap=True)

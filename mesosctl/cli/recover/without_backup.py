@@ -18,7 +18,6 @@ from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.recovery.without_backup import FreshStart, WithoutBackup
-from mesosctl.operations.runner import Performed
 
 
 @click.command(short_help="Continue without a backup after ZooKeeper has lost its data.")
@@ -47,10 +46,10 @@ class FreshStartView(ClusterView[FreshStart, Outcome]):
         state = "will start afresh" if plan.restarts else "has already started afresh"
         show_list(f"{self.cluster.name} {state}:", _lines(plan, end_tasks=self.end_tasks))
 
-    def show_result(self, done: Performed[FreshStart, Outcome]) -> None:
-        if self.exit_code(done) is ExitCode.CHANGES_PENDING:
+    def show_result(self, plan: FreshStart, outcome: Outcome | None) -> None:
+        if self.exit_code(plan, outcome) is ExitCode.CHANGES_PENDING:
             return
-        if done.plan.tasks and not self.end_tasks:
+        if plan.tasks and not self.end_tasks:
             echo("\nNext: mesosctl app run FILE for each app, then mesosctl recover without-backup --end-tasks")
         else:
             echo("\nNext: mesosctl status")

@@ -27,7 +27,6 @@ from mesosctl.errors import ExitCode, RefusedError
 from mesosctl.model import Cluster
 from mesosctl.model.report import Action, Status
 from mesosctl.operations.base import Outcome
-from mesosctl.operations.runner import Performed
 from mesosctl.operations.setup.bootstrap import Bootstrap, BootstrapPlan
 from mesosctl.operations.setup.reset import Reset, ResetPlan
 from mesosctl.operations.upgrade.canary import Upgraded
@@ -119,18 +118,18 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
         if plan.exposure:  # last, so that it stands next to the question
             echo(f"warning: {plan.exposure}", wrap=True, err=True)
 
-    def show_advice(self, done: Performed[BootstrapPlan, Upgraded], code: ExitCode) -> None:
-        if not done.outcome:
+    def show_advice(self, plan: BootstrapPlan, outcome: Upgraded | None, code: ExitCode) -> None:
+        if not outcome:
             return
-        if failure := done.outcome.canary_failure:
+        if failure := outcome.canary_failure:
             echo(f"\n{versions.after_canary_failure(failure, 'bootstrap')}", wrap=True)
             echo("If the inventory has a change that all hosts must make together, add --no-canary.", wrap=True)
-        elif code is ExitCode.OK and (loss := done.plan.lost_data):
+        elif code is ExitCode.OK and (loss := plan.lost_data):
             echo(f"\n{loss.title}. Next: {loss.fix}", wrap=True)
-        elif code is ExitCode.OK and done.outcome.report.count(Status.CHANGED):
+        elif code is ExitCode.OK and outcome.report.count(Status.CHANGED):
             # Services that are enabled but not started belong to a cluster that does not run yet.
-            is_idle = any(result.actions == {Action.ENABLE} for _, result in done.outcome.report.results())
-            can_undo = done.plan.upgrade and not done.plan.upgrade.other_changes
+            is_idle = any(result.actions == {Action.ENABLE} for _, result in outcome.report.results())
+            can_undo = plan.upgrade and not plan.upgrade.other_changes
             undo = "; mesosctl rollback restores the previous version" if can_undo else ""
             echo(f"\nNext: mesosctl {'start-cluster' if is_idle else 'status'}{undo}", wrap=True)
 

@@ -17,10 +17,10 @@ import click
 
 from mesosctl.cli.common import RunOptions, dry_run_option, inventory_option, output_option, yes_option
 from mesosctl.cli.output.display import lively
-from mesosctl.cli.output.plan_view import PlanView
-from mesosctl.cli.present import perform_locally
+from mesosctl.cli.perform import perform_locally
 from mesosctl.cli.screen import echo, render
 from mesosctl.cli.session import Session, load
+from mesosctl.cli.view import View
 from mesosctl.distribution.offline import contents, requirements
 from mesosctl.distribution.offline.contents import BundledFile, OfflineBundle, TargetSystem
 from mesosctl.distribution.offline.create import BundleMaker
@@ -119,7 +119,7 @@ def create(
 
 
 @dataclass
-class BundleView(PlanView[BundlePlan, BundleCreated]):
+class BundleView(View[BundlePlan, BundleCreated]):
     ticker: Ticker
     begun: float
 

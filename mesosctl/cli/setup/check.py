@@ -25,7 +25,6 @@ from mesosctl.errors import ExitCode
 from mesosctl.facts import Facts
 from mesosctl.inspection.check import CHECKS, check_of, repair
 from mesosctl.operations.base import Outcome, Plan, StepsOperation
-from mesosctl.operations.runner import Performed
 from mesosctl.operations.setup.preflight import check_hosts, have_passed
 from mesosctl.problems import Problem, Severity, merged
 from mesosctl.support.text import host_list, plural
@@ -65,7 +64,7 @@ def check(inventory: Path, bundle: Path | None, fix: bool, dry_run: bool, yes: b
 
 
 class RepairView(ReportView[Plan, Outcome]):
-    def show_result(self, done: Performed[Plan, Outcome]) -> None:
+    def show_result(self, plan: Plan, outcome: Outcome | None) -> None:
         """Print nothing: the result is that of the second check."""
 
 

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.cluster_view import ReportView
+from mesosctl.cli.cluster_view import ReportView, final_report
 from mesosctl.cli.common import (
     RunOptions,
     accept_option,
@@ -40,7 +40,6 @@ from mesosctl.model import Cluster
 from mesosctl.model.report import Report
 from mesosctl.operations.base import Outcome, Plan
 from mesosctl.operations.proxy_gate import grouped
-from mesosctl.operations.runner import Performed
 from mesosctl.operations.setup.proxy import SetProxy, UnsetProxy
 from mesosctl.support.text import host_list
 
@@ -113,9 +112,9 @@ def unset(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: RunOpt
 class ProxyView(ReportView[Plan, Outcome]):
     needs_operator = False  # a script may run it without --yes as long as nothing changes
 
-    def show_advice(self, done: Performed[Plan, Outcome], code: ExitCode) -> None:
-        report = done.report
-        if report and report.failures and (done.outcome or not done.plan.pending):
+    def show_advice(self, plan: Plan, outcome: Outcome | None, code: ExitCode) -> None:
+        report = final_report(plan, outcome)
+        if report and report.failures and (outcome or not plan.pending):
             self.session.warn(
                 f"warning: {host_list(report.failures, 60)} may still have the previous proxy settings\n"
                 f"  → once that is fixed, repeat this command: mesosctl {report.action}"

@@ -12,7 +12,7 @@ from mesosctl.cli.common import dry_run_option, needless_yes_option, yes_option
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.envelope import conclude, documented
 from mesosctl.cli.output import secrets as views
-from mesosctl.cli.perform import perform
+from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.cli.questions import ask_secret
 from mesosctl.cli.screen import echo
 from mesosctl.definitions.secret_values import checked_name, read_value
@@ -53,7 +53,7 @@ def set_(name: str, raw: bool, force: bool, dry_run: bool, connection: ClusterCo
     if not sys.stdin.isatty():
         value()  # a dry run checks it too
     operation = SetSecret(name=name, value=value, force=force)
-    return perform(operation, views.SetSecretView(connection, name), connection, dry_run=dry_run)
+    return perform_on_marathon(operation, views.SetSecretView(connection, name), connection, dry_run=dry_run)
 
 
 def _value(name: str, *, raw: bool) -> bytes:
@@ -89,7 +89,9 @@ def list_(connection: ClusterConnection) -> ExitCode:
 def rollback(name: str, dry_run: bool, connection: ClusterConnection) -> ExitCode:
     """Return a secret to its previous value. The value that it had becomes the previous one."""
     name = checked_name(name)
-    return perform(RollBackSecret(name=name), views.SecretRollbackView(connection, name), connection, dry_run=dry_run)
+    return perform_on_marathon(
+        RollBackSecret(name=name), views.SecretRollbackView(connection, name), connection, dry_run=dry_run
+    )
 
 
 @secret.command(short_help="Remove a secret that nothing uses.")
@@ -103,4 +105,6 @@ def remove(name: str, force: bool, dry_run: bool, yes: bool, connection: Cluster
     """Remove a secret that nothing uses, with its previous value. Only a backup brings it back."""
     name = checked_name(name)
     operation = RemoveSecret(name=name, force=force)
-    return perform(operation, views.SecretRemovalView(connection, name), connection, dry_run=dry_run, yes=yes)
+    return perform_on_marathon(
+        operation, views.SecretRemovalView(connection, name), connection, dry_run=dry_run, yes=yes
+    )

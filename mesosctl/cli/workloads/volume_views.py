@@ -20,7 +20,6 @@ from mesosctl.cli.output.transfer import pause_length
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.operations.base import Outcome
-from mesosctl.operations.runner import Performed
 from mesosctl.operations.storage.volume_transfer import ExportPlan, ImportPlan, Transferred
 from mesosctl.operations.storage.volumes import (
     PurgePlan,
@@ -120,10 +119,9 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
             fate = f"will stay in the trash{entry.trash_caveat()}" if entry.trash_keeps() else TOO_FULL
             echo(f"  {described(entry)} will no longer wait for it, and {fate}")
 
-    def show_result(self, done: Performed[VolumeRestoration, Outcome]) -> None:
-        if self.exit_code(done) is ExitCode.CHANGES_PENDING:
+    def show_result(self, plan: VolumeRestoration, outcome: Outcome | None) -> None:
+        if self.exit_code(plan, outcome) is ExitCode.CHANGES_PENDING:
             return
-        plan = done.plan
         if plan.volume:
             after = f" Next: mesosctl app scale {plan.app} N" if plan.app else ""
             echo(f"The data have been restored.{after}")

@@ -48,7 +48,7 @@ class JobApplied:
 
 
 @frozen(kw_only=True)
-class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, None]):
+class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, Sequence[JobChange]]):
     """Nothing is stored unless Marathon accepts all definitions."""
 
     definitions: Sequence[Definition]
@@ -75,7 +75,9 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, None]):
             warnings=file_warnings(self.definitions),
         )
 
-    def apply(self, plan: JobsPlan, connection: ClusterConnection, emit: Callable[[JobApplied], None]) -> None:
+    def apply(
+        self, plan: JobsPlan, connection: ClusterConnection, emit: Callable[[JobApplied], None]
+    ) -> Sequence[JobChange]:
         jobs = JobClient(connection.marathon)
         for change in plan.changes:
             if change.kind == "none":
@@ -83,6 +85,7 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, None]):
             else:
                 job = jobs.put(change.definition.body, exists=change.kind == "update")
                 emit(JobApplied(change=change, next_run_at=job.next_run_at))
+        return plan.changes
 
     def _changes(self, jobs: JobClient, stored: dict[str, JobStatus]) -> tuple[JobChange, ...]:
         """Raises InvalidDefinition with all that a Marathon before 0.4, which gives no verdict, refuses here."""
@@ -109,7 +112,7 @@ class JobRemovalPlan(MarathonPlan):
 
 
 @frozen(kw_only=True)
-class DestroyJobs(MarathonOperation[JobRemovalPlan, JobRemoval, None]):
+class DestroyJobs(MarathonOperation[JobRemovalPlan, JobRemoval, Sequence[JobRemoval]]):
     ids: Sequence[str]
     stop_runs: bool = False
 
@@ -122,10 +125,13 @@ class DestroyJobs(MarathonOperation[JobRemovalPlan, JobRemoval, None]):
                 raise RefusedError(what, fix="wait, or add --force to stop the job")
         return JobRemovalPlan(removals=removals, question=f"Destroy {', '.join(ids)}?")
 
-    def apply(self, plan: JobRemovalPlan, connection: ClusterConnection, emit: Callable[[JobRemoval], None]) -> None:
+    def apply(
+        self, plan: JobRemovalPlan, connection: ClusterConnection, emit: Callable[[JobRemoval], None]
+    ) -> Sequence[JobRemoval]:
         for removal in plan.removals:
             JobClient(connection.marathon).destroy(removal.id, stop_runs=self.stop_runs)
             emit(removal)
+        return plan.removals
 
 
 def _change(jobs: JobClient, definition: Definition, stored: JobStatus | None) -> JobChange:

@@ -29,7 +29,7 @@ CALLS = {name: calls(tree) for name, tree in TREES.items()}
         ),
         pytest.param(
             r"runner\.perform|operation\.(plan|apply|perform)",
-            {"perform.py", "present.py", "session.py"},
+            {"perform.py", "session.py"},
             id="pass a view",
         ),
     ],
@@ -58,6 +58,17 @@ def test_views_only_print_and_their_documents_do_not():
         for method in view.body:
             if isinstance(method, ast.FunctionDef) and method.name in ("document", "exit_code"):
                 assert not calls(method) & {"echo", "render", "summary.show"}, view.name
+
+
+def test_all_views_of_operations_are_one_family():
+    classes = {node.name: node for tree in TREES.values() for node in tree.body if isinstance(node, ast.ClassDef)}
+
+    def root_of(name):
+        bases = [ast.unparse(base).partition("[")[0] for base in classes[name].bases]
+        return root_of(bases[0]) if bases and bases[0] in classes else name
+
+    # LiveView draws the table of a run's progress, and belongs to no operation.
+    assert {root_of(name) for name in classes if name.endswith("View")} == {"View", "LiveView"}
 
 
 @pytest.mark.parametrize(

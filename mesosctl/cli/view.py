@@ -1,0 +1,152 @@
+"""Views, which show an operation to the user, and the `Presenter`, which calls their methods in order.
+
+An operation decides and acts, and returns data: first a plan, then an outcome. Its view turns these into text for
+people, a document (JSON or YAML) for programs, and an exit code. A view contacts nothing and asks nothing.
+
+Every command that changes something has a view of this family:
+
+    View                 the base; enough for an operation that only writes files on this machine
+      ClusterView        for an operation on hosts (`cluster_view.py`)
+        ReportView       for one whose result is a report of what changed on each host, such as `bootstrap`
+      MarathonView       for an operation on apps, jobs or secrets, which also emits events while it runs
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
+from typing import ClassVar, Generic, Protocol, TypeVar
+
+from mesosctl.cli import envelope
+from mesosctl.cli.screen import Fields
+from mesosctl.errors import ExitCode, RefusedError
+
+
+class ShownPlan(Protocol):
+    """What a view may expect of any plan."""
+
+    @property
+    def pending(self) -> bool:
+        """Whether the operation has anything to change."""
+
+
+P = TypeVar("P", bound=ShownPlan)
+"""The type of an operation's plan."""
+R = TypeVar("R")
+"""The type of its outcome."""
+E = TypeVar("E")
+"""The type of its events."""
+
+
+class View(Generic[P, R]):
+    """How one operation looks to the user. A subclass overrides only the methods that it needs.
+
+    Wherever `outcome` is None, the plan was not applied: this was a dry run, there was nothing to do, or (only in
+    `document`) the command has failed.
+    """
+
+    diff = False
+    """Whether --diff was given."""
+    needs_operator: ClassVar[bool] = False
+    """Whether the command fails at once if nobody could answer its question. Otherwise it fails after the plan."""
+    yes_option: ClassVar[str] = "--yes"
+    """The option that skips the question, for the message of that failure."""
+
+    def show_plan(self, plan: P, *, dry_run: bool) -> None:
+        """Print what will be done, or in a dry run what would be."""
+
+    def show_result(self, plan: P, outcome: R | None) -> None:
+        """Print how the operation has ended. After a dry run with pending changes, the plan has said it all."""
+        if outcome is not None:
+            self.show_outcome(plan, outcome)
+        elif not plan.pending:
+            self.show_nothing_to_do(plan)
+
+    def show_outcome(self, plan: P, outcome: R) -> None:
+        """Print what has been done."""
+
+    def show_nothing_to_do(self, plan: P) -> None:
+        """Print that everything is already as requested."""
+
+    def exit_code(self, plan: P, outcome: R | None) -> ExitCode:
+        """Return the exit code of an operation that has raised no error."""
+        return ExitCode.CHANGES_PENDING if plan.pending and outcome is None else ExitCode.OK
+
+    def document(self, plan: P | None, outcome: R | None) -> Fields:
+        """Return the command's own fields for --output, without secrets. What it did not reach is None."""
+        return {}
+
+    def refused_plan(self, refusal: RefusedError) -> P | None:
+        """Return the plan that a refusal carries. It is not shown, but the document describes it."""
+        return None
+
+    def close(self) -> None:
+        """End a live display. This is called however the operation ends."""
+
+
+class MarathonView(View[P, R], Generic[P, E, R]):
+    """The view of an operation on Marathon, which emits events between its plan and its outcome."""
+
+    def __init__(self) -> None:
+        self.events: list[E] = []
+        """The events so far. With them, `document` can tell how far a failed operation came."""
+
+    def receive_event(self, event: E) -> None:
+        if self.is_recorded(event):
+            self.events.append(event)
+        self.show_event(event)
+
+    def is_recorded(self, event: E) -> bool:
+        """Whether `document` needs the event. Frequent reports of progress are not worth their memory."""
+        return True
+
+    def show_event(self, event: E) -> None:
+        """Print what has just happened."""
+
+
+class Presenter(Generic[P, R]):
+    """Takes a view through one operation, and prints the requested document however the operation ends.
+
+        with presenter.reporting_errors():
+            presenter.show_plan(plan)
+            ...
+            presenter.show_result(plan, outcome)
+        return presenter.conclude()
+
+    `shared_fields` returns the fields that the caller adds to those of the view.
+    """
+
+    def __init__(self, view: View[P, R], *, dry_run: bool, shared_fields: Callable[[], Fields] = dict) -> None:
+        self._view = view
+        self._dry_run = dry_run
+        self._shared_fields = shared_fields
+        self._plan: P | None = None
+        self._outcome: R | None = None
+        self._exit_code = ExitCode.FAILED
+
+    @contextmanager
+    def reporting_errors(self) -> Iterator[None]:
+        """If the body raises, also for Ctrl-C, print a document that says how far it came, and raise again."""
+        with envelope.reporting_errors(self._collect_fields), closing(self._view):
+            try:
+                yield
+            except RefusedError as refusal:
+                self._plan = self._view.refused_plan(refusal) or self._plan
+                raise
+
+    def show_plan(self, plan: P, *, is_refused: bool = False) -> None:
+        """Print the plan. One that `is_refused` will not be applied, so it is worded like a dry run."""
+        self._plan = plan
+        self._view.show_plan(plan, dry_run=self._dry_run or is_refused)
+
+    def show_result(self, plan: P, outcome: R | None) -> None:
+        self._outcome = outcome
+        self._view.show_result(plan, outcome)
+        self._exit_code = self._view.exit_code(plan, outcome)
+
+    def conclude(self) -> ExitCode:
+        """Print the document, if one was requested, and return the command's exit code."""
+        return envelope.conclude(self._exit_code, self._collect_fields)
+
+    def _collect_fields(self) -> Fields:
+        return self._view.document(self._plan, self._outcome) | self._shared_fields()
