@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Any
 
 from mesosctl.ansible.logins import Login
-from mesosctl.inventory.spec_proxy import PROXY
 from mesosctl.model import Proxy
+from mesosctl.model.proxy import PROXY
 from mesosctl.settings.reader import KeyPath
 from mesosctl.settings.references import resolve
 

@@ -29,6 +29,7 @@ from mesosctl.settings import nodes
 from mesosctl.settings.problem import InventoryProblem
 from mesosctl.settings.reader import KeyPath
 from mesosctl.settings.references import PLAIN_TEXT
+from mesosctl.settings.yaml_parser import parse_yaml
 from mesosctl.support.text import plural, printable_line, some
 from mesosctl.tasks.components import COMPONENTS
 
@@ -236,7 +237,7 @@ def _plain(value: Any) -> Any:
 
 def _places(text: str) -> Places:
     """The path of every key and value, by place."""
-    root = nodes.compose(text, lambda mark, message: None)
+    root = parse_yaml(text, lambda mark, message: None)
     return sorted(_walk(root, ())) if root else []
 
 

@@ -1,0 +1,13 @@
+"""Works with inventory files: reads one into the model, checks it, edits it, and writes new ones.
+
+The keys themselves are declared on the fields of `mesosctl.model`, in the language of `mesosctl.settings`. This package
+adds what concerns a file as a whole. Reading goes through these modules, in this order:
+
+- `load.py` is the entry point. It parses the file, and reads its values with the top-level section from `spec.py`.
+- `assemble.py` builds the cluster from them, with the hosts (`lists.py`, `host_settings.py`) and the defaults of its
+  edition (`editions.py`).
+- `checks.py` reports the problems that involve several keys, such as two services on one port.
+
+`edit.py` and `document.py` change a file and keep its comments. `initial.py` writes the file of `mesosctl init`, and
+`schema.py` the JSON Schema.
+"""

@@ -16,6 +16,7 @@ from mesosctl.inventory.source import LINE_BREAK
 from mesosctl.inventory.yaml_text import flow
 from mesosctl.settings import nodes
 from mesosctl.settings.reader import KeyPath
+from mesosctl.settings.yaml_parser import find_end_of_flow_entry, parse_yaml
 
 ItemChange = Callable[[str], Sequence[str]]
 """The items that take the place of an item of a list: none, itself, or others."""
@@ -40,7 +41,7 @@ class Document:
         self._text = data.decode("utf-8-sig", "replace")
         self._starts = [0, *(match.end() for match in LINE_BREAK.finditer(self._text))]
         self._newline = "\r\n" if "\r\n" in self._text else "\n"
-        root = nodes.compose(self._text, _give_up)
+        root = parse_yaml(self._text, _give_up)
         if not isinstance(root, nodes.Mapping):
             raise UnsafeEdit
         self._root = root
@@ -244,7 +245,7 @@ class Document:
         """The start and end of a key with its value: whole lines, unless it is in braces."""
         if self._is_in_braces(path):
             key = self._key(path).mark
-            return self._offset(key), self._offset(nodes.end_of_flow_entry(self._text, key))
+            return self._offset(key), self._offset(find_end_of_flow_entry(self._text, key))
         lines = self.line_numbers(path)
         return self._line_start(lines.start), self._line_start(lines.stop)
 

@@ -20,9 +20,9 @@ from mesosctl.inventory.document import Document, ItemChange, UnsafeEdit
 from mesosctl.inventory.lists import name_of
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.spec_lists import LISTS, ON_THE_MASTERS, list_key, list_keys
-from mesosctl.inventory.spec_proxy import PROXY
 from mesosctl.inventory.yaml_text import flow
 from mesosctl.model import Cluster, Host, ProxyUrl, Role
+from mesosctl.model.proxy import PROXY
 from mesosctl.model.record import Member
 from mesosctl.settings import host_entry, host_range
 from mesosctl.settings.host_entry import HostEntry

@@ -19,6 +19,7 @@ from types import MappingProxyType
 from typing import Any
 
 from mesosctl.model import Cluster, FirewallMode, Role
+from mesosctl.model.cluster import FIRST_EDITION, LATEST_EDITION
 from mesosctl.model.distribution import Capability
 from mesosctl.model.learned import key_of
 from mesosctl.model.origins import LeftOut
@@ -127,8 +128,8 @@ EDITIONS: Mapping[int, tuple[Default, ...]] = {
         Default("marathon.flags.enable_features", "task_killing,maintenance_mode"),
     ),
 }
-"""What each edition adds to the one before it."""
-FIRST, LATEST = min(EDITIONS), max(EDITIONS)
+"""What each edition adds to the one before it. For a new edition, also raise `LATEST_EDITION`."""
+FIRST, LATEST = FIRST_EDITION, LATEST_EDITION
 _OWN_SECTIONS = {"ingress": Ingress}
 """The sections with defaults whose values are in `Cluster.own`."""
 

@@ -8,9 +8,10 @@ from enum import StrEnum
 from typing import Any
 
 from mesosctl.inventory import host_settings
-from mesosctl.inventory.spec import INVENTORY, OWN, SSH
+from mesosctl.inventory.spec import INVENTORY, OWN
 from mesosctl.inventory.yaml_text import flow
 from mesosctl.model import Cluster, Host, ProxyUrl, Secret
+from mesosctl.model.ssh import SSH
 from mesosctl.settings.mask import Mask
 from mesosctl.settings.reader import KeyPath
 from mesosctl.settings.references import LITERAL, holds_secret
@@ -58,7 +59,7 @@ class EffectiveSetting:
 def effective_settings(cluster: Cluster, lines: Mapping[KeyPath, int]) -> list[EffectiveSetting]:
     """Those of the cluster in the order of the reference, then those of each host. `lines` are `Loaded.lines`."""
     listing = _Listing(cluster, lines)
-    own = {role: cluster.settings(section.model) for role, section in OWN.items()}  # type: ignore[arg-type]
+    own = {role: cluster.settings(section.model) for role, section in OWN.items()}
     settings: list[EffectiveSetting] = []
     for name, key in INVENTORY.keys.items():
         if name in own:

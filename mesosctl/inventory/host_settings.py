@@ -10,20 +10,19 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from mesosctl import model
-from mesosctl.model import Cluster, Disk, DiskType, Host, Role
+from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
+from mesosctl.model.host import HOST
 from mesosctl.model.places import Place, PlaceKind
-from mesosctl.settings import flags, host_range
 from mesosctl.settings import formats as form
-from mesosctl.settings.flag_values import FlagValue
-from mesosctl.settings.kinds import Choice, ListOf, MapOf, Text, Wrong
+from mesosctl.settings import host_range
+from mesosctl.settings.fields import Key
+from mesosctl.settings.kinds import ListOf, MapOf, Text
 from mesosctl.settings.problem import nearest
 from mesosctl.settings.reader import KeyPath, SettingsReader
-from mesosctl.settings.section import Key, Overrides, Section
+from mesosctl.settings.section import Overrides, Section
 
 KEY = "host_settings"
-_MEGABYTES = {"": 1, "M": 1, "G": 1024, "T": 1024 * 1024}
 _OF_ANY_HOST = ("zone", "region")
 _CLUSTER_WIDE_FLAG = re.compile(r"LIBPROCESS_.*|authenticat.*|.*credentials?|acls|logins|jwt_secret_key")
 """Flags of TLS and logins. Masters, Marathon and mesosctl reach all agents in the same way."""
@@ -31,68 +30,9 @@ _CLUSTER_WIDE_FLAG = re.compile(r"LIBPROCESS_.*|authenticat.*|.*credentials?|acl
 Values = dict[str, Any]
 
 
-class DiskSize(Text):
-    def __init__(self) -> None:
-        super().__init__("a number of megabytes, or a size such as 500GB")
-
-    def parse(self, text: str) -> Any:
-        match = re.fullmatch(r"([0-9]{1,12}(?:\.[0-9]{1,3})?) ?(?:([MGT])(?:I?B)?)?", text.upper())
-        megabytes = int(float(match[1]) * _MEGABYTES[match[2] or ""]) if match else 0
-        if not megabytes:
-            raise Wrong
-        return megabytes
-
-    def schema(self) -> dict[str, Any]:
-        return {"type": ["string", "integer"]}
-
-
-DISK = Section(
-    Disk,
-    "A further disk for persistent volumes.",
-    Key("path", form.DIRECTORY, "Its directory, or the mount point of a disk of the type mount.", example="/mnt/db"),
-    Key(
-        "type",
-        Choice({str(kind): kind for kind in DiskType}, {kind.name: str(kind) for kind in DiskType}),
-        "path: a directory that volumes share. mount: a file system that one volume gets whole.",
-        example="mount",
-    ),
-    Key("size", DiskSize(), "How much the agent offers. Default for the type mount: all of it.", example="500GB"),
-)
-DISKS = Key(
-    "disks",
-    ListOf(DISK, example="{path: /mnt/db, type: mount}", is_phrase=True),
-    "Further disks for persistent volumes.",
-    example="[{path: /mnt/db, type: mount}, {path: /srv/volumes, type: path, size: 200GB}]",
-)
-CONTAINERIZERS = ListOf(Choice({word: word for word in ("docker", "mesos")}), minimum=1, example="docker, mesos")
-
-OVERRIDES = (
-    Key("zone", form.WORD, "Its zone, which the constraint `@zone` refers to.", example="fra-1"),
-    Key("region", form.WORD, "Its region, which the constraint `@region` refers to.", example="fra"),
-    Key(
-        "attributes",
-        MapOf(form.ATTRIBUTE, form.ATTRIBUTE_VALUE),
-        "Agent attributes, in addition to `mesos.agent.attributes`.",
-        example="{rack: r1}",
-    ),
-    Key(
-        "resources",
-        MapOf(form.RESOURCE, form.RESOURCE_VALUE),
-        "Agent resources, in addition to `mesos.agent.resources`.",
-        example="{mem: 4096}",
-    ),
-    Key(
-        "flags",
-        MapOf(flags.AGENT_FLAG, FlagValue("agent")),
-        "Flags of its agent, in addition to `mesos.agent.flags`.",
-        example="{gc_delay: 2days}",
-    ),
-    Key("work_dir", form.DIRECTORY, "In place of `mesos.agent.work_dir`.", example="/srv/mesos"),
-    Key("containerizers", CONTAINERIZERS, "In place of `mesos.agent.containerizers`.", example="[mesos]"),
-    Key("disks", DISKS.kind, "In place of `mesos.agent.disks`.", example=DISKS.example),
-)
-"""Keys of an entry of `hosts` and of `host_settings`."""
-_NAMES = tuple(key.name for key in OVERRIDES)
+_ONLY_IN_HOSTS = ("address", "roles", "ssh", "host_keys", "zookeeper_id")
+_OVERRIDES = {name: key for name, key in HOST.keys.items() if name not in _ONLY_IN_HOSTS}
+"""The keys that an entry of `host_settings` shares with an entry of `hosts`. They are declared on `Host`."""
 
 
 def _valid_member(word: str) -> str:
@@ -100,9 +40,7 @@ def _valid_member(word: str) -> str:
     return word
 
 
-ENTRY = Section(
-    model.Host,
-    "The settings of a host, or of a named set of hosts.",
+_KEYS_WITHOUT_FIELD = (
     Key(
         "hosts",
         ListOf(Text("a host's name or address", r"\S+", _valid_member), example="a1, a2"),
@@ -117,8 +55,8 @@ ENTRY = Section(
         default=None,
         example="10.0.0.11",
     ),
-    *OVERRIDES,
 )
+ENTRY = Section(Host, keys=(*_KEYS_WITHOUT_FIELD, *_OVERRIDES.values()))
 HOST_SETTINGS = MapOf(
     Text("a host's name or address, or a name for a set of hosts", r"[A-Za-z0-9:][A-Za-z0-9:._-]*"),
     Overrides(ENTRY),
@@ -212,7 +150,7 @@ def _with_layers(host: Host, layers: Sequence[Mapping[KeyPath, Values]], reader:
 
 def _single_settings(values: Values) -> Iterator[tuple[KeyPath, Any]]:
     """Mappings are merged key by key, so each of their keys is a setting."""
-    for key in (key for key in _NAMES if key in values):
+    for key in (key for key in _OVERRIDES if key in values):
         if isinstance(values[key], Mapping):
             yield from (((key, name), value) for name, value in values[key].items())
         else:

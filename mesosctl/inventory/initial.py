@@ -16,7 +16,7 @@ from mesosctl.errors import RefusedError, UsageError
 from mesosctl.inventory import editions
 from mesosctl.inventory.lists import name_of
 from mesosctl.inventory.load import read_bytes
-from mesosctl.inventory.spec import INVENTORY
+from mesosctl.inventory.spec import INVENTORY, OWN
 from mesosctl.inventory.yaml_text import comment, flow
 from mesosctl.model import Role
 from mesosctl.settings import formats as form
@@ -25,7 +25,6 @@ from mesosctl.settings.host_entry import HostEntry
 from mesosctl.settings.kinds import ListOf, Text, Wrong
 from mesosctl.settings.section import Section
 from mesosctl.shared.durable_folders import sync_folder
-from mesosctl.tasks.sections.ingress import SETTINGS as INGRESS
 
 _ENSEMBLE = 3
 """Hosts that each run ZooKeeper, a master and Marathon, if there are that many."""
@@ -175,7 +174,7 @@ def _ssh(user: str, port: int, key_file: Path | None) -> Iterator[str]:
 
 
 def _ingress(domains: Sequence[str]) -> list[str]:
-    key = INGRESS.keys["domains"]
+    key = OWN[Role.INGRESS].keys["domains"]
     assert isinstance(key.kind, ListOf)
     assert isinstance(key.kind.item, Text)
     names = tuple(dict.fromkeys(_parsed(key.kind.item, name.lower(), f"--domain {name}") for name in domains))

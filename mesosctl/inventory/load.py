@@ -17,6 +17,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.settings import nodes
 from mesosctl.settings.problem import InvalidInventory, InventoryProblem
 from mesosctl.settings.reader import KeyPath, SettingsReader, UnplacedProblem
+from mesosctl.settings.yaml_parser import parse_yaml
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import as_it_looks, invisible_characters
 
@@ -135,7 +136,7 @@ def read_bytes(
 
 
 def _cluster(text: str, path: Path, reader: SettingsReader, alone: Mapping[str, str]) -> Cluster | None:
-    root = nodes.compose(text, reader.malformed)
+    root = parse_yaml(text, reader.malformed)
     if root is None:
         if not reader.findings:
             reader.error(nodes.Mark(1, 1), "the inventory is empty", expected=INVENTORY.expected)

@@ -4,19 +4,31 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from dataclasses import field
 from enum import Enum, auto
 from pathlib import Path
 from typing import ClassVar
 
+from mesosctl.settings import formats as form
+from mesosctl.settings.fields import REQUIRED, inventory_key, setting
+from mesosctl.settings.kinds import Choice, Either, ListOf, one_of
+from mesosctl.settings.section import Section, Variants
 from mesosctl.support.frozen import frozen
+
+EMPTY_SHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+"""The checksum in examples."""
 
 
 @frozen()
 class Tarball:
-    """A file to install from. `location` is a path on the control machine or an http(s) address it can fetch."""
+    """A release to install from. The control machine reads or downloads it."""
 
-    location: str
-    sha256: str
+    location: str = field(
+        metadata=inventory_key(
+            form.TARBALL, "Path (relative to this file) or http(s) address.", example="release.tar.gz"
+        )
+    )
+    sha256: str = field(metadata=inventory_key(form.SHA256, "Checksum of the tarball.", example=EMPTY_SHA256))
 
     @property
     def is_remote(self) -> bool:
@@ -24,13 +36,19 @@ class Tarball:
         return self.location.startswith(("http://", "https://"))
 
 
+TARBALL = Section(Tarball)
+
+
 @frozen()
 class MesosTarball:
     """A build of Apache Mesos, packed as `make install` lays it out below the prefix (sbin, bin, lib, libexec…)."""
 
-    tarball: str
-    """A path on the control machine or an http(s) address it can fetch."""
-    sha256: str
+    tarball: str = field(
+        metadata=inventory_key(
+            form.TARBALL, "Path (relative to this file) or http(s) address.", example="mesos-1.11.0-el9.tar.gz"
+        )
+    )
+    sha256: str = field(metadata=inventory_key(form.SHA256, "Checksum of the tarball.", example=EMPTY_SHA256))
 
     @property
     def file(self) -> Tarball:
@@ -51,13 +69,26 @@ class MesosTarball:
 class MesosPackages:
     """OS packages of Apache Mesos."""
 
-    packages: tuple[str, ...]
-    """Names, optionally with a version: `mesos=1.11.0-2` for apt, `mesos-1.11.0-2.el9` for dnf and yum."""
-    repository: str | None = None
-    """The repository: an address for dnf and yum, or an address with suite and components for apt. None: the hosts'
-    own repositories."""
-    gpg_key: str | None = None
-    """Address of the key that signs the repository or its packages; None: a key that the hosts trust already."""
+    packages: tuple[str, ...] = field(
+        metadata=inventory_key(
+            ListOf(form.PACKAGE, minimum=1, example="mesos"),
+            "Names; a version is written mesos=1.11.0-2 for apt, mesos-1.11.0-2.el9 for dnf and yum.",
+            example="[mesos=1.11.0-2]",
+        )
+    )
+    repository: str | None = setting(
+        None,
+        form.REPOSITORY,
+        "Address of a repository of yours, for apt followed by suite and components.",
+        example="https://mirror.example.com/mesos bookworm main",
+    )
+    """With None, the packages come from the hosts' own repositories."""
+    gpg_key: str | None = setting(
+        None,
+        form.HTTP_URL,
+        "Address of the repository's signing key (text for dnf and yum); without one, the hosts must trust it.",
+        example="https://mirror.example.com/mesos/key.asc",
+    )
 
     @property
     def is_clusterd(self) -> bool:
@@ -66,21 +97,42 @@ class MesosPackages:
 
 @frozen()
 class Clusterd(MesosPackages):
-    """The packages of Clusterd. `mesosctl.tasks.mesos.clusterd` derives the repository of each system."""
+    """Clusterd, the maintained fork of Apache Mesos, from its maker's packages.
+
+    `repository` is not a key here, because `mesosctl.tasks.mesos.clusterd` derives it for each system.
+    """
 
     PACKAGE: ClassVar[str] = "aventer-mesos"
     PREFIX: ClassVar[str] = "/usr"
 
-    packages: tuple[str, ...] = ()
-    """Empty: the maker's package for the system."""
-    gpg_key: str | None = "https://www.aventer.biz/assets/support_aventer.asc"
-    name: str = "clusterd"
-    mirror: str | None = "https://rpm.aventer.biz"
-    """The maker's server or a copy of it; None: the hosts already have a source."""
+    name: str = setting("clusterd", one_of("clusterd"), "The distribution.", key_default=REQUIRED, example="clusterd")
+    mirror: str | None = setting(
+        "https://rpm.aventer.biz",
+        Either("none", None, form.HTTP_URL),
+        "The maker's server, or a copy with its folders Debian, Ubuntu and CentOS. none: the hosts have a source.",
+    )
+    gpg_key: str | None = setting(
+        "https://www.aventer.biz/assets/support_aventer.asc", form.HTTP_URL, "Address of the signing key."
+    )
+    packages: tuple[str, ...] = setting(
+        (),
+        ListOf(form.PACKAGE, example="aventer-mesos"),
+        "The package with a version. Default: the newest.",
+        example="[aventer-mesos=1.11.0-0.9.0.debian12]",
+    )
 
     @property
     def is_clusterd(self) -> bool:
         return True
+
+
+DISTRIBUTION = Variants(
+    Choice({"bundled": "bundled", "preinstalled": "preinstalled", "clusterd": Clusterd()}),
+    Section(Clusterd),
+    Section(MesosTarball),
+    Section(MesosPackages),
+)
+"""The kind of the key `distribution`."""
 
 
 @frozen(kw_only=True)

@@ -61,6 +61,8 @@ KINDS: Mapping[str, ScalarKind] = {
     "rate": Text("a rate such as 1/10mins", rf"[0-9]+/{_DURATION}"),
     "percentage": Text("a percentage such as 95%", r"[0-9]+(\.[0-9]+)?%"),
 }
+DURATION = KINDS["duration"]
+SIZE = KINDS["size"]
 
 LIBPROCESS_SWITCHES = frozenset(
     "LIBPROCESS_" + name

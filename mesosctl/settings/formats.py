@@ -12,11 +12,11 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from mesosctl.model import ProxyUrl
 from mesosctl.settings import nodes
-from mesosctl.settings.kinds import Free, Integer, Kind, ScalarKind, Text, Wrong, describe
+from mesosctl.settings.kinds import Free, Integer, Kind, MapOf, ScalarKind, Text, Wrong, describe
 from mesosctl.settings.reader import INVALID, KeyPath, SettingsReader
 from mesosctl.settings.references import named_file
+from mesosctl.settings.values import ProxyUrl
 from mesosctl.support.text import read_text
 
 _LABEL = r"[A-Za-z0-9](?:[A-Za-z0-9-]{0,61}[A-Za-z0-9])?"
@@ -453,6 +453,8 @@ COMMAND_WORD = Text("a four-letter word of ZooKeeper, or *", r"[a-z]{4}|\*")
 ATTRIBUTE = Text("a name of letters, digits, `.`, `_` and `-`", r"[A-Za-z0-9][A-Za-z0-9._-]*")
 RESOURCE = Text("a name such as cpus, mem, disk, gpus, ports", r"[A-Za-z][A-Za-z0-9_.-]*(\([A-Za-z0-9_./-]+\))?")
 FREE = Free()
+COUNT = Integer(1, 1_000_000_000)
+INPUT_LIMITS = MapOf(WORD, COUNT, "a mapping of the names of limits to numbers")
 
 
 class AttributeValue(ScalarKind):

@@ -185,6 +185,11 @@ class Choice(ScalarKind):
         return {"enum": [*self.words, *self.synonyms]}
 
 
+def one_of(*words: str) -> Choice:
+    """Return a choice among words that stand for themselves. They may be members of a `StrEnum`."""
+    return Choice({str(word): word for word in words})
+
+
 class Either(ScalarKind):
     """A fixed word, or a value of another kind."""
 

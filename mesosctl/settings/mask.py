@@ -9,10 +9,10 @@ import json
 import re
 import shlex
 import threading
+from typing import Protocol
 from urllib.parse import quote
 
-from mesosctl.model import Cluster
-from mesosctl.settings.references import masks
+from mesosctl.settings.references import HasSecrets, masks
 from mesosctl.support.substrings import Substrings
 
 HIDDEN = "********"
@@ -142,6 +142,18 @@ class _Keys:
         return line
 
 
+class _HasUsername(Protocol):
+    @property
+    def username(self) -> str | None: ...
+
+
+class MaskedCluster(HasSecrets, Protocol):
+    """What `Mask` needs of a cluster: its secrets, and the user name that is written next to the proxy's password."""
+
+    @property
+    def proxy(self) -> _HasUsername: ...
+
+
 class Mask:
     """Replaces each secret of a cluster, in every spelling that a rendered file may have, and the values in places
     where files usually have secrets: a diff also shows former content.
@@ -150,7 +162,7 @@ class Mask:
     of a private key says what it is.
     """
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: MaskedCluster) -> None:
         spellings = {spelling for value in masks(cluster) if value for spelling in _spellings(cluster, value)}
         self._spellings = Substrings(spellings)
         # socat's file of credentials has nothing but `user:password`
@@ -183,7 +195,7 @@ class Mask:
         return keys.line(line)[0]
 
 
-def _spellings(cluster: Cluster, value: str) -> set[str]:
+def _spellings(cluster: MaskedCluster, value: str) -> set[str]:
     percent = quote(value, safe="")
     xml = html.escape(value, quote=False)
     user = cluster.proxy.username or ""

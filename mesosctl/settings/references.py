@@ -8,14 +8,13 @@ from __future__ import annotations
 import os
 import re
 from pathlib import Path
-from typing import Any, BinaryIO
+from typing import Any, BinaryIO, Protocol
 
 from mesosctl.errors import UsageError
-from mesosctl.model import Cluster, Role, Secret
-from mesosctl.model.vault import METRICS, NAMES, agent_principal
 from mesosctl.settings import nodes
 from mesosctl.settings.kinds import Free, Kind, describe
 from mesosctl.settings.reader import KeyPath, SettingsReader
+from mesosctl.settings.values import Secret
 from mesosctl.support.text import utf16
 
 LITERAL = "literal"
@@ -193,33 +192,20 @@ def named_file(text: str, reader: SettingsReader) -> Path:
     return path
 
 
-def masks(cluster: Cluster) -> tuple[str, ...]:
+class HasSecrets(Protocol):
+    """What masking needs of a cluster. The model is built on this package, so its class cannot be imported here."""
+
+    def list_secrets(self) -> list[Secret]: ...
+
+
+def masks(cluster: HasSecrets) -> tuple[str, ...]:
     """Texts that must be masked: every secret value, and each line of a key, the longest first."""
     texts: set[str] = set()
-    for secret in _secrets(cluster):
+    for secret in cluster.list_secrets():
         if secret.value:
             texts.add(secret.value)
             texts |= {line for line in secret.value.splitlines() if len(line) > 16 and not line.startswith("-----")}
     return tuple(sorted(texts, key=lambda text: (-len(text), text)))
-
-
-def _secrets(cluster: Cluster) -> list[Secret]:
-    secrets = [cluster.proxy.password, cluster.keys.node_private]
-    if cluster.zookeeper.credentials:
-        secrets.append(cluster.zookeeper.credentials.password)
-    secrets += [login.password for login in cluster.zookeeper.other_logins]
-    secrets += [login.password for login in cluster.docker.logins.values()]
-    secrets += [secret for settings in cluster.own.values() for secret in getattr(settings, "secrets", ())]
-    flags = cluster.marathon.flags
-    secrets += [Secret(LITERAL, flags[name]) for name in MARATHON_SECRETS if name in flags]
-    if cluster.mesos.authentication:
-        secrets += cluster.mesos.authentication.credentials.values()
-    if cluster.vault:
-        principals = (METRICS, NAMES, *(agent_principal(host.name) for host in cluster.with_role(Role.AGENT)))
-        secrets += [Secret(LITERAL, cluster.vault.derived_passwords(name)[0]) for name in principals]
-    for host in cluster.hosts:
-        secrets += [host.key, host.ssh.password, host.ssh.passphrase, host.ssh.sudo_password]
-    return [secret for secret in secrets if secret is not None]
 
 
 def _text(file: BinaryIO) -> str:

@@ -1,83 +1,46 @@
-"""Sections of an inventory: mappings with known keys. Defaults come from the model's dataclasses."""
+"""The kinds that read a mapping with known keys, such as `zookeeper:`, into a dataclass.
+
+The keys are declared on the fields of that dataclass, as `mesosctl.settings.fields` shows.
+"""
 
 from __future__ import annotations
 
-import dataclasses
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from mesosctl.settings import nodes
+from mesosctl.settings.fields import Key, collect_keys
 from mesosctl.settings.kinds import Choice, Kind, describe
 from mesosctl.settings.problem import nearest
 from mesosctl.settings.reader import INVALID, KeyPath, SettingsReader
 
-REQUIRED: Any = dataclasses.MISSING
-"""The default of a key that must be given."""
-FROM_MODEL: Any = object()
-
-Finish = Callable[[dict[str, Any], KeyPath, SettingsReader], Any]
+Finish = Callable[[dict[str, Any], KeyPath, SettingsReader], None]
 Expand = Callable[[nodes.Node], nodes.Mapping | None]
 
 
-class Key:
-    """A key: the type of its value, its purpose in one sentence, and an example if the default shows none.
-
-    `default` is given only if the inventory's default differs from the model's: REQUIRED, or a word such as `auto` that
-    the loader replaces. `example` is YAML text. `common` keys appear in the file that `mesosctl init` writes.
-    """
-
-    def __init__(
-        self,
-        name: str,
-        kind: Kind,
-        doc: str,
-        *,
-        default: Any = FROM_MODEL,
-        example: str = "",
-        synonyms: tuple[str, ...] = (),
-        common: bool = False,
-    ) -> None:
-        self.name = name
-        self.kind = kind
-        self.doc = doc
-        self.default = default
-        self.example = example
-        self.synonyms = synonyms
-        self.common = common
-
-    @property
-    def required(self) -> bool:
-        return self.default is REQUIRED
-
-    @property
-    def optional(self) -> bool:
-        """Whether `null` is allowed."""
-        return self.default is None
-
-
 class Section(Kind):
-    """A mapping with known keys that becomes an instance of `model`.
+    """A mapping with known keys, which is read into an instance of the dataclass `model`.
 
-    `finish` creates the instance from the values, if they cannot be passed on directly.
+    The keys are those on the fields of `model`. Pass `keys` only if the mapping has further keys, or fewer.
+
+    `finish` gets the values by key before the instance is created. It may change them, and it reports the problems that
+    involve several keys of the section.
     """
 
-    def __init__(self, model: Callable[..., Any], doc: str, *keys: Key, finish: Finish | None = None) -> None:
+    def __init__(self, model: type[Any], *, keys: Iterable[Key] | None = None, finish: Finish | None = None) -> None:
         self.model = model
-        self.doc = doc
-        self.keys = {key.name: key for key in keys}
+        self.keys = {key.name: key for key in (collect_keys(model) if keys is None else keys)}
         self.expected = "a mapping with the keys " + ", ".join(self.keys)
-        self._by_word = {word: key for key in keys for word in (key.name, *key.synonyms)}
+        self._by_word = {word: key for key in self.keys.values() for word in (key.name, *key.synonyms)}
         self._finish = finish
-        defaults = _defaults(model)
-        for key in keys:
-            if key.default is FROM_MODEL:
-                key.default = defaults[key.name]
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         values = self.values(node, path, reader)
         if values is None or any(key.required and key.name not in values for key in self.keys.values()):
             return INVALID
-        return self._finish(values, path, reader) if self._finish else self.model(**values)
+        if self._finish:
+            self._finish(values, path, reader)
+        return self.model(**{self.keys[name].field_name or name: value for name, value in values.items()})
 
     def values(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> dict[str, Any] | None:
         """The valid values by key, or None if the node is not a mapping."""
@@ -182,15 +145,14 @@ class Abbreviated(Section):
 
     def __init__(
         self,
-        model: Callable[..., Any],
-        doc: str,
-        *keys: Key,
+        model: type[Any],
+        *,
         expand: Expand,
         short_types: tuple[str, ...],
         note: str,
         finish: Finish | None = None,
     ) -> None:
-        super().__init__(model, doc, *keys, finish=finish)
+        super().__init__(model, finish=finish)
         self.note = note
         self.expected = f"{note}, or {self.expected}"
         self._expand = expand
@@ -226,14 +188,6 @@ class Variants(Kind):
 
     def schema(self) -> dict[str, Any]:
         return {"anyOf": [self.words.schema(), *(section.schema() for section in self.sections)]}
-
-
-def _defaults(model: Callable[..., Any]) -> dict[str, Any]:
-    """The defaults of a dataclass by field; REQUIRED if it has none."""
-    return {
-        field.name: field.default if field.default_factory is dataclasses.MISSING else field.default_factory()
-        for field in dataclasses.fields(model)  # type: ignore[arg-type]
-    }
 
 
 def _shown(key: Key) -> dict[str, Any]:

@@ -3,9 +3,10 @@
 from collections.abc import Iterator
 
 from mesosctl.inventory.editions import EDITIONS
-from mesosctl.inventory.spec import HOST, INVENTORY
+from mesosctl.inventory.spec import INVENTORY
 from mesosctl.inventory.spec_lists import LISTS
 from mesosctl.inventory.yaml_text import flow
+from mesosctl.model.host import HOST
 from mesosctl.settings.kinds import ListOf, MapOf
 from mesosctl.settings.section import Overrides, Section, Variants
 

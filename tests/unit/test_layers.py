@@ -9,8 +9,8 @@ from tests.unit.imports import SHARED, imports_of, modules_imported
 LAYERS = (
     {"errors", "support", "__version__"},
     {"problems"},
-    {"model", "templates"},
     {"settings"},
+    {"model", "templates"},
     {"facts", "resources", "security"},
     {"tasks", "transport"},
     {"inventory"},

@@ -18,11 +18,13 @@ from mesosctl.ansible.gate import ACCEPT
 from mesosctl.ansible.variables import GROUPS, NAME, SETTINGS
 from mesosctl.ansible.variables import HOST as HOST_VARIABLE
 from mesosctl.inventory.editions import EDITIONS, LATEST
-from mesosctl.inventory.spec import HOST, INVENTORY
+from mesosctl.inventory.spec import INVENTORY
 from mesosctl.inventory.spec_lists import LISTS
 from mesosctl.inventory.yaml_text import flow
+from mesosctl.model.host import HOST
+from mesosctl.settings.fields import Key
 from mesosctl.settings.kinds import Boolean, Choice, Either, Integer, ListOf, MapOf, Number
-from mesosctl.settings.section import Key, Section, Variants
+from mesosctl.settings.section import Section, Variants
 
 ROLES = Path(__file__).parents[3] / "roles"
 NAMES = sorted(path.parent.name for path in ROLES.glob("*/tasks"))

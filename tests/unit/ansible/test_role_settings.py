@@ -15,13 +15,14 @@ import yaml
 
 from mesosctl import tasks
 from mesosctl.inventory.load import read_bytes
-from mesosctl.inventory.spec import HOST, INVENTORY
+from mesosctl.inventory.spec import INVENTORY
 from mesosctl.model import Cluster
 from mesosctl.model.distribution import Bundle
+from mesosctl.model.host import HOST
 from mesosctl.resources.types import Resource
 from mesosctl.security import vault
+from mesosctl.settings.fields import Key
 from mesosctl.settings.kinds import Boolean, Choice
-from mesosctl.settings.section import Key
 from mesosctl.tasks.mesos.python import platform_of
 from tests.unit.ansible.role_settings import (
     NAMES,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import re
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -12,68 +13,49 @@ import jsonschema
 import pytest
 import yaml
 
-from mesosctl import model
 from mesosctl.inventory import example, host_settings, spec
+from mesosctl.inventory.editions import EDITIONS
 from mesosctl.inventory.initial import initial, targets
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.schema import json_schema
-from mesosctl.inventory.spec import OWN
 from mesosctl.inventory.spec_lists import LISTS
-from mesosctl.settings import nodes
+from mesosctl.model.host import HOST
+from mesosctl.settings.fields import REQUIRED, collect_keys
 from mesosctl.settings.reader import SettingsReader
-from mesosctl.settings.section import REQUIRED, Overrides, Section, Variants
+from mesosctl.settings.section import Overrides, Section, Variants
+from mesosctl.settings.yaml_parser import parse_yaml
 from tests.unit.expected_files import assert_same
 from tests.unit.inventory_reference import every_key, reference
 
 ROOT = Path(__file__).parents[3]
 EXAMPLE = ROOT / "inventory.example.yaml"
+KEY_PACKAGES = ("mesosctl.model", "mesosctl.tasks.sections")
 
-NOT_DECLARED = {
-    "Cluster": {
-        "own",
-        "origins",
-        "path",
-        "state_dir",
-        "keys",
-        "bundles",
-        "derived",
-        "vault",
-        "record",
-        "shared_login",
-        "users",
-        "secret_keys",
-    },
-    "Clusterd": {"repository"},
-    "Host": {
-        "has_pinned_keys",
-        "name",
-        "place",
-        "certificate",
-        "key",
-        "with_names",
-        "left_out",
-        "learned_ssh_port",
-        "origins",
-    },
-    "Mail": {"sender"},
-    "Zookeeper": {"other_logins", "tls_phase"},
+KEYS_WITHOUT_FIELD = {
+    # The loader turns these into `Cluster.hosts`.
+    *(f"Cluster.{key}" for key in LISTS.values()),
+    "Cluster.ssh",
+    "Cluster.host_settings",
+    # A second spelling of `proxy.no_proxy`.
+    "Cluster.no_proxy",
+    # The model cannot import the classes of components, so their values are in `Cluster.own`.
+    "Cluster.monitoring",
+    "Cluster.ingress",
+    # In an entry of `host_settings`: the hosts that it is for, and an address that replaces the listed one.
+    "Host.hosts",
+    "Host.address",
 }
-"""Fields of the model that do not come from a key of the same name."""
+"""Every other key must be declared on its field, with `setting` or `inventory_key`."""
 OTHER_DEFAULTS = {
-    ("Mesos", "quorum"): "auto",
-    ("Mesos", "cluster"): None,
-    ("Host", "ssh"): None,
-    ("Cluster", "name"): None,
-    ("Cluster", "hosts"): {},
-    ("Clusterd", "name"): REQUIRED,
+    "Mesos.quorum": "auto",
+    "Mesos.cluster": None,
+    "Host.address": None,
+    "Host.ssh": None,
+    "Cluster.name": None,
+    "Cluster.hosts": {},
+    "Clusterd.name": REQUIRED,
 }
-"""Keys whose default the loader replaces."""
-OUTSIDE_THE_MODEL = {
-    ("Cluster", "ssh"),
-    ("Mail", "from"),
-    *(("Cluster", key) for key in ("host_settings", *OWN, "no_proxy", *LISTS.values())),
-}
-"""Keys that are merged into the hosts, a keyword of Python, and sections of components."""
+"""The keys whose default differs from that of their field. The loader computes the value of most."""
 
 
 def sections(section: Section) -> Iterator[Section]:
@@ -94,34 +76,43 @@ def test_the_example_file_is_what_the_command_prints() -> None:
     assert_same(example.EXAMPLE, EXAMPLE)
 
 
-def test_every_section_of_the_model_has_a_spec() -> None:
-    declared = {
-        name
-        for name, item in vars(model).items()
-        if dataclasses.is_dataclass(item)
-        and name not in {"Secret", "ProxyUrl", "Keys", "Platform", "Bundle", "Vault", "SharedLogin", "Origins", "Place"}
-    }
-    of_components = {section.model.__name__ for own in OWN.values() for section in sections(own)}
-    assert set(ALL) == declared | {"Clusterd"} | of_components
+def describe_keys(keys):
+    return [(key.name, key.kind, key.doc, key.default, key.example, key.synonyms, key.common) for key in keys]
 
 
-@pytest.mark.parametrize("name", sorted(ALL))
-def test_keys_and_defaults_are_those_of_the_model(name: str) -> None:
-    section = ALL[name]
-    fields = {field.name: field for field in dataclasses.fields(section.model)}
-    expected = fields.keys() - NOT_DECLARED.get(name, set())
-    assert {key for key in section.keys if (name, key) not in OUTSIDE_THE_MODEL} == expected
-    for key in section.keys.values():
-        if (name, key.name) in OUTSIDE_THE_MODEL:
-            continue
-        field = fields[key.name]
-        default = field.default if field.default_factory is dataclasses.MISSING else field.default_factory()
-        if (name, key.name) in OTHER_DEFAULTS:
-            assert key.default == OTHER_DEFAULTS[name, key.name]
-        elif (name, key.name) == ("Host", "address"):
-            assert key.default is None
-        else:
-            assert key.default == default or (key.default is REQUIRED and default is dataclasses.MISSING)
+def test_a_key_is_declared_only_on_its_field() -> None:
+    elsewhere = []
+    for section in set(sections(spec.INVENTORY)):
+        on_fields = describe_keys(collect_keys(section.model))
+        strays = [key for key in describe_keys(section.keys.values()) if key not in on_fields]
+        elsewhere += [f"{section.model.__name__}.{name}" for name, *_ in strays]
+    assert sorted(elsewhere) == sorted(KEYS_WITHOUT_FIELD)
+
+
+def test_every_key_on_a_field_can_be_reached_from_the_top_level() -> None:
+    modules = [module for name, module in sys.modules.items() if name.startswith(KEY_PACKAGES)]
+    classes = {item for module in modules for item in vars(module).values() if isinstance(item, type)}
+    declared = {(model, key.name) for model in filter(dataclasses.is_dataclass, classes) for key in collect_keys(model)}
+    reached = {(section.model, name) for section in ALL.values() for name in section.keys}
+    assert len(declared) > 190
+    assert declared <= reached
+
+
+def test_a_key_has_the_default_of_its_field() -> None:
+    differing = {}
+    for name, section in ALL.items():
+        fields = {field.name: field for field in dataclasses.fields(section.model)}
+        for key in collect_keys(section.model):
+            field = fields[key.field_name]
+            default = field.default if field.default_factory is dataclasses.MISSING else field.default_factory()
+            if key.default != default:
+                differing[f"{name}.{key.name}"] = key.default
+    assert differing == OTHER_DEFAULTS
+
+
+def test_the_key_defaults_accepts_exactly_the_editions_that_exist() -> None:
+    kind = spec.INVENTORY.keys["defaults"].kind
+    assert list(EDITIONS) == list(range(kind.low, kind.high + 1))
 
 
 def test_every_key_is_explained_in_one_sentence() -> None:
@@ -189,7 +180,7 @@ def test_the_schema_describes_every_key_and_no_other() -> None:
 
     schema = json_schema()
     look(schema, spec.INVENTORY)
-    look(schema["properties"]["hosts"]["additionalProperties"], spec.HOST)
+    look(schema["properties"]["hosts"]["additionalProperties"], HOST)
 
 
 @pytest.mark.parametrize("value", ["x", "-1", "0", "1.5", "99999999", "true", "[a]", "{a: b}", "/srv", "a b"])
@@ -205,7 +196,7 @@ def test_the_loader_rejects_what_the_schema_rejects(name: str, value: str) -> No
         if any(jsonschema.Draft202012Validator(schema).is_valid(form) for form in forms):
             continue
         reader = SettingsReader(Path())
-        node = nodes.compose(f"{key.name}: {value}\n", reader.malformed)
+        node = parse_yaml(f"{key.name}: {value}\n", reader.malformed)
         assert node is not None
         section.values(node, (), reader)
         assert reader.findings, (key.name, value)

@@ -22,7 +22,7 @@ from mesosctl.facts.mesos import Configured, LoginFacts, MesosFacts
 from mesosctl.inspection.check import security
 from mesosctl.inventory.initial import initial, targets
 from mesosctl.inventory.load import load_inventory, read
-from mesosctl.inventory.spec import HARDENING
+from mesosctl.inventory.spec import INVENTORY
 from mesosctl.model import Cluster, Keys
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import METRICS
@@ -329,7 +329,7 @@ def test_only_root_can_read_a_flag_that_holds_a_secret(declare, flag, mode):
 
 def test_check_names_every_option_of_hardening_until_it_is_on(declare, tmp_path):
     advised = "\n".join(warnings(declare(), "hardening-keys"))
-    assert [key for key in HARDENING.keys if key not in advised] == []
+    assert [key for key in INVENTORY.keys["hardening"].kind.keys if key not in advised] == []
     (tmp_path / "new.yaml").write_text(initial("new", targets(["192.0.2.1"]), secure=True))
     new = load_inventory(tmp_path / "new.yaml")
     assert not warnings(new, "hardening-keys")

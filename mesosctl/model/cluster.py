@@ -1,0 +1,270 @@
+"""The `Cluster`, which holds the hosts and all sections of an inventory."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import field
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from mesosctl.model.cluster_cache import once_per_cluster
+from mesosctl.model.distribution import (
+    CAPABILITIES,
+    DISTRIBUTION,
+    EMPTY_SHA256,
+    Bundle,
+    Capability,
+    MesosKind,
+    MesosPackages,
+    MesosTarball,
+    Platform,
+    mesos_kind_of,
+)
+from mesosctl.model.docker import DockerSettings
+from mesosctl.model.hardening import Hardening
+from mesosctl.model.host import HOST, Host, Role
+from mesosctl.model.marathon import MarathonSettings
+from mesosctl.model.mesos import Mesos, MesosAgent, SharedLogin
+from mesosctl.model.names import Names
+from mesosctl.model.origins import Origins
+from mesosctl.model.proxy import PROXY, Proxy
+from mesosctl.model.secret_keys import SecretKeys
+from mesosctl.model.ssh import Keys
+from mesosctl.model.system import FirewallMode, Java, Limits, SelinuxMode, Time
+from mesosctl.model.task_limits import TaskLimits
+from mesosctl.model.users import Users
+from mesosctl.model.vault import METRICS, NAMES, Vault, agent_principal
+from mesosctl.model.zookeeper import Zookeeper
+from mesosctl.settings import formats as form
+from mesosctl.settings.fields import NOTHING, inventory_key, setting
+from mesosctl.settings.flag_values import DURATION
+from mesosctl.settings.kinds import BOOLEAN, Either, Integer, ListOf, MapOf, one_of
+from mesosctl.settings.references import LITERAL, MARATHON_SECRETS
+from mesosctl.settings.section import Overrides, Section
+from mesosctl.settings.values import Secret
+from mesosctl.support.frozen import frozen
+
+if TYPE_CHECKING:
+    from mesosctl.model.record import Record
+
+
+Settings = TypeVar("Settings")
+
+MOVING = "moving"
+"""The value of `secure` while a running cluster is secured."""
+
+
+FIRST_EDITION, LATEST_EDITION = 1, 2
+"""The range of the key `defaults`. `mesosctl.inventory.editions` says what each edition sets."""
+
+
+@frozen(kw_only=True)
+class Cluster:
+    """A cluster: the top-level keys of its inventory, and what mesosctl has stored or found out about it.
+
+    A few top-level keys have no field here. `mesosctl.inventory.spec` declares those.
+    """
+
+    name: str = field(
+        metadata=inventory_key(
+            form.CLUSTER_NAME,
+            "Name of the cluster. Default: a unique one, which the first `bootstrap` writes into the file.",
+            key_default=None,
+            example="demo",
+            synonyms=("cluster",),
+        )
+    )
+    defaults: int | None = setting(
+        None,
+        Integer(FIRST_EDITION, LATEST_EDITION, "an edition"),
+        "Edition of the defaults. Default with lists: the cluster's, or the latest if it is new. With `hosts`: none.",
+        example=str(LATEST_EDITION),
+    )
+    """With None, only the defaults of the fields apply. `mesosctl.inventory.editions` has the editions."""
+    secure: bool | str = setting(
+        False,
+        Either(MOVING, MOVING, BOOLEAN),
+        "Passwords and TLS for all services, made by mesosctl; `mesosctl secure` turns them on in a running cluster.",
+    )
+    """With `MOVING`, passwords and TLS are accepted, but not required yet."""
+    hardening: Hardening = setting(
+        Hardening(),
+        Section(Hardening),
+        "Restrictions that could affect existing apps, scripts or dashboards; `mesosctl check` lists those "
+        "that are off.",
+    )
+    hosts: tuple[Host, ...] = field(
+        metadata=inventory_key(
+            MapOf(form.HOST_NAME, Overrides(HOST), "a mapping of host names to addresses and roles"),
+            "The hosts by name, each with its roles.",
+            key_default=NOTHING,
+            example="{node1: {roles: [master]}}",
+        )
+    )
+    """Holds all hosts, also if the inventory lists them by role instead of using this key."""
+    optional_roles: tuple[Role, ...] = setting(
+        (),
+        ListOf(one_of(Role.INGRESS), example="ingress"),
+        "Roles that are left out with a note, instead of refused, where a host or the distribution cannot have them.",
+        example="[ingress]",
+    )
+    proxy: Proxy = setting(Proxy(), PROXY, "The HTTP proxy.", common=True)
+    selinux: SelinuxMode = setting(
+        SelinuxMode.PERMISSIVE,
+        one_of(*SelinuxMode),
+        "SELinux mode. Without this key, SELinux stays disabled where it is.",
+        common=True,
+    )
+    firewall: FirewallMode = setting(
+        FirewallMode.UNMANAGED,
+        one_of(*FirewallMode),
+        "`managed` opens the cluster's ports where firewalld or ufw is active. It never enables a firewall.",
+    )
+    hosts_file: bool = setting(True, BOOLEAN, "Write the names of all hosts into /etc/hosts.")
+    lost_hosts: tuple[str, ...] = setting(
+        (),
+        ListOf(form.IP_ADDRESS, example="10.0.0.13"),
+        "IP addresses of permanently lost hosts. The other hosts ignore them, so they cannot rejoin.",
+        example="[10.0.0.13]",
+    )
+    browser_hosts: tuple[str, ...] = setting(
+        (),
+        ListOf(form.WEB_HOST, example="marathon.example.com"),
+        "Other names under which browsers reach the bundled programs, with their port unless it is 80 or 443.",
+        example='[marathon.example.com, "tools.example.com:8443"]',
+    )
+    volume_retention: str | None = setting(
+        None,
+        DURATION,
+        "How long agents keep a destroyed persistent volume in their trash, for `mesosctl volume restore`.",
+        example="7days",
+    )
+    """With None, the data is deleted at once."""
+    tasks: TaskLimits = setting(
+        TaskLimits(),
+        Section(TaskLimits),
+        "Keeps tasks from exhausting the processors, memory and disks of the bundled agents.",
+    )
+    names: Names = setting(
+        Names(), Section(Names), "DNS names such as web-shop.marathon.mesos, and VIPs, for the tasks on every agent."
+    )
+    limits: Limits = setting(Limits(), Section(Limits), "Limits of the services.")
+    time: Time = setting(Time(), Section(Time), "Clocks.")
+    docker: DockerSettings = setting(
+        DockerSettings(), Section(DockerSettings), "The Docker engine of the agents.", common=True
+    )
+    java: Java = setting(Java(), Section(Java), "Java for ZooKeeper and Marathon.")
+    zookeeper: Zookeeper = setting(
+        Zookeeper(), Section(Zookeeper), "The ZooKeeper ensemble: the hosts with the role zookeeper.", common=True
+    )
+    distribution: str | MesosTarball | MesosPackages = setting(
+        "bundled",
+        DISTRIBUTION,
+        "Source of Mesos: bundled with mesosctl, clusterd, preinstalled, or your own build or packages.",
+        example="{tarball: mesos-1.11.0-el9.tar.gz, sha256: " + EMPTY_SHA256 + "}",
+        common=True,
+    )
+    bundle: Path | None = setting(
+        None,
+        form.BUNDLE,
+        "A bundle from `mesosctl bundle create`, for hosts without internet. All commands use it.",
+        example="fleet.tar",
+    )
+    """With None, the hosts need package sources."""
+    mesos: Mesos = setting(Mesos(), Section(Mesos), "Masters and agents.", common=True)
+    marathon: MarathonSettings = setting(
+        MarathonSettings(), Section(MarathonSettings), "Marathon: the hosts with the role marathon.", common=True
+    )
+
+    # The remaining fields are not keys. The loader or a run fills them in.
+    path: Path
+    """The inventory that it was read from."""
+    origins: Origins = Origins()
+    state_dir: Path
+    """The control machine's folder for this cluster's known_hosts, keys, audit log and lock."""
+    keys: Keys = Keys()
+    record: Record | None = None
+    """What the cluster remembers, before the inventory is applied. Set by a run."""
+    vault: Vault | None = None
+    """The certificates and passwords of a secured cluster."""
+    users: Users = ()
+    """The logins of people and CI jobs in a secured cluster."""
+    secret_keys: SecretKeys = field(default=(), repr=False)
+    """The keys that encrypt the secrets of apps. Set by a run."""
+    shared_login: SharedLogin = SharedLogin()
+    """Set by a run that finds the agents' shared credential on the hosts."""
+    bundles: Mapping[Platform, Bundle] = field(default_factory=dict, hash=False)
+    """The bundled runtime, packed for the platforms of the hosts (`mesosctl.distribution.bundled` fills it in)."""
+    own: Mapping[type, Any] = field(default_factory=dict, hash=False)
+    """Settings of components that declare their own section of the inventory, by the class of the section."""
+    derived: dict[Any, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
+    """Values derived from the cluster, cached by `once_per_cluster`."""
+
+    @property
+    def moving(self) -> bool:
+        """Whether the cluster is being moved from open to secure."""
+        return self.secure == MOVING
+
+    @property
+    def mesos_kind(self) -> MesosKind:
+        """Whose masters and agents run. For what they can do, ask `can`."""
+        return mesos_kind_of(self.distribution)
+
+    def can(self, capability: Capability) -> bool:
+        """Whether the masters and agents have a capability."""
+        return capability in CAPABILITIES[self.mesos_kind]
+
+    @once_per_cluster
+    def with_role(self, role: Role) -> tuple[Host, ...]:
+        """The hosts that have a role, in the inventory's order."""
+        return tuple(host for host in self.hosts if host.has(role))
+
+    def agent(self, host: Host) -> MesosAgent:
+        """The settings of a host's agent: those of `mesos.agent`, and over them the host's own."""
+        general = self.mesos.agent
+        return MesosAgent(
+            port=general.port,
+            work_dir=host.work_dir or general.work_dir,
+            containerizers=host.containerizers or general.containerizers,
+            attributes={**general.attributes, **host.attributes},
+            resources={**general.resources, **host.resources},
+            flags={**general.flags, **host.flags},
+            disks=general.disks if host.disks is None else host.disks,
+        )
+
+    def settings(self, section: type[Settings]) -> Settings:
+        """The settings of a component with its own section of the inventory, or the defaults."""
+        settings = self.own.get(section)
+        return settings if isinstance(settings, section) else section()
+
+    def host(self, name: str) -> Host:
+        """The host of that name; KeyError when there is none."""
+        return self._by_name()[name]
+
+    def has_host(self, name: str) -> bool:
+        return name in self._by_name()
+
+    def list_secrets(self) -> list[Secret]:
+        """Return every secret of the cluster, so that its value can be masked in output."""
+        secrets = [self.proxy.password, self.keys.node_private]
+        if self.zookeeper.credentials:
+            secrets.append(self.zookeeper.credentials.password)
+        secrets += [login.password for login in self.zookeeper.other_logins]
+        secrets += [login.password for login in self.docker.logins.values()]
+        secrets += [secret for settings in self.own.values() for secret in getattr(settings, "secrets", ())]
+
+        marathon_flags = self.marathon.flags
+        secrets += [Secret(LITERAL, marathon_flags[name]) for name in MARATHON_SECRETS if name in marathon_flags]
+        if self.mesos.authentication:
+            secrets += self.mesos.authentication.credentials.values()
+        if self.vault:
+            principals = (METRICS, NAMES, *(agent_principal(host.name) for host in self.with_role(Role.AGENT)))
+            secrets += [Secret(LITERAL, self.vault.derived_passwords(name)[0]) for name in principals]
+
+        for host in self.hosts:
+            secrets += [host.key, host.ssh.password, host.ssh.passphrase, host.ssh.sudo_password]
+        return [secret for secret in secrets if secret is not None]
+
+    @once_per_cluster
+    def _by_name(self) -> Mapping[str, Host]:
+        return {host.name: host for host in self.hosts}

@@ -1,0 +1,76 @@
+"""The Docker engine of the agents, and the registries that it pulls from: the section `docker`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import field
+
+from mesosctl.settings import formats as form
+from mesosctl.settings.fields import NOTHING, inventory_key, setting
+from mesosctl.settings.kinds import BOOLEAN, ListOf, MapOf, one_of
+from mesosctl.settings.references import COPIED_SECRET
+from mesosctl.settings.section import Section
+from mesosctl.settings.values import Secret
+from mesosctl.support.frozen import frozen
+
+
+@frozen(kw_only=True)
+class RegistryLogin:
+    """An entry of `docker.logins`: the credentials for one registry of images."""
+
+    username: str = field(metadata=inventory_key(form.REGISTRY_USER, "User name.", example="deploy"))
+    password: Secret = field(
+        metadata=inventory_key(COPIED_SECRET, "Password or access token.", example="env:REGISTRY_PASSWORD")
+    )
+
+
+@frozen(kw_only=True)
+class DockerSettings:
+    """The section `docker`."""
+
+    source: str = setting(
+        "auto",
+        one_of("auto", "os", "docker", "none"),
+        "Source of the engine. auto: the OS on Debian, Docker's repository on RHEL. none: you install it.",
+        common=True,
+    )
+    """`os` is the package docker.io of Debian and Ubuntu. The RHEL family has no engine in its own repositories."""
+    repository: str = setting("https://download.docker.com", form.HTTP_URL, "Docker's repository, or a mirror of it.")
+    rpm_folder: str = setting(
+        "auto",
+        one_of("auto", "rhel", "centos"),
+        "Folder of the repository for RHEL and its rebuilds. auto: rhel for RHEL and new hosts of release 8.",
+    )
+    channel: str = setting("stable", form.WORD, "Channel of the repository.")
+    gpg_key: str | None = setting(
+        None,
+        form.HTTP_URL,
+        "Address of the repository's signing key. Default: the key under `repository`.",
+        example="https://mirror.example.com/docker/gpg",
+    )
+    logins: Mapping[str, RegistryLogin] = setting(
+        NOTHING,
+        MapOf(form.REGISTRY, Section(RegistryLogin), "a mapping of registries to logins"),
+        "Logins with which agents pull images, by registry; Docker Hub is docker.io. Needs the bundled runtime.",
+        example="{registry.example.com: {username: deploy, password: env:REGISTRY_PASSWORD}}",
+    )
+    """A registry is identified by its host, with the port if image names have one."""
+    mirrors: tuple[str, ...] = setting(
+        (),
+        ListOf(form.MIRROR, example="https://mirror.example.com"),
+        "Registries that are asked for the images of Docker Hub first.",
+        example="[https://mirror.example.com:5000]",
+    )
+    authorities: Mapping[str, str] = setting(
+        NOTHING,
+        MapOf(form.REGISTRY, form.AUTHORITIES, "a mapping of registries to files with certificates"),
+        "For a registry or mirror with a private certificate authority, the file with that authority.",
+        example="{registry.example.com: registry-ca.pem}",
+    )
+    """Holds the certificates as PEM. Registries are identified as in `logins`."""
+    live_restore: bool | None = setting(
+        None,
+        BOOLEAN,
+        "Leave Docker's `live-restore` on, so that containers survive its restarts. Needs the bundled runtime.",
+        example="true",
+    )

@@ -1,0 +1,176 @@
+"""A host of the cluster, and the roles that it can have."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import field
+from enum import StrEnum
+
+from mesosctl.model.disks import DISKS, DISKS_EXAMPLE, Disk
+from mesosctl.model.mesos import CONTAINERIZERS
+from mesosctl.model.places import Place, PlaceKind
+from mesosctl.model.ssh import SSH, Ssh
+from mesosctl.settings import flags
+from mesosctl.settings import formats as form
+from mesosctl.settings.fields import NOTHING, inventory_key, setting
+from mesosctl.settings.flag_values import FlagValue
+from mesosctl.settings.kinds import Choice, Integer, ListOf, MapOf
+from mesosctl.settings.section import Overrides, Section
+from mesosctl.settings.values import Secret
+from mesosctl.support.frozen import frozen
+
+
+class Role(StrEnum):
+    """A host's role in the cluster. The guide's word `slave` is accepted for `agent`."""
+
+    ZOOKEEPER = "zookeeper"
+    MASTER = "master"
+    AGENT = "agent"
+    MARATHON = "marathon"
+    MONITORING = "monitoring"
+    INGRESS = "ingress"
+    NAMES = "names"
+    """Not given to a host: every agent has it if the inventory enables names."""
+
+
+GIVEN_ROLES = tuple(role for role in Role if role is not Role.NAMES)
+"""The roles that `Host.roles` can have."""
+
+
+ROLE = Choice(
+    {str(role): role for role in GIVEN_ROLES},
+    {"slave": "agent", "slaves": "agent", "agents": "agent", "masters": "master", "zookeepers": "zookeeper"},
+)
+
+
+@frozen(kw_only=True)
+class Host:
+    """A machine of the cluster, and the keys of its entry in `hosts`.
+
+    The operator calls it `name` and lists it as `entry`. The other hosts connect to `address`.
+
+    The keys from `zone` on are also those of an entry in `host_settings`. They hold only what is the host's own, and
+    are None or empty otherwise. `Cluster.agent` returns the settings in effect.
+    """
+
+    address: str = field(
+        metadata=inventory_key(
+            form.ADDRESS,
+            "Its IP address, or a name or alias from which the survey finds that. Default: the host's name.",
+            key_default=None,
+        )
+    )
+    roles: frozenset[Role] = field(
+        metadata=inventory_key(
+            ListOf(ROLE, minimum=1, example="zookeeper, master, marathon"),
+            "What the host does.",
+            example="[zookeeper, master, marathon]",
+        )
+    )
+    ssh: Ssh = setting(
+        Ssh(),
+        Overrides(SSH),
+        "Overrides of the top-level `ssh` settings for this host.",
+        key_default=None,
+        example="{port: 2222}",
+    )
+    host_keys: tuple[str, ...] = setting(
+        (),
+        ListOf(form.HOST_KEY, example="ssh-ed25519 AAAA…", is_phrase=True),
+        "Pinned SSH host keys. Default: those that `mesosctl hosts trust` stored.",
+    )
+    zookeeper_id: int | None = setting(
+        None,
+        Integer(1, 255, "an id"),
+        "ZooKeeper's persistent id (myid) of the host; never change or reuse one.",
+        example="1",
+    )
+    """The loader sets it for every host with the role zookeeper. It is None for the others."""
+    zone: str | None = setting(None, form.WORD, "Its zone, which the constraint `@zone` refers to.", example="fra-1")
+    region: str | None = setting(
+        None, form.WORD, "Its region, which the constraint `@region` refers to.", example="fra"
+    )
+    attributes: Mapping[str, str] = setting(
+        NOTHING,
+        MapOf(form.ATTRIBUTE, form.ATTRIBUTE_VALUE),
+        "Agent attributes, in addition to `mesos.agent.attributes`.",
+        example="{rack: r1}",
+    )
+    resources: Mapping[str, str] = setting(
+        NOTHING,
+        MapOf(form.RESOURCE, form.RESOURCE_VALUE),
+        "Agent resources, in addition to `mesos.agent.resources`.",
+        example="{mem: 4096}",
+    )
+    flags: Mapping[str, str] = setting(
+        NOTHING,
+        MapOf(flags.AGENT_FLAG, FlagValue("agent")),
+        "Flags of its agent, in addition to `mesos.agent.flags`.",
+        example="{gc_delay: 2days}",
+    )
+    work_dir: str | None = setting(None, form.DIRECTORY, "In place of `mesos.agent.work_dir`.", example="/srv/mesos")
+    containerizers: tuple[str, ...] | None = setting(
+        None, CONTAINERIZERS, "In place of `mesos.agent.containerizers`.", example="[mesos]"
+    )
+    disks: tuple[Disk, ...] | None = setting(None, DISKS, "In place of `mesos.agent.disks`.", example=DISKS_EXAMPLE)
+
+    # The remaining fields are not keys. The loader or a run fills them in.
+    name: str
+    place: Place | None = None
+    """How `address` was found. It is None if `address` is the entry itself."""
+    has_pinned_keys: bool = False
+    """Whether `host_keys` come from the inventory."""
+    origins: Mapping[tuple[str, ...], tuple[str, ...]] = field(default_factory=dict, compare=False)
+    """The path of the inventory key that gave the host each of its own agent settings."""
+    certificate: str = ""
+    """The host's certificate for the TLS of Mesos, as PEM. It is empty without TLS."""
+    key: Secret | None = None
+    with_names: bool = False
+    """Whether the cluster has DNS names."""
+    left_out: frozenset[Role] = frozenset()
+    """Roles that it would have by default, but that its system does not support."""
+    learned_ssh_port: int | None = None
+    """The port of its sshd, if that is not `ssh.port`: ~/.ssh/config names another, or `ssh.port` is forwarded."""
+
+    @property
+    def sshd_port(self) -> int:
+        """The port at which the other hosts reach its sshd."""
+        return self.learned_ssh_port or self.ssh.port
+
+    @property
+    def entry(self) -> str:
+        """Its name or address in the inventory. SSH connects to it unless `ssh.address` is set."""
+        return self.place.entry if self.place else self.address
+
+    @property
+    def ip(self) -> str:
+        """The IP address behind `address`. It is a name only for a host that nobody has reached or resolved."""
+        return self.place.ip if self.place else self.address
+
+    @property
+    def aliases(self) -> tuple[str, ...]:
+        """Everything by which people and programs may refer to it."""
+        return tuple(dict.fromkeys((self.name, self.address, self.entry)))
+
+    @property
+    def names_in_cluster(self) -> tuple[str, ...]:
+        """Those of its `aliases` that the other hosts may use. Another way in for SSH changes nothing for them."""
+        is_resolved = self.place is not None and self.place.kind is PlaceKind.RESOLVED
+        return self.aliases if is_resolved else tuple(dict.fromkeys((self.name, self.address)))
+
+    def has(self, role: Role) -> bool:
+        if role is Role.NAMES:
+            return self.with_names and Role.AGENT in self.roles and role not in self.left_out
+        return role in self.roles
+
+    def origin(self, *setting: str) -> tuple[str, ...]:
+        """The key of the inventory from which its agent has a setting, such as `"flags", "isolation"`."""
+        return self.origins.get(setting, ("mesos", "agent", *setting))
+
+    @property
+    def is_server(self) -> bool:
+        """Whether it runs ZooKeeper, a master or Marathon, and so has secrets that are valid in the whole cluster."""
+        return bool(self.roles & {Role.ZOOKEEPER, Role.MASTER, Role.MARATHON})
+
+
+HOST = Section(Host)

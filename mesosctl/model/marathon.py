@@ -1,0 +1,55 @@
+"""Marathon: the section `marathon`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from mesosctl.settings import flags
+from mesosctl.settings import formats as form
+from mesosctl.settings.fields import NOTHING, setting
+from mesosctl.settings.kinds import BOOLEAN, MapOf
+from mesosctl.settings.references import MarathonFlagValue
+from mesosctl.support.frozen import frozen
+
+
+@frozen(kw_only=True)
+class MarathonSettings:
+    """The section `marathon`."""
+
+    home: str = setting("/usr/local/marathon", form.DIRECTORY, "Where Marathon is installed.")
+    port: int = setting(8080, form.PORT, "Port of the web interface and the API.", common=True)
+    zk_path: str = setting("/marathon", form.ZK_PATH, "Path of Marathon's state in ZooKeeper.")
+    native_library: str | None = setting(
+        None,
+        form.DIRECTORY,
+        "libmesos.so, which Apache's Marathon loads. Default: the one under `mesos.prefix`.",
+        example="/usr/lib64/libmesos.so",
+    )
+    """The Mesos guide calls it MESOS_NATIVE_JAVA_LIBRARY."""
+    secrets: bool = setting(
+        False, BOOLEAN, "Store the secrets of apps (`mesosctl secret`). Needs the bundled Marathon."
+    )
+    flags: Mapping[str, str] = setting(
+        NOTHING,
+        MapOf(flags.MARATHON_FLAG, MarathonFlagValue()),
+        "Further flags of Marathon, without dashes; an empty value makes a switch, a secret is env:NAME or file:PATH.",
+        example="{task_launch_timeout: 300000}",
+        common=True,
+    )
+    limits: Mapping[str, int] = setting(
+        NOTHING, form.INPUT_LIMITS, "Other values for the limits on definitions.", example="{instances: 20000}"
+    )
+
+    @property
+    def keystore(self) -> str:
+        """The path of the certificate of a secured cluster's Marathon."""
+        return f"{self.home}/conf/keystore.p12"
+
+    @property
+    def https_only(self) -> bool:
+        return "disable_http" in self.flags
+
+    @property
+    def client_port(self) -> int:
+        """The port of its API and page: `port`, or Marathon's `https_port` if it speaks HTTPS only."""
+        return int(self.flags.get("https_port", "8443")) if self.https_only else self.port

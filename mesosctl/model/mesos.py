@@ -1,0 +1,168 @@
+"""The Mesos masters and agents: the section `mesos`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import field
+
+from mesosctl.model.disks import DISKS, DISKS_EXAMPLE, Disk
+from mesosctl.settings import flags
+from mesosctl.settings import formats as form
+from mesosctl.settings.fields import NOTHING, inventory_key, setting
+from mesosctl.settings.flag_values import FlagValue
+from mesosctl.settings.kinds import BOOLEAN, Either, Integer, ListOf, MapOf, Text, one_of
+from mesosctl.settings.references import SECRET
+from mesosctl.settings.section import Section
+from mesosctl.settings.values import Secret
+from mesosctl.support.frozen import frozen
+
+CONTAINERIZERS = ListOf(one_of("docker", "mesos"), minimum=1, example="docker, mesos")
+
+
+@frozen(kw_only=True)
+class MesosMaster:
+    """The section `mesos.master`."""
+
+    port: int = setting(5050, form.PORT, "Port of the masters.")
+    work_dir: str = setting("/var/lib/mesos", form.DIRECTORY, "Directory of the replicated log.")
+    flags: Mapping[str, str] = setting(
+        NOTHING,
+        MapOf(flags.MASTER_FLAG, FlagValue("master")),
+        "Further flags of mesos-master, without dashes.",
+        example="{agent_ping_timeout: 15secs}",
+        common=True,
+    )
+    limits: Mapping[str, int] = setting(
+        NOTHING, form.INPUT_LIMITS, "Other values for the limits on calls of frameworks.", example="{tasks: 5000}"
+    )
+
+
+@frozen(kw_only=True)
+class MesosAgent:
+    """The section `mesos.agent`. For the settings of a particular host, use `Cluster.agent`."""
+
+    port: int = setting(5051, form.PORT, "Port of the agents.")
+    work_dir: str = setting(
+        "/var/lib/mesos/agent",
+        form.DIRECTORY,
+        "Directory of sandboxes and checkpoints; must survive a reboot.",
+        common=True,
+    )
+    """The Mesos guide uses /var/run/mesos, but a reboot empties that, and the agent could not recover its tasks."""
+    containerizers: tuple[str, ...] = setting(
+        ("docker", "mesos"), CONTAINERIZERS, "Containerizers, in order of preference."
+    )
+    attributes: Mapping[str, str] = setting(
+        NOTHING, MapOf(form.ATTRIBUTE, form.ATTRIBUTE_VALUE), "Attributes of all agents.", example="{rack: r1}"
+    )
+    resources: Mapping[str, str] = setting(
+        NOTHING,
+        MapOf(form.RESOURCE, form.RESOURCE_VALUE),
+        "Resources of all agents in Mesos' notation; anything not given is detected.",
+        example='{cpus: 4, mem: 8192, ports: "[31000-32000]"}',
+        common=True,
+    )
+    flags: Mapping[str, str] = setting(
+        NOTHING,
+        MapOf(flags.AGENT_FLAG, FlagValue("agent")),
+        "Further flags of mesos-agent, without dashes.",
+        example="{executor_registration_timeout: 5mins}",
+        common=True,
+    )
+    disks: tuple[Disk, ...] = setting((), DISKS, "Further disks for persistent volumes.", example=DISKS_EXAMPLE)
+
+
+@frozen(kw_only=True)
+class Authentication:
+    """The section `mesos.authentication`: the credentials that Mesos requires."""
+
+    credentials: Mapping[str, Secret] = field(
+        hash=False,
+        metadata=inventory_key(
+            MapOf(form.PRINCIPAL, SECRET, "a mapping of principals to secrets"),
+            "Secrets by principal: of operators, frameworks, agents.",
+            example="{operator: env:OPERATOR_SECRET, agent: env:AGENT_SECRET, marathon: env:MARATHON_SECRET}",
+        ),
+    )
+    agents: str | None = setting(
+        None, form.PRINCIPAL, "The principal with which agents authenticate. Default: they need none."
+    )
+    marathon: str | None = setting(None, form.PRINCIPAL, "The principal that Marathon registers with.")
+    """With None, Marathon shows no principal."""
+    frameworks: bool = setting(True, BOOLEAN, "Frameworks need a credential.")
+    operators: str = setting(
+        "changes",
+        one_of("none", "changes", "all"),
+        "What people and tools need a credential for: changes, or all requests.",
+    )
+    acls: str | None = setting(None, form.ACLS, "File with Mesos' access control lists, as JSON.", example="acls.json")
+    """Holds the JSON text, not the path of its file."""
+
+
+@frozen(kw_only=True)
+class Tls:
+    """The section `mesos.tls`. The content of a host's own files is in `Host.certificate` and `Host.key`."""
+
+    certificate: str = field(
+        metadata=inventory_key(form.HOSTS_FILE, "Certificate of a host, as PEM.", example='"tls/{host}.pem"')
+    )
+    """A path on the control machine, in which `{host}` stands for the host's name. The same goes for `key`."""
+    key: str = field(
+        metadata=inventory_key(
+            form.HOSTS_FILE, "Its private key, as PEM, without a passphrase.", example='"tls/{host}.key"'
+        )
+    )
+    ca: str | None = setting(
+        None,
+        form.CERTIFICATES,
+        "CA certificates for verifying servers. Without them, servers are not verified.",
+        example="tls/ca.pem",
+    )
+    """Holds the certificates as PEM, not the path of their file."""
+
+
+@frozen(kw_only=True)
+class Mesos:
+    """The section `mesos`."""
+
+    prefix: str = setting("/usr/local", form.DIRECTORY, "Where Mesos is installed.")
+    cluster: str = setting(
+        "", Text("a name"), "Name that the master shows. Default: the cluster's name.", key_default=None
+    )
+    """The loader replaces an empty name."""
+    log_dir: str = setting("/var/log/mesos", form.DIRECTORY, "Directory of the logs.")
+    zk_path: str = setting("/mesos", form.ZK_PATH, "Path of the masters in ZooKeeper.")
+    quorum: int = setting(
+        1,
+        Either("auto", None, Integer(1, 127)),
+        "Masters that must agree: more than half of them. auto: the smallest such number.",
+        key_default="auto",
+    )
+    """The loader replaces `auto` with the number."""
+    quick_detection: bool | None = setting(
+        None,
+        BOOLEAN,
+        "Replace the tasks of a lost host within seconds. Timers in `master.flags` win. Needs the bundled runtime.",
+        example="true",
+    )
+    """The bundled masters then notice a lost host sooner than Apache's timers do."""
+    master: MesosMaster = setting(
+        MesosMaster(), Section(MesosMaster), "The program of the masters, mesos-master.", common=True
+    )
+    agent: MesosAgent = setting(
+        MesosAgent(), Section(MesosAgent), "The program of the agents, mesos-agent.", synonyms=("slave",), common=True
+    )
+    authentication: Authentication | None = setting(
+        None, Section(Authentication), "Who must authenticate with Mesos. Without this, anyone may do anything."
+    )
+    tls: Tls | None = setting(None, Section(Tls), "TLS for masters and agents, which then refuse plain HTTP.")
+
+
+@frozen(kw_only=True)
+class SharedLogin:
+    """How far a cluster has left behind the credential that all agents shared in earlier releases."""
+
+    accepted: bool | None = None
+    """Whether masters accept it; None: each of them as it does now."""
+    agents: frozenset[str] = frozenset()
+    """The hosts that have to use it for now."""

@@ -1,0 +1,132 @@
+"""The HTTP proxy through which the hosts reach the internet: the section `proxy`."""
+
+from __future__ import annotations
+
+from mesosctl.settings import formats as form
+from mesosctl.settings import proxy_syntax
+from mesosctl.settings.fields import setting
+from mesosctl.settings.kinds import BOOLEAN, ListOf, Text
+from mesosctl.settings.references import PROXY_PASSWORD
+from mesosctl.settings.section import Abbreviated, Section
+from mesosctl.settings.values import ProxyUrl, Secret
+from mesosctl.support.frozen import frozen
+
+_EXAMPLE_ADDRESS = "http://proxy.example.com:8080/"
+
+
+@frozen(kw_only=True)
+class NoProxy:
+    """The section `proxy.no_proxy`: the addresses that are reached without the proxy."""
+
+    hosts: tuple[str, ...] = setting(
+        proxy_syntax.LOCAL_HOSTS, ListOf(form.ADDRESS, example="localhost, 127.0.0.1"), "Exact names and addresses."
+    )
+    domains: tuple[str, ...] = setting(
+        (),
+        ListOf(form.DOMAIN, example="corp.example.com"),
+        "Domains with all names below them.",
+        example="[corp.example.com]",
+        common=True,
+    )
+    """They are stored without a leading dot."""
+    cidrs: tuple[str, ...] = setting(
+        (), ListOf(form.NETWORK, example="10.0.0.0/8"), "Networks.", example="[10.0.0.0/8]", common=True
+    )
+    nodes: bool = setting(True, BOOLEAN, "Add the name and address of every host of the cluster.")
+
+
+NO_PROXY = Abbreviated(
+    NoProxy,
+    expand=proxy_syntax.expand_no_proxy,
+    short_types=("string", "array"),
+    note="the value of the variable, such as localhost,.corp.example.com,10.0.0.0/8",
+)
+
+
+@frozen(kw_only=True)
+class ProxyTools:
+    """The section `proxy.tools`: a switch for each tool that can be configured for the proxy."""
+
+    profile: bool = setting(
+        True, BOOLEAN, "The environment of login shells, the fetcher and command tasks: /etc/profile.d/proxy.sh."
+    )
+    wget: bool = setting(True, BOOLEAN, "wgetrc, of the system and of `users`.")
+    docker: bool = setting(True, BOOLEAN, "The Docker engine.")
+    maven: bool = setting(True, BOOLEAN, "Maven's settings.xml.")
+    git: bool = setting(True, BOOLEAN, "git's http.proxy and core.gitProxy.")
+    packages: bool = setting(True, BOOLEAN, "apt, dnf or yum.")
+    sudo: bool = setting(True, BOOLEAN, "Keep the proxy's variables through sudo.")
+    containers: bool = setting(
+        False, BOOLEAN, "The environment of Docker tasks; an app's own `env` wins. Needs the bundled runtime."
+    )
+
+
+@frozen(kw_only=True)
+class Proxy:
+    """The section `proxy`."""
+
+    http: ProxyUrl | None = setting(
+        None,
+        form.PROXY_ADDRESS,
+        "Proxy for http.",
+        example=_EXAMPLE_ADDRESS,
+        synonyms=("http_proxy", "HTTP_PROXY"),
+        common=True,
+    )
+    https: ProxyUrl | None = setting(
+        None,
+        form.PROXY_ADDRESS,
+        "Proxy for https.",
+        example=_EXAMPLE_ADDRESS,
+        synonyms=("https_proxy", "HTTPS_PROXY"),
+        common=True,
+    )
+    ftp: ProxyUrl | None = setting(
+        None, form.PROXY_ADDRESS, "Proxy for ftp.", example=_EXAMPLE_ADDRESS, synonyms=("ftp_proxy", "FTP_PROXY")
+    )
+    username: str | None = setting(None, Text("a user name"), "User name at the proxy.", example="alice", common=True)
+    password: Secret | None = setting(
+        None, PROXY_PASSWORD, "Password at the proxy.", example="env:PROXY_PASSWORD", common=True
+    )
+    ca: str | None = setting(
+        None, form.AUTHORITIES, "Authority of a proxy that intercepts TLS; the hosts trust it.", example="proxy-ca.pem"
+    )
+    """Holds the certificates as PEM, not the path of their file."""
+    no_proxy: NoProxy = setting(
+        NoProxy(),
+        NO_PROXY,
+        "What is reached directly, translated into what each tool can express.",
+        synonyms=("NO_PROXY",),
+        common=True,
+    )
+    tools: ProxyTools = setting(
+        ProxyTools(), Section(ProxyTools), "Tools whose proxy is set. Switching one off restores its previous settings."
+    )
+    users: tuple[str, ...] = setting(
+        ("root",),
+        ListOf(form.USER, example="root"),
+        "Users whose own files (~/.wgetrc, ~/.m2/settings.xml) are written.",
+    )
+
+    @property
+    def configured(self) -> bool:
+        return bool(self.http or self.https or self.ftp)
+
+    @property
+    def authorities(self) -> tuple[str, ...]:
+        """Each certificate of `ca`."""
+        return tuple(f"-----BEGIN{rest}" for rest in (self.ca or "").split("-----BEGIN")[1:])
+
+    @property
+    def servers(self) -> tuple[str, ...]:
+        """The names or addresses of the proxies."""
+        return tuple(url.host for url in (self.http, self.https, self.ftp) if url)
+
+
+PROXY = Abbreviated(
+    Proxy,
+    expand=proxy_syntax.expand_single_address,
+    short_types=("string",),
+    note="one address for http and https",
+    finish=proxy_syntax.finish_proxy,
+)

@@ -1,0 +1,50 @@
+"""Settings of the hosts' operating system: the firewall, SELinux, Java, resource limits and clocks."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+from mesosctl.settings import formats as form
+from mesosctl.settings.fields import setting
+from mesosctl.settings.kinds import Number
+from mesosctl.support.frozen import frozen
+
+
+class FirewallMode(StrEnum):
+    MANAGED = "managed"
+    """The cluster's ports are opened where firewalld or ufw is active."""
+    UNMANAGED = "unmanaged"
+
+
+class SelinuxMode(StrEnum):
+    ENFORCING = "enforcing"
+    PERMISSIVE = "permissive"
+    DISABLED = "disabled"
+    UNMANAGED = "unmanaged"
+    """Leave SELinux as it is."""
+
+
+@frozen(kw_only=True)
+class Java:
+    """The section `java`."""
+
+    package: str = setting(
+        "auto", form.PACKAGE, "OS package. auto: the OS' headless default. none: you install Java yourself."
+    )
+
+
+@frozen(kw_only=True)
+class Limits:
+    """The section `limits`: the resource limits of the services."""
+
+    nofile: int = setting(
+        65536, form.COUNT, "Open files; on Docker 29 and later also of the bundled runtime's containers."
+    )
+    nproc: int = setting(32768, form.COUNT, "Processes.")
+
+
+@frozen(kw_only=True)
+class Time:
+    """The section `time`."""
+
+    max_skew: float = setting(2.0, Number(0.1, 3600), "Seconds that a host's clock may differ from the median of all.")

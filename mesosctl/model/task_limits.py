@@ -1,0 +1,44 @@
+"""What the bundled agents do so that tasks cannot exhaust a host: the section `tasks`."""
+
+from __future__ import annotations
+
+from mesosctl.settings.fields import setting
+from mesosctl.settings.flag_values import DURATION, SIZE
+from mesosctl.settings.kinds import BOOLEAN, Integer
+from mesosctl.support.frozen import frozen
+
+
+@frozen(kw_only=True)
+class TaskLimits:
+    """The section `tasks`. The defaults limit nothing."""
+
+    enforce_mem: bool | None = setting(
+        None, BOOLEAN, "Kill a task that uses more than its `mem`, as Docker always does.", example="true"
+    )
+    enforce_cpus: bool | None = setting(
+        None,
+        BOOLEAN,
+        "Share busy processors among commands and containers in proportion to `cpus`, and hold both to "
+        "`resourceLimits.cpus`.",
+        example="true",
+    )
+    limit_swap: bool | None = setting(
+        None,
+        BOOLEAN,
+        "Let a task whose memory is limited use at most as much swap again, as Docker always does.",
+        example="true",
+    )
+    log_size: str | None = setting(None, SIZE, "Rotate each log of a task at this size. 0B: never.", example="10MB")
+    log_files: int = setting(5, Integer(1, 1000), "Number of files to keep per log, including the current one.")
+    image_retention: str | None = setting(
+        None,
+        DURATION,
+        "Remove Docker images that an agent pulled, once unused for this long, unless an app needs them. 0secs: never.",
+        example="7days",
+    )
+    process_limit: int | None = setting(
+        None, Integer(0, 4_194_304), "The most processes and threads that a task may have. 0: no limit.", example="4096"
+    )
+    check_ports: bool | None = setting(
+        None, BOOLEAN, "Launch no task on a port where a program already listens.", example="true"
+    )

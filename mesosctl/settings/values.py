@@ -1,0 +1,42 @@
+"""The values that reading an inventory produces, where Python has no type for them."""
+
+from __future__ import annotations
+
+from dataclasses import field
+
+from mesosctl.errors import InventoryError
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import bracketed
+
+
+@frozen()
+class Secret:
+    """A value that must not be shown. Its text form is its reference, never its value.
+
+    `reference` is `env:NAME`, `file:PATH` or `literal` (written in the inventory itself, which causes a warning).
+    """
+
+    reference: str
+    value: str | None = field(repr=False)
+
+    def reveal(self) -> str:
+        """The secret's value. Raises InventoryError if the reference could not be resolved."""
+        if self.value is None:
+            raise InventoryError(f"secret {self.reference} has no value", fix="set the variable or create the file")
+        return self.value
+
+    def __str__(self) -> str:
+        return f"<secret {self.reference}>"
+
+
+@frozen()
+class ProxyUrl:
+    """A proxy's address without credentials."""
+
+    scheme: str
+    host: str
+    port: int
+
+    def __str__(self) -> str:
+        host = bracketed(self.host)
+        return f"{self.scheme}://{host}:{self.port}/"
