@@ -1,15 +1,16 @@
-"""The HTTP server of masters, agents and Marathon.
+"""The HTTP server code that the Mesos master, the agent and Marathon share. It is built on aiohttp.
 
 | module | job |
 | --- | --- |
-| `port`, `server` | Run an application at an address, with TLS or without. |
-| `connections`, `local_peers` | Limit the connections that have not logged in, and find the user of a local one. |
-| `routing`, `authentication`, `credentials`, `browsers` | Find the function for a request, and check who sends it. |
+| `port`, `server` | Run an application at an address, with or without TLS. |
+| `connections`, `local_peers` | Limit unauthenticated connections, and find the local user who opened one. |
+| `routing`, `authentication`, `credentials`, `browsers` | Find the handler for a request, and check who sent it. |
 | `logins`, `public`, `audit` | Check passwords, list the routes that need none, and log changes and refusals. |
-| `delegation`, `redaction` | Vouch for a login to an agent, and hide secrets from those who may not see them. |
-| `request_bodies`, `driver_messages` | Read what clients and the drivers of libmesos send. |
-| `answers` | Formats answers as Mesos does. |
-| `pieces`, `long_messages`, `long_bodies` | Keep the event loop free while long answers are made. |
+| `delegation` | Lets the master forward a user's request to an agent without the user's password. |
+| `redaction` | Hides secrets from users who may not see them. |
+| `request_bodies`, `driver_messages` | Decode what clients and the drivers of libmesos send. |
+| `answers` | Formats responses as Apache Mesos does. |
+| `pieces`, `long_messages`, `long_bodies` | Build and send large responses without blocking the event loop. |
 | `stream` | Sends records and events to a subscriber. |
-| `common_endpoints`, `operator_calls`, `file_endpoints` | What masters and agents answer alike. |
+| `common_endpoints`, `operator_calls`, `file_endpoints` | The endpoints and calls that masters and agents both have. |
 """

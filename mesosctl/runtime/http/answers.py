@@ -1,4 +1,8 @@
-"""Answers as Mesos formats them: JSON with `jsonp` and gzip, plain texts, and bodies in one piece."""
+"""Builds the HTTP responses of the runtime's servers, in the formats that Apache Mesos uses.
+
+JSON is wrapped in a function call if the request has `?jsonp=`, and a body is compressed with gzip if it is large and
+the client accepts that. `long_response` is for very large bodies, which must not block the event loop.
+"""
 
 from __future__ import annotations
 
@@ -14,10 +18,11 @@ from aiohttp import hdrs, web
 from mesosctl.runtime.http.long_bodies import Parts, PartsPayload, compress, length
 
 GZIP_MINIMUM_BYTES = 1024
-"""Mesos does not compress shorter answers."""
+"""The smallest body that is compressed, as in Apache Mesos."""
 _LONG_BYTES = 2**18
+"""From this size on, `long_response` compresses a body in a thread, or writes it in blocks."""
 _GZIP_LEVEL = 1
-"""States of thousands of tasks still shrink to a fortieth, in a fifth of the time."""
+"""The fastest level. The state of thousands of tasks still shrinks to a fortieth, in a fifth of the time."""
 
 TEXT = "text/plain; charset=utf-8"
 
@@ -25,14 +30,17 @@ _json = msgspec.json.Encoder()
 
 
 class Encoded(NamedTuple):
-    """A value that is already JSON."""
+    """A value that has already been encoded as JSON, and must not be encoded again."""
 
     json: Parts
 
 
 @contextmanager
 def without_collection() -> Iterator[None]:
-    """Pause the garbage collector: a large answer creates millions of objects, none of which is garbage yet."""
+    """Pause Python's garbage collector inside the `with` block.
+
+    Building a large response creates millions of objects, none of which is garbage yet.
+    """
     enabled = gc.isenabled()
     gc.disable()
     try:
@@ -43,26 +51,31 @@ def without_collection() -> Iterator[None]:
 
 
 def text_response(status: int, text: str, headers: Mapping[str, str] | None = None) -> web.Response:
-    """Return an answer in plain text, which may be empty."""
+    """Return a plain-text response. The text may be empty."""
     return web.Response(status=status, text=text, headers={hdrs.CONTENT_TYPE: TEXT, **(headers or {})})
 
 
 def empty_response(status: int, headers: Mapping[str, str] | None = None) -> web.Response:
-    """Return an answer with `Content-Length: 0` and no content type."""
+    """Return a response with `Content-Length: 0` and no content type."""
     response = web.Response(status=status, headers=headers)
     response.headers[hdrs.CONTENT_LENGTH] = "0"
     return response
 
 
 def json_response(request: web.Request, value: object) -> web.Response:
-    """Return `value` (structs, dicts, lists, str, numbers) as JSON, or as a call of the function that `?jsonp=`
-    names."""
+    """Return a response with `value` (structs, dicts, lists, strings, numbers) as JSON.
+
+    If the request has `?jsonp=NAME`, the body is a JavaScript call of that function instead.
+    """
     body, content_type = as_json(request, value)
     return body_response(request, b"".join(body), content_type)
 
 
 async def long_response(request: web.Request, body: Parts, content_type: str) -> web.Response:
-    """Return `body` as `body_response` does. The event loop continues while a long one is compressed or written."""
+    """Return a response like `body_response`, for a body that may be very large.
+
+    A large body is compressed in a thread, or written in blocks, so that the event loop keeps running.
+    """
     if (size := length(body)) < _LONG_BYTES:
         return body_response(request, b"".join(body), content_type)
     if _takes_gzip(request):
@@ -71,14 +84,14 @@ async def long_response(request: web.Request, body: Parts, content_type: str) ->
 
 
 def body_response(request: web.Request, body: bytes, content_type: str, status: int = 200) -> web.Response:
-    """Return `body`, compressed if it is long and the client accepts gzip."""
+    """Return a response with `body`, which is compressed if it is large and the client accepts gzip."""
     if len(body) >= GZIP_MINIMUM_BYTES and _takes_gzip(request):
         return _compressed_response(compress((body,), _GZIP_LEVEL), content_type, status)
     return web.Response(status=status, body=body, headers={hdrs.CONTENT_TYPE: content_type})
 
 
 def as_json(request: web.Request, value: object) -> tuple[Parts, str]:
-    """Return the body and content type of `json_response`."""
+    """Encode `value` as JSON, or as JSONP if the request asks for that, and return the body and its content type."""
     body = value.json if isinstance(value, Encoded) else (_json.encode(value),)
     callback = request.query.get("jsonp")
     if callback is None:

@@ -1,8 +1,11 @@
-"""Logs every change and every refusal as one line: the word `audit`, then a JSON object.
+"""The audit log of the master, the agent and Marathon, which records every change and every refused request.
 
-A server installs `AuditLog.middleware` before its authentication. By default a request is a change unless its method
-only reads, its action is its method, and its object is its path. Handlers that know better call `describe`. Bodies and
-query strings are never logged, because they may hold secrets.
+Each entry is one line in the server's log: the word `audit`, followed by a JSON object with the user, the action, its
+object and the result. Bodies and query strings are never logged, because they may hold secrets.
+
+A server installs `AuditLog.middleware` before its authentication. By default, every request except GET, HEAD and
+OPTIONS counts as a change, with its method as the action and its path as the object. A handler can correct that by
+calling `describe`.
 """
 
 from __future__ import annotations
@@ -24,28 +27,32 @@ log.setLevel(logging.INFO)  # whatever --logging_level says
 AuditResult = Literal["done", "refused", "failed"]
 
 WINDOW_SECONDS = 60.0
+"""Refusals are counted in windows of this length, to limit how many are logged."""
 REFUSALS_PER_CALLER = 60
-"""In one window. A caller is a login that has proven itself, or else an address."""
+"""The most refusals logged per window for one caller, which is an authenticated user or else an address."""
 REFUSALS_OF_STRANGERS = 300
-"""In one window, for all callers together that have not logged in."""
+"""The most refusals logged per window for all unauthenticated callers together."""
 _LONGEST_FIELD = 300
 _READS = frozenset({"GET", "HEAD", "OPTIONS"})
 
 
 @dataclass
 class _Attempt:
-    """What a request tries to do, as far as it is known."""
+    """The audit entry of one request, which is filled in while the request is handled."""
 
     audit: AuditLog
     address: str | None
     action: str
     target: str
     changes: bool
+    """Whether the request changes something. If not, it is logged only when it is refused."""
     login: str | None = None
     proven: bool = False
+    """Whether the caller has shown the password of `login`."""
     logged: bool = False
 
     def finish(self, result: AuditResult) -> None:
+        """Log the request once, if it is a change or was refused."""
         if not self.logged and (self.changes or result == "refused"):
             self.logged = True
             self.audit.record(self.login, self.address, self.action, self.target, result, proven=self.proven)
@@ -55,19 +62,29 @@ _ATTEMPT = web.RequestKey("audit", _Attempt)
 
 
 class AuditLog:
-    """The audit lines of one service: `master`, `agent` or `marathon`."""
+    """Writes the audit lines of one service: `master`, `agent` or `marathon`."""
 
     def __init__(self, service: str) -> None:
         self._service = service
         self._refusals: Counter[str | None] = Counter()
-        """In the current window, by caller. None counts all strangers."""
+        """The number of refusals logged in the current window, by caller. The key None counts all unauthenticated
+        callers.
+        """
         self._left_out = 0
+        """The number of refusals in the current window that were not logged."""
 
     def middleware(self) -> Middleware:
+        """Return the middleware that logs each request according to the status of its response.
+
+        401 and 403 count as refused, and other errors as failed. Redirects, and requests that match no route, are not
+        logged.
+        """
+
         @web.middleware
         async def audit(request: web.Request, handler: Handler) -> web.StreamResponse:
             attempt = _Attempt(self, request.remote, request.method, request.path, request.method not in _READS)
             request[_ATTEMPT] = attempt
+
             status = 500
             try:
                 response = await handler(request)
@@ -96,23 +113,29 @@ class AuditLog:
         *,
         proven: bool = True,
     ) -> None:
-        """Log a line. `proven`: the caller has shown the login's password. Must be called in the event loop."""
+        """Write an audit line, unless it is a refusal beyond the rate limit.
+
+        `proven` says whether the caller has shown the password of `login`. This must be called in the event loop.
+        """
         if result != "refused" or self._has_room(login if proven else None, address):
             self._write(login, address, action, target, result)
 
     def _has_room(self, login: str | None, address: str | None) -> bool:
-        """Count a refusal, and check whether it may be logged."""
+        """Count a refusal, and return whether the rate limits allow logging it."""
         if not self._refusals:
             asyncio.get_running_loop().call_later(WINDOW_SECONDS, self._end_window)
+
         caller = f"address {address}" if login is None else f"login {login}"
         crowded = login is None and self._refusals[None] >= REFUSALS_OF_STRANGERS
         if crowded or self._refusals[caller] >= REFUSALS_PER_CALLER:
             self._left_out += 1
             return False
+
         self._refusals.update([caller, None] if login is None else [caller])
         return True
 
     def _end_window(self) -> None:
+        """Log how many refusals were omitted, and reset the counters."""
         if self._left_out:
             self._write(None, None, "OMITTED", f"{self._left_out} more refusals in the last minute", "refused")
         self._refusals.clear()
@@ -128,7 +151,8 @@ class AuditLog:
             "object": target[:_LONGEST_FIELD],
             "result": result,
         }
-        log.info("audit %s", json.dumps(line))  # which escapes everything but printable ASCII
+        # JSON escapes everything except printable ASCII, so a caller cannot forge further lines.
+        log.info("audit %s", json.dumps(line))
 
 
 def describe(
@@ -139,8 +163,11 @@ def describe(
     changes: bool | None = None,
     address: str | None = None,
 ) -> None:
-    """Correct the line of a request. Without `changes` it is logged only if it is refused. `address`: the client's,
-    for a request that another server has forwarded."""
+    """Correct the audit entry of a request. Arguments that are None leave their part of the entry as it is.
+
+    With `changes=False`, the request is logged only if it is refused. `address` is the client's address, for a request
+    that another server has forwarded.
+    """
     if attempt := request.get(_ATTEMPT):
         attempt.action = action or attempt.action
         attempt.target = attempt.target if target is None else target
@@ -149,18 +176,18 @@ def describe(
 
 
 def identify(request: web.Request, login: str, *, proven: bool = True) -> None:
-    """Name the caller in the line of a request."""
+    """Record the caller's user name in the audit entry. `proven` is false until the password has been checked."""
     if attempt := request.get(_ATTEMPT):
         attempt.login, attempt.proven = login, proven
 
 
 def leave_to_other(request: web.Request) -> None:
-    """Log nothing about a request that was forwarded: the server that answered it has done so."""
+    """Log nothing for a request that was forwarded, because the server that answered it has logged it."""
     if attempt := request.get(_ATTEMPT):
         attempt.logged = True
 
 
 def log_now(request: web.Request, result: AuditResult = "done") -> None:
-    """Log a request before its handler returns, as one that answers with a stream must."""
+    """Log a request now, without waiting for its handler to return. A handler that streams its response needs this."""
     if attempt := request.get(_ATTEMPT):
         attempt.finish(result)

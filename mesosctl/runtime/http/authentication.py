@@ -1,7 +1,8 @@
-"""Decides who sends a request to a master or an agent, and whether that kind of login may use the route.
+"""Authenticates the HTTP requests to a Mesos master or agent, and checks that the caller may use the route.
 
-Routes belong to Apache Mesos' realms, and the flags say which realms need a login. A route that is neither public nor
-known to only read is in the realm of changes, and `rights` gives it to administrators alone.
+As in Apache Mesos, each route belongs to a realm, such as `readonly` or `scheduler`, and the server's flags say which
+realms require authentication. A route that is neither public nor known to be read-only is in the realm `readwrite`, and
+the `rights` module reserves it for administrators. Handlers get the result from `permit_of` and `principal_of`.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ log = logging.getLogger(__name__)
 
 
 class Access(Enum):
-    """The kind of access that a path gives. The value ends the name of its realm."""
+    """The kind of access that a route gives. The value is the last part of the realm's name."""
 
     READ = "readonly"
     WRITE = "readwrite"
@@ -46,16 +47,16 @@ _OTHERS = {
     "/internal/agent": Access.AGENT,
 }
 _OF_EXECUTORS = frozenset({"/api/v1/executor", "/api/v1"})
-"""The routes that accept executors. The default executor starts its tasks through the operator API."""
+"""The routes that executors may use. The default executor starts its tasks through the operator API."""
 _GET_ENDPOINTS = frozenset(
     {"/containers", "/files/debug", "/logging/toggle", "/metrics/snapshot", "/monitor/statistics"}
 )
-"""What `get_endpoints` of access control lists is about."""
+"""The endpoints that the `get_endpoints` rules of an access control list apply to."""
 
 
 @dataclass(frozen=True)
 class Principal:
-    """An authenticated caller. `container_id` is set for an executor, which shows a token of its agent."""
+    """An authenticated caller: a user with a `login`, or an executor with the `container_id` from its agent's token."""
 
     name: str
     container_id: str | None = None
@@ -67,10 +68,12 @@ _PRINCIPAL = web.RequestKey("principal", Principal)
 
 
 class Authenticator(Protocol):
+    """Checks the credentials of one HTTP authentication scheme."""
+
     scheme: str
 
     def principal(self, value: str) -> Principal | None:
-        """Return the caller with these credentials of an `Authorization` header, or None if they are not valid."""
+        """Return the caller that an `Authorization` header's credentials identify, or None if they are not valid."""
 
 
 def basic_header(credential: Credential) -> str:
@@ -80,20 +83,26 @@ def basic_header(credential: Credential) -> str:
 
 
 def access_of(path: str, program: str) -> Access | None:
-    """Return the realm of a route of `master` or `agent`, given without their prefix. None: it is public."""
+    """Return the realm of a route, or None if the route is public.
+
+    `program` is "master" or "agent", and `path` does not include that program's prefix.
+    """
     if path in PUBLIC[program]:
         return None
     return _OTHERS.get(path) or (Access.READ if _present_name(path) in VIEWS else Access.WRITE)
 
 
 def _present_name(path: str) -> str:
-    """`/state.json` is an older name of `/state`."""
+    """Return the current name of a path that may be an older one, such as `/state` for `/state.json`."""
     return path if path in VIEWS else path.removesuffix(".json")
 
 
 class Authentication:
-    """The authentication of a `master` or an `agent`, whose routes also exist below `prefix`. Only the realms in
-    `required` need a login. `tokens` are those of executors."""
+    """The authentication of one master or agent.
+
+    `program` is "master" or "agent". Its routes exist both with and without `prefix`. Only the realms in `required`
+    need authentication. `tokens` checks the tokens of executors.
+    """
 
     def __init__(
         self,
@@ -111,20 +120,30 @@ class Authentication:
         self._acls = acls
         self._tokens = tokens
         self.by_connection: Callable[[web.Request], Principal | None] = lambda request: None
-        """Recognizes executors that show no valid token."""
+        """A function that recognizes an executor by its connection, if it shows no valid token."""
         self.delegation_key: str | None = None
-        """The key with which the master signs the requests that it passes on to this agent."""
+        """The key with which the master signs the requests that it forwards to this agent."""
 
     def middleware(self) -> Middleware:
+        """Return the middleware that authenticates and authorizes each request.
+
+        It answers 401 if the route's realm needs credentials and the request has no valid ones, and 403 if the caller
+        may not use the route. Otherwise it stores the caller and their `Permit` in the request.
+        """
+
         @web.middleware
         async def authenticate(request: web.Request, handler: Handler) -> web.StreamResponse:
             route = request.match_info.route
-            if route.resource is None:  # the handler answers 404 or 405
+            # No route matches, so the handler answers 404 or 405.
+            if route.resource is None:
                 return await handler(request)
+
             path = route.resource.canonical.removeprefix(self._prefix)
             access = access_of(path, self._program)
             if access is not Access.WRITE:
-                describe(request, changes=False)  # calls of schedulers, executors and agents are the cluster's own work
+                # Calls of schedulers, executors and agents are the cluster's own work, and are not audited as changes.
+                describe(request, changes=False)
+
             caller = None
             if access and access in self.required:
                 caller = await self._caller(request, path, access)
@@ -133,6 +152,7 @@ class Authentication:
                 request[_PRINCIPAL] = caller
             if access and self.required:
                 trust(request)
+
             login = caller.login if caller else None
             permit = request[_PERMIT] = Permit(self._acls, caller.name if caller else None, login)
             only_reads = route.method in (hdrs.METH_ANY, hdrs.METH_GET, hdrs.METH_HEAD)
@@ -144,11 +164,13 @@ class Authentication:
         return authenticate
 
     async def _caller(self, request: web.Request, path: str, access: Access) -> Principal | None:
+        """Return the user or executor that sent a request, or None if it has no valid credentials."""
         header = request.headers.get(hdrs.AUTHORIZATION, "")
         if access is not Access.EXECUTOR:
             login = self._delegated(request, header) or await self._logins.authenticate(request)
             if login:
                 return Principal(login.name, login=login)
+
         if path not in _OF_EXECUTORS:
             return None
         scheme, _, token = header.strip().partition(" ")
@@ -159,16 +181,19 @@ class Authentication:
         return executor
 
     def _delegated(self, request: web.Request, header: str) -> LoginEntry | None:
+        """Return the user for whom the master forwards this request, or None without a valid delegation token."""
         scheme, _, token = header.partition(" ")
         if scheme != delegation.SCHEME or self.delegation_key is None:
             return None
         if (delegated := delegation.read_delegation(self.delegation_key, token)) is None:
             return None
+
         describe(request, address=delegated.address)
         set_login(request, delegated.login)
         return delegated.login
 
     def _challenge(self, request: web.Request, path: str, access: Access) -> web.Response:
+        """Return the 401 response, which lists the authentication schemes that the route accepts."""
         if access is Access.SCHEDULER:
             log.warning("Refusing a framework at %s: it has no valid credential", request.remote)
         schemes = [] if access is Access.EXECUTOR else ["Basic"]
@@ -178,7 +203,7 @@ class Authentication:
         return text_response(401, "401 Unauthorized.", {hdrs.WWW_AUTHENTICATE: challenge})
 
     def _check_path(self, path: str, permit: Permit) -> None:
-        """Raise Refusal (403) if the caller may not use the endpoint at all."""
+        """Raise Refusal (403) if the access control lists deny the caller this whole endpoint."""
         path = "/metrics/snapshot" if path == "/metrics/prometheus" else path  # the same in another format
         path = path.removesuffix(".json")  # an older name
         if path in _GET_ENDPOINTS:
@@ -198,7 +223,11 @@ def principal_of(request: web.Request) -> Principal | None:
 
 
 def check_basic(names: str | None, logins: Logins, realm: str) -> None:
-    """Check a flag with authenticators, separated by commas, and that somebody can log in. Raises ValueError."""
+    """Check that HTTP basic authentication can work for a realm.
+
+    `names` is the value of a flag that lists authenticators, separated by commas. Raises ValueError if it names
+    anything but `basic`, or if no credentials are configured.
+    """
     for name in (names or "basic").split(","):
         if name.strip() != "basic":
             raise ValueError(f"HTTP authenticator '{name}' not found: this runtime has no modules, only 'basic'")

@@ -1,13 +1,13 @@
-"""Protects the HTTP servers from web pages of other sites: a check that the master, the agent and Marathon share.
+"""Protects the master, the agent and Marathon against cross-site request forgery and DNS rebinding.
 
 A browser sends requests for every page that its user opens, from inside the user's network and with the passwords that
-it remembers. So a page of any site could launch tasks, unless the servers look at where a request comes from. Only what
-browsers send is checked; programs are never refused.
+it remembers. A page of any site could therefore launch tasks, unless the servers check where a request comes from. Only
+requests from browsers are checked. Other programs are never refused.
 
-A request counts as a browser's if it has `Origin`, `Sec-Fetch-Site` or `Accept-Language`. Browsers add these by
-themselves, and a page can neither remove them nor make up the first two. `User-Agent` would not do: Firefox lets pages
-set it, and PowerShell calls itself Mozilla. Node.js sends `Accept-Language`, too, but gives itself away by a
-`Sec-Fetch-Mode` without `Sec-Fetch-Site`.
+A request counts as a browser's if it has `Origin`, `Sec-Fetch-Site` or `Accept-Language`. Browsers add these headers by
+themselves, and a page can neither remove them nor forge the first two. `User-Agent` is not reliable: Firefox lets pages
+set it, and PowerShell calls itself Mozilla. Node.js also sends `Accept-Language`, but it can be told apart because it
+sends `Sec-Fetch-Mode` without `Sec-Fetch-Site`.
 """
 
 from __future__ import annotations
@@ -38,18 +38,19 @@ FORWARDED_HOST = "X-Forwarded-Host"
 ANY = "*"
 _READS = frozenset({"GET", "HEAD", "OPTIONS"})
 _PROBES = frozenset({"/ping", "/health", "/master/health", "/slave(1)/health"})
-"""Paths for health checks, which are answered under any name. The answers reveal nothing, and some monitors send
-`Accept-Language`."""
+"""The paths of health checks, which are answered under any host name. Their responses reveal nothing, and some monitors
+send `Accept-Language`.
+"""
 _DEFAULT_PORTS = frozenset({"80", "443"})
 _REREAD_SECONDS = 5.0
 _LOOKUP_SECONDS = 2.0
 _LOOKUP_AGAIN_SECONDS = 60.0
 _NULL = "null"
-"""The `Origin` of pages in a sandbox, which may be of any site."""
+"""The `Origin` that a sandboxed page sends. Such a page may belong to any site."""
 
 
 class WebOrigin(NamedTuple):
-    """The scheme, host and port at which a browser finds a server or a page."""
+    """The host and port at which a browser reaches a server or a page. The scheme is ignored."""
 
     host: str
     port: str
@@ -61,7 +62,7 @@ class WebOrigin(NamedTuple):
 
 
 def place(text: str) -> WebOrigin:
-    """Parse a `Host`, an `Origin` or the address of a page."""
+    """Parse a `Host` header, an `Origin` header or the URL of a page into its host and port."""
     before, scheme, after = text.partition("://")
     authority = (after if scheme else before).partition("/")[0].strip().lower()
     host, colon, port = authority.rpartition(":")
@@ -78,33 +79,35 @@ def is_browser(request: web.Request) -> bool:
 
 
 def _is_unsafe_read(request: web.Request) -> bool:
-    """Whether a request has an effect, or an answer that any page can read, whatever its method.
+    """Check whether a request is dangerous even as a GET, because it has an effect or any page can read its response.
 
-    `/logging/toggle` changes the log level, and an answer for `jsonp` is a script.
+    `/logging/toggle` changes the log level, and the response to a `jsonp` request is a script.
     """
     return bool(request.query) and ("jsonp" in request.query or "/logging/toggle" in tidy(request.path))
 
 
 def _refusal(problem: str, entry: str) -> Refusal:
-    """Return the error. It names what to add to the inventory if the server or page is one of the user's own."""
+    """Return a 403 error for `problem`, which tells the user how to allow `entry` if it is their own server or page."""
     remedy = f"If that is yours, add '{entry}' to browser_hosts in the inventory and run `mesosctl bootstrap`"
     return Refusal(403, f"{problem} {remedy} (without mesosctl: to the file that --browser_hosts names).")
 
 
 class BrowserHosts:
-    """The file of `--browser_hosts`: names, with a port where pages are served elsewhere than on 80 or 443, one a line.
+    """The hosts that browsers may use, from the file that `--browser_hosts` names.
 
-    It is read again when it changes, so that a new host in the cluster restarts nothing.
+    The file has one name per line, with a port unless that is 80 or 443. It is read again when it changes, so that
+    adding a host to the cluster restarts nothing.
     """
 
     def __init__(self, path: str | None) -> None:
         self._path = path
         self._looked = -_REREAD_SECONDS
         self._seen: tuple[int, ...] | str | None = None
-        """What identifies the file as it was last read, or the error of that attempt."""
+        """The inode, time and size of the file when it was last read, or the error of that attempt."""
         self._places: frozenset[WebOrigin] = frozenset()
 
     def places(self) -> frozenset[WebOrigin]:
+        """Return the hosts in the file. The file is checked for changes at most every few seconds."""
         now = time.monotonic()
         if self._path and now - self._looked >= _REREAD_SECONDS:
             self._looked = now
@@ -112,6 +115,7 @@ class BrowserHosts:
         return self._places
 
     def _read(self, path: Path) -> None:
+        """Read the file again if it has changed. If that fails, keep the previous hosts and log the error once."""
         try:
             status = path.stat()
             seen: tuple[int, ...] | str = (status.st_ino, status.st_mtime_ns, status.st_size)
@@ -129,9 +133,10 @@ class BrowserCheck:
     """Decides which requests of browsers a server accepts."""
 
     def __init__(self, names: Iterable[str | None], hosts_file: str | None, origins: Collection[str] = ()) -> None:
-        """`names` are the server's own, `hosts_file` is the value of `--browser_hosts`.
+        """Create the check for one server.
 
-        Pages of `origins` may do everything; `*` stands for all.
+        `names` are the server's own host names, and `hosts_file` is the value of `--browser_hosts`. Pages from
+        `origins` may make any request, and `*` in `origins` stands for all pages.
         """
         self._own = {place(name).host for name in (socket.gethostname(), *names) if name}
         self._hosts = BrowserHosts(hosts_file)
@@ -147,16 +152,23 @@ class BrowserCheck:
         return check
 
     async def check(self, request: web.Request) -> None:
-        """Raise Refusal (403) for a request that a page of another site may have sent."""
+        """Raise Refusal (403) for a request that a page of another site may have sent.
+
+        A request passes if it comes from a trusted origin. Otherwise it must address this server by one of its real
+        names, and must either be harmless or come from one of the server's own pages.
+        """
         if tidy(request.path) in _PROBES or not is_browser(request):
             return
+
         known = self._hosts.places()
         origin = request.headers.get(hdrs.ORIGIN)
         if origin is not None and (origin in self._origins or (origin != _NULL and place(origin) in known)):
             return
+
         host = place(request.headers.get(hdrs.HOST, "")).host
         if not (self._is_name(host, known) or host == await self._looked_up(request)):
             raise _refusal(f"Browsers may not use this server under the name '{host}'.", host)
+
         if ANY in self._origins or self._is_harmless(request, known):
             return
         source = place(origin or request.headers.get(hdrs.REFERER) or _NULL)
@@ -165,10 +177,10 @@ class BrowserCheck:
         raise _refusal(f"Web pages of '{source}' may not do this.", str(source))
 
     def _is_name(self, host: str, known: frozenset[WebOrigin]) -> bool:
-        """Check whether this is a name of the server.
+        """Check whether `host` is a name under which browsers may use this server.
 
-        Any other name may lead here because its owner, who served the page before, has changed its address (DNS
-        rebinding). Nobody on the Internet owns a name without a dot.
+        Any other name may be an attack by DNS rebinding: its owner first serves a page, and then points the name at
+        this server. IP addresses and names without a dot are safe, because nobody on the Internet owns them.
         """
         if "." not in host or host.endswith(".localhost") or host in self._own:
             return True
@@ -184,19 +196,25 @@ class BrowserCheck:
         unsafe_read = _is_unsafe_read(request)
         if request.method in _READS and not unsafe_read:
             return True
-        # Browsers send no Origin when they read, and old ones none with a form.
+
+        # Browsers send no Origin with a GET, and old ones send none with a form, so fall back to the Referer.
         source, site = headers.get(hdrs.ORIGIN, headers.get(hdrs.REFERER)), headers.get(SITE)
         if source == _NULL:
             return False
         if source is None:
             return site in ("same-origin", "none") or (site is None and not unsafe_read)
         if site == "same-origin":
-            return True  # even if a proxy has changed Host
+            # The browser vouches for the origin, even if a proxy has changed the Host header.
+            return True
+
         forwarded = ",".join(headers.getall(FORWARDED_HOST, [])).split(",")
         return place(source) in {*known, *(place(host) for host in (headers.get(hdrs.HOST, ""), *forwarded) if host)}
 
     async def _looked_up(self, request: web.Request) -> str:
-        """Return the name in DNS of the address at which the browser has reached this server, "" if it has none."""
+        """Return the DNS name of the local address at which the browser has reached this server, or "" if it has none.
+
+        The result is cached for a minute.
+        """
         address = request.transport.get_extra_info("sockname")[0] if request.transport else ""
         if address not in self._lookups:
             self._lookups[address] = asyncio.create_task(_name(address))

@@ -1,6 +1,7 @@
-"""The older endpoints that masters and agents share: health, version, flags, metrics, files, logging.
+"""The HTTP endpoints that masters and agents both serve: health, version, flags, metrics, files and logging.
 
-They answer every method like a GET.
+These are Mesos' older endpoints, with one path each, as opposed to the operator API at `/api/v1`. They treat every HTTP
+method like a GET.
 """
 
 from __future__ import annotations
@@ -32,11 +33,14 @@ from mesosctl.runtime.version import about
 
 _LEVELS = frozenset(str(level) for level in range(MAX_LEVEL + 1))
 _LONGEST_SECONDS = 2**63 / 1e9
-"""The largest value that Mesos can count in nanoseconds."""
+"""The longest duration that Mesos can represent, as it counts nanoseconds in 64 bits."""
 
 
 def view_route(path: str, view: Callable[[web.Request], object]) -> web.RouteDef:
-    """Return a route that shows the result of `view`, which may be awaitable, as JSON. `view` may raise Refusal."""
+    """Return a route that calls `view` with the request, and responds with the result as JSON.
+
+    `view` may return an awaitable, and may raise Refusal.
+    """
 
     async def handler(request: web.Request) -> web.StreamResponse:
         with without_collection():
@@ -51,7 +55,7 @@ def view_route(path: str, view: Callable[[web.Request], object]) -> web.RouteDef
 
 
 def with_older_names(routes: Iterable[web.RouteDef], *paths: str) -> list[web.RouteDef]:
-    """Return the routes, adding for these paths the names that they had before Mesos 1.8: `/state.json`."""
+    """Return `routes` plus an alias for each of `paths` under its name before Mesos 1.8, such as `/state.json`."""
     present = [*routes]
     older = (
         web.RouteDef(route.method, f"{route.path}.json", route.handler, route.kwargs)
@@ -62,9 +66,12 @@ def with_older_names(routes: Iterable[web.RouteDef], *paths: str) -> list[web.Ro
 
 
 def common_routes(context: CommonContext) -> list[web.RouteDef]:
+    """Return the routes that masters and agents share. `context` supplies the server's flags, metrics and files."""
+
     async def metrics(request: web.Request) -> object:
         if "timeout" in request.query:
-            _duration(request.query["timeout"], "timeout")  # without a timeout the answer comes at once
+            # The timeout is only validated. It is not needed, because the response comes at once.
+            _duration(request.query["timeout"], "timeout")
         return dict(sorted((await context.metrics()).items()))
 
     async def for_prometheus(request: web.Request) -> web.StreamResponse:
@@ -95,22 +102,24 @@ async def _health(request: web.Request) -> web.StreamResponse:
 
 
 def _toggle(log_level: LogLevel, request: web.Request) -> web.Response:
-    """Return the level, or set it for a while if there are parameters."""
+    """Respond with the current log level, or set it for a while if the query has `level` and `duration`."""
     level, duration = request.query.get("level"), request.query.get("duration")
     if level is None and duration is None:
         return text_response(200, f"{log_level.level}\n")
+
     if level is None:
         raise Refusal(400, "Expecting 'level=value' in query.\n")
     if duration is None:
         raise Refusal(400, "Expecting 'duration=value' in query.\n")
     if level not in _LEVELS:
         raise Refusal(400, f"Invalid level '{level}'.\n")
+
     log_level.set(int(level), _duration(duration, "duration"))
     return empty_response(200)
 
 
 def _duration(text: str, name: str) -> float:
-    """Parse a duration into seconds."""
+    """Parse the query parameter `name` as a duration, into seconds. Raises Refusal (400) if it is not valid."""
     try:
         seconds = parse_duration(text)
     except ValueError as error:

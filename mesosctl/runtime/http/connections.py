@@ -1,8 +1,11 @@
-"""Limits the connections of a server that have not logged in: how long they stay, how many there are, and whose.
+"""Limits a server's unauthenticated connections, so that they cannot use up its resources.
 
-A connection is anonymous from its first packet until a request on it has passed authentication, or, on a server that
-needs no login, until its first request is complete. Room is made by closing the oldest anonymous connections and never
-by refusing a new one, so those that only hold a place cannot keep out a client that logs in at once.
+A connection is "anonymous" until a request on it has passed authentication. On a server without authentication, it is
+anonymous until its first request is complete. Anonymous connections have a deadline, and their number is limited, both
+in total and per address. The server makes room by closing the oldest ones, and never by refusing a new one, so idle
+connections cannot keep out a client that authenticates promptly.
+
+This module also implements `--owner_only`, which admits only local processes of the server's own user and of root.
 """
 
 from __future__ import annotations
@@ -28,14 +31,17 @@ log = logging.getLogger(__name__)
 
 SWEEP_SECONDS = 1.0
 GRACE_SECONDS = 5.0
-"""Time to log in, even if there are too many: all agents connect to a new leader at once."""
+"""How long a connection may stay anonymous even if there are too many. All agents connect to a new leader at once."""
 _EVICTED_AT_ONCE = 64
 _REPORT_SECONDS = 60.0
+"""The minimum interval between two warnings about closed connections."""
 _TRUST: web.RequestKey[Callable[[], None]] = web.RequestKey("trust")
 
 
 @dataclass(frozen=True)
 class ConnectionLimits:
+    """The limits on anonymous connections: their lifetime, their total number, and their number per address."""
+
     seconds: float = 30.0
     total: int = 2048
     per_address: int = 256
@@ -53,13 +59,15 @@ class ConnectionLimits:
 
 @dataclass(eq=False)
 class _Anonymous:
+    """A connection that has not authenticated yet. Times are those of `time.monotonic()`."""
+
     socket: socket.socket
     address: str
     is_local: bool
     opened: float
     deadline: float
     request: web.Request | None = None
-    """One that is being handled."""
+    """The request that is being handled on the connection, if any."""
 
     @property
     def awaits_answer(self) -> bool:
@@ -75,30 +83,35 @@ def trust(request: web.Request) -> None:
 
 
 class Connections:
-    """The anonymous connections of a server, on all its ports."""
+    """Tracks the anonymous connections on all ports of a server, and closes those that exceed the limits."""
 
     def __init__(
         self, limits: ConnectionLimits | None = None, *, needs_login: bool = False, checks_executors: bool = False
     ) -> None:
-        """`checks_executors`: executors prove who they are, so with `owner_only` they may run as any user."""
+        """Start without connections.
+
+        `needs_login` says whether the server requires authentication. `checks_executors` says that executors prove who
+        they are, so that `owner_only` can admit them whichever user they run as.
+        """
         self.limits = limits or ConnectionLimits()
         self._needs_login = needs_login
         self._checks_executors = checks_executors
         self._anonymous: dict[int, _Anonymous] = {}
-        """By file descriptor, the oldest first."""
+        """The anonymous connections by file descriptor, oldest first."""
         self._of_other_users: set[int] = set()
+        """With `owner_only`, the file descriptors of connections that are neither this user's nor root's."""
         self._sweeping: asyncio.TimerHandle | None = None
         self._reported = -_REPORT_SECONDS
 
     def install(self, app: web.Application) -> None:
-        """Follow the requests of an application, before it is set up."""
+        """Add the middlewares and the hook that track an application's requests. Call this before it is set up."""
 
         @web.middleware
         async def follow(request: web.Request, handler: Handler) -> web.StreamResponse:
             if connection := self._anonymous.get(_descriptor(request.transport)):
                 connection.request = request
-                # Not a closure over the request: that cycle would keep the 256 kB buffer of a closed TLS connection
-                # until the next garbage collection, which is rare on a master.
+                # Do not close over the request. That reference cycle would keep the 256 kB buffer of a closed TLS
+                # connection until the next garbage collection, which is rare on a master.
                 transport = request.transport
                 request[_TRUST] = lambda: self.trust(transport)
             return await handler(request)
@@ -107,6 +120,7 @@ class Connections:
             if not self._needs_login:
                 self.trust(request.transport)
             elif connection := self._anonymous.get(_descriptor(request.transport)):
+                # The request did not authenticate, so the connection gets a new deadline for its next one.
                 connection.request, connection.deadline = None, time.monotonic() + self.limits.seconds
 
         @web.middleware
@@ -123,35 +137,47 @@ class Connections:
             app.middlewares.append(refuse_other_users)
 
     def add(self, connection: socket.socket, peer: Endpoint) -> None:
-        """Count a connection that was just accepted."""
+        """Start tracking a connection that was just accepted. `peer` is the client's address and port."""
         now, descriptor, own = time.monotonic(), connection.fileno(), connection.getsockname()[:2]
-        self._anonymous.pop(descriptor, None)  # a closed one that had this number
-        is_local = peer[0] in (own[0], "127.0.0.1")  # the source of connections to any loopback address
+        # A closed connection may have had the same descriptor.
+        self._anonymous.pop(descriptor, None)
+        # A connection to any loopback address comes from 127.0.0.1.
+        is_local = peer[0] in (own[0], "127.0.0.1")
         self._anonymous[descriptor] = _Anonymous(connection, peer[0], is_local, now, now + self.limits.seconds)
+
         if self.limits.owner_only:
             self._of_other_users.add(descriptor)
             if (other_end := local_peer(peer, own)) and other_end.uid in (0, os.geteuid()):
                 self._of_other_users.remove(descriptor)
+
         if self._sweeping is None:
             self._sweeping = asyncio.get_running_loop().call_later(SWEEP_SECONDS, self._sweep)
 
     def admits(self, transport: asyncio.BaseTransport | None, *, is_executor: bool) -> bool:
-        """Check whether `owner_only` lets the client of a connection in."""
+        """Check whether the `owner_only` setting admits the client of a connection."""
         if not self.limits.owner_only or (is_executor and self._checks_executors):
             return True
         descriptor = _descriptor(transport)
         return descriptor >= 0 and descriptor not in self._of_other_users
 
     def trust(self, transport: asyncio.BaseTransport | None) -> None:
+        """Stop treating a connection as anonymous, so that no limit applies to it."""
         self._anonymous.pop(_descriptor(transport), None)
 
     def make_room(self) -> bool:
-        """Make room for one more connection. False: all present ones deserve their place a little longer."""
+        """Close old anonymous connections if their total is at its limit, and return whether there is room for another.
+
+        The address with the most connections loses them first, if it exceeds its own limit. Otherwise only connections
+        that have had their grace period are closed. If this returns False, the caller has to wait.
+        """
         if len(self._anonymous) < self.limits.total:
             return True
+
+        # Grouping also forgets the connections that were closed, which may already be enough.
         by_address = self._by_address()
         if len(self._anonymous) < self.limits.total:
             return True
+
         crowd = max(by_address.values(), key=len)
         if len(crowd) > self.limits.per_address:
             self._evict(crowd[: -self.limits.per_address][:_EVICTED_AT_ONCE])
@@ -160,20 +186,24 @@ class Connections:
         return len(self._anonymous) < self.limits.total
 
     def _sweep(self) -> None:
+        """Close the connections that exceed their address's limit or have passed their deadline. This runs every
+        second.
+        """
         # The next sweep is scheduled first, so that a failure does not end the series.
         loop = asyncio.get_running_loop()
         self._sweeping = loop.call_later(SWEEP_SECONDS, self._sweep) if self._anonymous else None
 
         now = time.monotonic()
         for connections in self._by_address().values():
-            if not connections[0].is_local:  # all executors of an agent have its address
+            # Local connections are exempt, because all executors of an agent share its address.
+            if not connections[0].is_local:
                 self._evict(_past_grace(connections[: -self.limits.per_address]))
         for connection in [*self._anonymous.values()]:
             if now >= connection.deadline and not connection.awaits_answer:
                 self._close(connection)
 
     def _by_address(self) -> dict[str, list[_Anonymous]]:
-        """Forget the connections that no longer count, and return the others, the oldest first."""
+        """Forget connections that are closed or no longer anonymous. Return the rest by address, oldest first."""
         by_address: dict[str, list[_Anonymous]] = {}
         for descriptor, connection in [*self._anonymous.items()]:
             if connection.socket.fileno() < 0 or (not self._needs_login and connection.awaits_answer):
@@ -183,6 +213,7 @@ class Connections:
         return by_address
 
     def _evict(self, connections: list[_Anonymous]) -> None:
+        """Close connections because there are too many, with a warning at most once a minute."""
         if connections and time.monotonic() - self._reported >= _REPORT_SECONDS:
             self._reported = time.monotonic()
             log.warning("Too many connections have not logged in. Closing the oldest, of %s", connections[0].address)
@@ -192,7 +223,8 @@ class Connections:
     def _close(self, connection: _Anonymous) -> None:
         del self._anonymous[connection.socket.fileno()]
         with suppress(OSError):
-            connection.socket.shutdown(socket.SHUT_RDWR)  # whoever reads from it then closes it
+            # The code that reads from the socket notices the shutdown, and closes it.
+            connection.socket.shutdown(socket.SHUT_RDWR)
 
 
 def _past_grace(connections: list[_Anonymous]) -> list[_Anonymous]:

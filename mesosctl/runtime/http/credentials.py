@@ -1,6 +1,7 @@
-"""Reads files with credentials, in the formats of Apache Mesos' flags: JSON, or lines of `principal secret`.
+"""Reads the files with passwords and keys that the flags of the master, the agent and Marathon name.
 
-Errors never contain any of the file's content.
+Credentials are in the formats of Apache Mesos: JSON, or lines of `principal secret`. Error messages never contain any
+of a file's content.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from mesosctl.runtime.protocol.codec import decode
 log = logging.getLogger(__name__)
 
 Secrets = Mapping[str, tuple[str, ...]]
-"""By principal. There are several while one replaces another."""
+"""The valid secrets of each principal. There are several while a new one replaces an old one."""
 
 
 def read_credentials(path: str) -> Secrets:
@@ -44,7 +45,7 @@ def read_credential(path: str) -> Credential:
 
 
 def read_logins(path: str) -> tuple[str, ...]:
-    """Read the logins in a file of `--zk_logins` or `--http_logins`, user:password. Raises ValueError."""
+    """Return the `user:password` lines in the file of `--zk_logins` or `--http_logins`. Raises ValueError."""
     logins = tuple(_read(path).splitlines())
     if not all(":" in login for login in logins):
         raise ValueError(f"Expecting user:password in each line of '{path}'")
@@ -60,6 +61,7 @@ def read_secret_key(path: str) -> bytes:
 
 
 def _read(path: str) -> str:
+    """Return the stripped text of a file, and warn if other users have access to it. Raises ValueError."""
     if path.lstrip().startswith("{"):
         raise ValueError("Credentials must be given as the path of a file, not inline")
     try:

@@ -1,7 +1,8 @@
-"""Tokens with which the master passes a request on to an agent, in place of the caller's password.
+"""Signed tokens with which the master forwards a user's request to an agent, without the user's password.
 
-Root on an agent can read whatever is sent to it. So each agent makes up a key when it starts and gives it to the master
-when it registers. A token signed with that key is worth nothing anywhere else, and expires.
+Root on an agent can read whatever is sent to that agent, so the password must not go there. Instead, each agent
+generates a key when it starts, and gives it to the master when it registers. The master uses the key to sign a token
+that names the user. The token is valid only on that agent, and only for a few minutes.
 """
 
 from __future__ import annotations
@@ -17,10 +18,12 @@ from mesosctl.shared.logins import LoginEntry
 
 SCHEME = "Delegated"
 VALID_SECONDS = 300.0
-"""Also how far the agent's clock may be ahead of the master's."""
+"""How long a token is valid. This is also how far the agent's clock may be ahead of the master's."""
 
 
 class Delegation(msgspec.Struct, frozen=True):
+    """The content of a token: the user, without password hashes, and the token's expiry in seconds since the epoch."""
+
     login: LoginEntry
     address: str | None
     """Where the caller's request came from."""
@@ -28,20 +31,21 @@ class Delegation(msgspec.Struct, frozen=True):
 
 
 def delegation_header(key: str, login: LoginEntry, address: str | None) -> str:
-    """Return the `Authorization` header for the agent with this key."""
+    """Return an `Authorization` header that vouches for `login` to the agent that has `key`."""
     delegation = Delegation(msgspec.structs.replace(login, hashes=()), address, time.time() + VALID_SECONDS)
     claims = urlsafe_b64encode(msgspec.json.encode(delegation))
     return f"{SCHEME} {claims.decode()}.{_signature(key, claims).decode()}"
 
 
 def read_delegation(key: str, token: str) -> Delegation | None:
-    """Return what a token says, or None if it is forged or has expired."""
+    """Return the content of a token, or None if it is forged, cannot be decoded or has expired."""
     claims, _, signature = token.encode(errors="replace").partition(b".")
     if not hmac.compare_digest(signature, _signature(key, claims)):
         return None
     try:
         delegation = msgspec.json.decode(urlsafe_b64decode(claims), type=Delegation)
-    except (ValueError, msgspec.MsgspecError):  # of a later release
+    # The signature is valid, so the token comes from a later release with another format.
+    except (ValueError, msgspec.MsgspecError):
         return None
     return delegation if time.time() < delegation.expires else None
 

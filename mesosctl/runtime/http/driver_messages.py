@@ -1,4 +1,7 @@
-"""Decodes the bodies of messages without blocking the event loop."""
+"""Decodes the protobuf messages that the scheduler and executor drivers of libmesos send.
+
+A large message is decoded in a thread, so that it does not block the server's event loop.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ _LONG_BYTES = 2**17
 
 
 async def read_as(message: type[M], body: bytes) -> M:
-    """Decode a message, in a thread if it is long. Raises DecodeError."""
+    """Decode `body` as a protobuf message of the given type. Raises DecodeError."""
     await prepare(message, MediaType.PROTOBUF)
     if len(body) < _LONG_BYTES:
         return decode(message, body, MediaType.PROTOBUF)

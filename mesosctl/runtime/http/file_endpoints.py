@@ -1,4 +1,8 @@
-"""`/files/browse`, `/files/read`, `/files/download` and `/files/debug`, the same on masters and agents."""
+"""The HTTP endpoints `/files/browse`, `/files/read`, `/files/download` and `/files/debug` of masters and agents.
+
+Operators and the web UI use them to read logs and the files in sandboxes. This module parses the queries and formats
+the responses. `files.Files` resolves the paths and checks the permissions.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,7 @@ from mesosctl.runtime.protocol.basics import FileInfo
 from mesosctl.runtime.protocol.errors import Refusal
 
 _TYPES = mimetypes.MimeTypes()
-"""Without those that the host may have configured."""
+"""Python's built-in MIME types, without any that the host has configured."""
 _PLAIN = re.compile(r"[A-Za-z0-9._-]+")
 
 
@@ -32,20 +36,27 @@ def file_routes(files: Files) -> list[web.RouteDef]:
 
 
 async def _browse(files: Files, request: web.Request) -> web.StreamResponse:
+    """Respond with the entries of the directory at `?path=`."""
     return json_response(request, [_view(file_info) for file_info in files.browse(_path(request), permit_of(request))])
 
 
 async def _read(files: Files, request: web.Request) -> web.StreamResponse:
-    """Read a file. An `offset` of -1 requests the size, a `length` of -1 everything."""
+    """Respond with a part of a file, as JSON.
+
+    An `offset` of -1 asks only for the file's size, which is returned as `offset`. A `length` of -1 asks for as much as
+    possible.
+    """
     path, offset, length = _path(request), _number(request, "offset"), _number(request, "length")
     if offset == -1:
         size, _ = files.read(path, 0, 0, permit_of(request))
         return json_response(request, {"data": "", "offset": size})
+
     size, data = files.read(path, offset, None if length == -1 else length, permit_of(request))
     return json_response(request, {"data": data.decode(errors="replace"), "offset": min(offset, size)})
 
 
 async def _download(files: Files, request: web.Request) -> web.StreamResponse:
+    """Respond with a whole file, as an attachment."""
     path = _path(request)
     name = Path(path).name
     headers: dict[str, str] = {
@@ -54,11 +65,12 @@ async def _download(files: Files, request: web.Request) -> web.StreamResponse:
     }
     with ExitStack() as stack:
         file = stack.enter_context(files.open(path, "download", permit_of(request)))
+        # The response takes over the open file, and closes it after sending.
         return _Download(file, stack.pop_all(), headers)
 
 
 class _Download(web.FileResponse):
-    """Sends an open file, then closes it."""
+    """A response that sends a file which is already open, and then closes it."""
 
     def __init__(self, file: int, opened: ExitStack, headers: dict[str, str]) -> None:
         super().__init__(Path(f"/proc/self/fd/{file}"), headers=headers)
@@ -70,6 +82,7 @@ class _Download(web.FileResponse):
 
 
 async def _debug(files: Files, request: web.Request) -> web.StreamResponse:
+    """Respond with the mapping from the virtual paths that are served to the paths on the host."""
     describe(request, changes=False)
     return json_response(request, files.attached())
 
@@ -89,11 +102,12 @@ def _view(info: FileInfo) -> dict[str, object]:
 
 
 def _named(name: str) -> str:
-    """Return the file's name as a parameter of a header (RFC 6266)."""
+    """Return the `filename` parameter of a Content-Disposition header (RFC 6266)."""
     return f"filename={name}" if _PLAIN.fullmatch(name) else f"filename*=UTF-8''{quote(name, safe='')}"
 
 
 def _path(request: web.Request) -> str:
+    """Return the `path` in the query, and add it to the audit entry. Raises Refusal (400) if it is missing."""
     path = request.query.get("path")
     if not path:
         raise Refusal(400, "Expecting 'path=value' in query.\n")
@@ -102,7 +116,7 @@ def _path(request: web.Request) -> str:
 
 
 def _number(request: web.Request, name: str) -> int:
-    """Return a number of the query, or -1 if it is missing."""
+    """Return an integer from the query, or -1 if it is missing. Raises Refusal (400) if it is not valid."""
     text = request.query.get(name, "-1")
     try:
         number = whole_number(text)

@@ -1,7 +1,8 @@
-"""Serves files of a master or an agent to operators, under virtual paths that they cannot leave.
+"""Gives operators read access to selected files of a master or an agent, such as logs and task sandboxes.
 
-A request's path is matched with its longest attached prefix. The rest must stay below the attached directory, with all
-symbolic links resolved. Behaviour and messages are Apache Mesos' (src/files/files.cpp).
+The server "attaches" a file or directory of the host under a virtual path, and clients ask for virtual paths. A request
+is matched with the longest attached prefix of its path. The rest of the path must stay inside the attached directory
+after all symbolic links are resolved. Behaviour and messages are those of Apache Mesos (src/files/files.cpp).
 """
 
 from __future__ import annotations
@@ -28,35 +29,45 @@ _NOT_A_FILE = (errno.EINVAL, errno.ELOOP, errno.ENOTDIR)
 _TASK_LOG = re.compile(r"std(out|err)(\.[0-9]+)?")
 
 Needed = tuple[str, str | None]
+"""An action of the access control lists, and the object that it must be allowed on."""
 
 
 class Found(NamedTuple):
+    """The result of resolving a virtual path."""
+
     path: str
     """The path on the host."""
     root: str
-    """The attached path, which the file must be in."""
+    """The attached file or directory on the host, which `path` must not leave."""
 
 
 class Files:
+    """Lists and reads the attached files, after checking the caller's permissions."""
+
     def __init__(
         self,
         attached: Callable[[], Mapping[str, str]],
         needed: Callable[[str], Needed],
         app_at: Callable[[str], str | None] = lambda path: None,
     ) -> None:
-        """`attached` maps the paths that operators use to those of the host. `needed` returns what access control
-        lists must allow for one of these: an action and its object. `app_at` returns the app of Marathon whose
-        sandbox it is.
+        """Create the service from three functions of the server.
+
+        `attached` returns the current mapping from virtual paths to paths on the host. `needed` returns the permission
+        that one of these virtual paths requires. `app_at` returns the Marathon app whose sandbox is attached at a
+        virtual path, if any.
         """
         self._attached = attached
         self._needed = needed
         self._app_at = app_at
 
     def attached(self) -> dict[str, str]:
+        """Return the mapping from virtual paths to paths on the host, sorted."""
         return dict(sorted(self._attached().items()))
 
     def browse(self, path: str, permit: Permit = ANYTHING) -> list[FileInfo]:
-        """Return the entries of a directory, by name, or none for a file. Raises Refusal (400, 403, 404)."""
+        """Return the entries of a directory, sorted by name, or an empty list for a file. Raises Refusal (400, 403,
+        404).
+        """
         resolved = self._resolve(path, permit)
         if not os.path.isdir(resolved.path):
             return []
@@ -67,9 +78,9 @@ class Files:
             raise Refusal(400, f"Failed to list '{path}': {error.strerror}.\n") from None
 
     def read(self, path: str, offset: int, length: int | None, permit: Permit = ANYTHING) -> tuple[int, bytes]:
-        """Return the size of a file and its bytes from `offset`: all, or `length`, at most MAX_READ_BYTES.
+        """Return the size of a file, and up to `length` of its bytes from `offset` on.
 
-        Raises Refusal (400, 403, 404).
+        At most MAX_READ_BYTES are returned, also if `length` is None. Raises Refusal (400, 403, 404).
         """
         with self.open(path, "read", permit) as file:
             size = os.fstat(file).st_size
@@ -78,7 +89,10 @@ class Files:
 
     @contextmanager
     def open(self, path: str, purpose: str, permit: Permit = ANYTHING) -> Iterator[int]:
-        """Open a regular file, and yield its descriptor. Raises Refusal (400, 403, 404)."""
+        """Open a regular file for reading, and yield its descriptor.
+
+        `purpose` is the verb for the error message if the path is a directory. Raises Refusal (400, 403, 404).
+        """
         resolved = self._resolve(path, permit)
         if os.path.isdir(resolved.path):
             raise Refusal(400, f"Cannot {purpose} a directory.\n")
@@ -91,22 +105,31 @@ class Files:
             if error.errno in _NOT_A_FILE:
                 raise _inaccessible(path) from None
             raise Refusal(400, f"Failed to open file at '{path}': {error.strerror}.\n") from None
+
         try:
             yield file
         finally:
             os.close(file)
 
     def _resolve(self, path: str, permit: Permit) -> Found:
+        """Translate a virtual path into a path on the host, and check that the caller may read it.
+
+        Raises Refusal: 400 if the path leads out of the attached directory, 403 if the permission is missing, and 404
+        if there is no such file.
+        """
         if "\0" in path:
             raise Refusal(400, "A path cannot contain a NUL byte.\n")
+
         attached = self._attached()
         wanted = PurePosixPath(path)
         for virtual in (wanted, *wanted.parents):
             root = attached.get(str(virtual))
             if root is None:
                 continue
+
             action, value = self._needed(str(virtual))
             permit.require(action, [value])
+
             suffix = wanted.relative_to(virtual)
             if suffix.parts and not os.path.isdir(root):
                 break
@@ -114,12 +137,16 @@ class Files:
             real = os.path.realpath(os.path.join(root, suffix))
             if not _is_below(real, root):
                 raise _inaccessible(path)
+
+            # A user with limited rights may list sandboxes and read their stdout and stderr. Other files are only for
+            # users who may deploy the app.
             if permit.is_limited:
                 if action != "access_sandboxes":
                     raise permit.refusal("read the log of a master or an agent")
                 is_log = _TASK_LOG.fullmatch(os.path.basename(real))
                 if not (is_log or os.path.isdir(real) or permit.deploys(self._app_at(str(virtual)))):
                     raise permit.refusal("read files of this sandbox other than stdout and stderr")
+
             if not os.path.lexists(real):
                 break
             return Found(real, root)
@@ -127,7 +154,11 @@ class Files:
 
 
 def _entries(directory: Path, path: str, root: str) -> Iterator[FileInfo]:
-    """A link that leaves `root` is listed as a link: the size of its target may be that of a secret."""
+    """Yield the metadata of each entry of `directory`, whose virtual path is `path`.
+
+    A symbolic link is described by its target if that lies inside `root`. Otherwise it is listed as a link, because
+    even the size of its target might reveal something about a secret.
+    """
     for name in sorted(os.listdir(directory)):
         shown = os.fsencode(name).decode(errors="replace")  # names need not be valid text
         with suppress(OSError):

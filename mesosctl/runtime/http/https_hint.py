@@ -1,11 +1,11 @@
-"""Tells a person who sends plain HTTP to a TLS port to use HTTPS.
+"""Tells a person who sends plain HTTP to a server's TLS port to use HTTPS instead.
 
-The answer is an error. A redirect or a request for a password would let a script work, and so go on sending its
-password unencrypted. The request never reaches the server's routes.
+The response is an error, and the request never reaches the server's routes. A redirect or a password prompt would let a
+script succeed, so that it would keep sending its password unencrypted.
 
-The programs of a cluster get no answer, because a closed connection is what makes them switch to TLS (`tls_choice`).
-An executor that was started before its cluster was secured would take any error status for a refusal, and kill its
-task. Executors outlive upgrades, so this has to hold for those of every release.
+The cluster's own programs get no response, because a closed connection is what makes them switch to TLS (see
+`tls_choice`). An executor that was started before its cluster was secured would take any error status for a refusal,
+and kill its task. Executors outlive upgrades, so this must stay true for the executors of every release.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ class _Request(NamedTuple):
     method: str
     path: str
     headers: Mapping[str, str]
-    """By their names in lower case."""
+    """The headers, by their names in lower case."""
 
 
 async def send_https_hint(connection: socket.socket) -> None:
@@ -78,16 +78,18 @@ def _parse_head(head: bytes) -> _Request | None:
 
 
 def _is_from_cluster_program(request: _Request) -> bool:
-    # Browsers, curl and wget name themselves. Executors, the probes of `tls_choice` and mesosctl itself do not.
+    """Check whether a request seems to come from a part of the cluster or from mesosctl, and not from a person."""
+    # Browsers, curl and wget send a User-Agent. Executors, the probes of `tls_choice` and mesosctl itself do not.
     user_agent = request.headers.get("user-agent", "")
     if not user_agent or _CLUSTER_PROGRAM.search(user_agent):
         return True
 
-    # A Marathon that forwards a request to the leader keeps the client's name.
+    # A Marathon that forwards a request to the leader keeps the client's User-Agent.
     return "x-marathon-via" in request.headers or request.path.endswith(_FRAMEWORK_APIS)
 
 
 def _build_answer(request: _Request) -> bytes:
+    """Return the 400 response, which gives the HTTPS address and warns if a password was sent in clear text."""
     # Only a well-formed host is repeated, so that nobody can make the server print a text of their choice.
     host = _HOST.fullmatch(request.headers.get("host", ""))
     address = f"https://{host[1]}{host[2] or ':80'}/" if host else "https://"

@@ -1,4 +1,8 @@
-"""Finds the other end of a TCP connection within this host, in the kernel's table of sockets."""
+"""Finds out which local user is at the other end of a TCP connection within this host.
+
+It looks the connection up in the kernel's socket tables, /proc/net/tcp and /proc/net/tcp6. Servers use this to
+recognize local clients without a password, as for `--owner_only`.
+"""
 
 from __future__ import annotations
 
@@ -12,16 +16,18 @@ Endpoint = tuple[str, int]
 _UID, _INODE = 7, 9
 """Columns of /proc/net/tcp."""
 _READINGS = 3
-"""The kernel may skip a line if the table changes while it is read."""
+"""How often the tables are read, because the kernel may skip a line if a table changes while it is read."""
 
 
 class LocalPeer(NamedTuple):
+    """The owner and the inode of the client's socket."""
+
     uid: int
     inode: int
 
 
 def local_peer(peer: Endpoint, own: Endpoint) -> LocalPeer | None:
-    """Return the socket that is bound to `peer` and connected to `own`, or None if no process of this host has it."""
+    """Return the socket that is bound to `peer` and connected to `own`, or None if no process on this host has it."""
     # Java connects to IPv4 addresses with IPv6 sockets.
     tables = {"tcp6": ""} if ":" in peer[0] else {"tcp": "", "tcp6": "::ffff:"}
     for table, prefix in [*tables.items()] * _READINGS:
@@ -36,6 +42,7 @@ def local_peer(peer: Endpoint, own: Endpoint) -> LocalPeer | None:
 
 
 def _as_listed(prefix: str, endpoint: Endpoint) -> str:
+    """Format an address and port as /proc/net/tcp lists them. `prefix` maps an IPv4 address into IPv6, if needed."""
     address, port = prefix + endpoint[0].partition("%")[0], endpoint[1]
     packed = socket.inet_pton(socket.AF_INET6 if ":" in address else socket.AF_INET, address)
     return "".join(f"{word:08X}" for (word,) in struct.iter_unpack("=I", packed)) + f":{port:04X}"

@@ -1,4 +1,7 @@
-"""Raises a program's log level for a while, for `/logging/toggle` and SET_LOGGING_LEVEL."""
+"""Turns on debug logging in a master or an agent for a limited time.
+
+Operators ask for this with the endpoint `/logging/toggle` or the operator call SET_LOGGING_LEVEL.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,7 @@ MAX_LEVEL = 3
 
 
 class LogLevel:
-    """Mesos' levels of verbosity: 0 is the level at the start, and all higher ones add messages for debugging."""
+    """The verbosity in Mesos' terms. 0 is the level that the program started with, and any higher one means DEBUG."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -20,7 +23,7 @@ class LogLevel:
         self.level = 0
 
     def set(self, level: int, seconds: float) -> None:
-        """Log at `level` for some time, then as before."""
+        """Log at `level` for `seconds`, and then go back to level 0."""
         if self._timer:
             self._timer.cancel()
             self._timer = None

@@ -1,4 +1,9 @@
-"""Checks the passwords of HTTP basic authentication (RFC 7617) against `--logins` and the older clear-text files."""
+"""Checks the user name and password of HTTP basic authentication (RFC 7617) for the master, the agent and Marathon.
+
+A "login" is a user account: a name, a kind that determines its rights, and password hashes. Logins come from the file
+of `--logins`, which is read again when it changes, and from the older flags with clear-text passwords. When a login is
+revoked, its open connections are closed.
+"""
 
 from __future__ import annotations
 
@@ -23,11 +28,11 @@ from mesosctl.shared.logins import LoginEntry, is_slow, parse_logins, verify_pas
 log = logging.getLogger(__name__)
 
 WATCH_SECONDS = 1.0
-"""How long a revoked login's connections stay open at most."""
+"""How often the file is checked, and so the longest time that a revoked login's connections stay open."""
 _REMEMBERED = 4096
-"""Results of slow hashes that are kept."""
+"""How many results of slow password hashes are cached."""
 _CLEAR_TEXT = ""
-"""Stands for the hash of a password that is known in clear text."""
+"""Takes the place of the matching hash for a password that the server knows in clear text."""
 _LOGIN = web.RequestKey("login", LoginEntry)
 
 
@@ -44,11 +49,11 @@ def set_login(request: web.Request, login: LoginEntry) -> None:
 
 
 class Logins:
-    """The logins of one server. Raises ValueError if the file at `path` is missing or damaged.
+    """The user accounts of one server. Creating it raises ValueError if the file at `path` is missing or damaged.
 
-    The file is read again when it changes. `passwords` are those of `--credentials` or `--http_credentials`. Their
-    principals are administrators, unless the file gives them another kind. One that is then taken out of the file is
-    revoked, rather than promoted.
+    The file is read again when it changes. `passwords` are the clear-text ones of `--credentials` or
+    `--http_credentials`. Their principals are administrators, unless the file gives them another kind. If such a
+    principal is later removed from the file, it is revoked, and does not become an administrator again.
     """
 
     def __init__(self, path: str | None, passwords: Secrets | None = None) -> None:
@@ -56,53 +61,75 @@ class Logins:
         self._path = path
         self.passwords = passwords or {}
         self._administrators = {name: LoginEntry(name, "admin") for name in self.passwords}
+
         self._listed: dict[str, LoginEntry] = {}
+        """The logins in the file, by name."""
         self._version: tuple[int, ...] | int | None = None
-        """What identifies the file as it was last read, or the errno of that attempt."""
+        """The inode, times and size of the file when it was last read, or the errno of that attempt."""
+
         self._key = os.urandom(32)
         self._results: dict[bytes, bool] = {}
+        """Caches whether a password matches a slow hash. The key is an HMAC of both, so no password is kept in memory.
+        """
         self._hasher = ThreadPoolExecutor(1, "passwords")
         self._turns: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+        """A lock for each client address, so that an address has at most one hash computed at a time."""
+
         self._connections: dict[asyncio.BaseTransport, tuple[LoginEntry, str]] = {}
         """The login of each connection's latest request, and the hash that its password matched."""
         self._watching: asyncio.TimerHandle | None = None
+
         if problem := self._read():
             raise ValueError(problem)
 
     def get(self, name: str) -> LoginEntry | None:
-        """Return the current login of this name."""
+        """Return the login with this name, or None. The file is read again first if it has changed."""
         if problem := self._read():
             log.error("%s. Keeping the previous logins", problem)
         return self._listed.get(name) or self._administrators.get(name)
 
     async def authenticate(self, request: web.Request) -> LoginEntry | None:
-        """Return the login whose password a request has, or None. `login_of` then returns it, too.
+        """Return the login whose name and password a request carries, or None if they are not valid.
 
-        The request's connection is closed as soon as that password is revoked or the login's rights change.
+        On success, `login_of` returns the login from then on. The request's connection will be closed as soon as that
+        password is revoked or the login's rights change.
         """
         name, password = _name_and_password(request.headers.get(hdrs.AUTHORIZATION, ""))
         if (login := self.get(name)) is None:
-            return None  # the name is not logged: it may be a password in the wrong field
+            # An unknown name is not logged, because it may be a password typed into the wrong field.
+            return None
+
         identify(request, name, proven=False)
         proof = await self._matching_hash(login, password, request.remote or "")
+        # The login may have been revoked while its hash was being computed.
         if proof is None or not self._is_current(login, proof):
             return None
+
         set_login(request, login)
         if request.transport:
             self.end_when_revoked(request.transport, login, proof)
         return login
 
     def end_when_revoked(self, connection: asyncio.BaseTransport, login: LoginEntry, proof: str = _CLEAR_TEXT) -> None:
-        """Close a connection when its login is revoked."""
+        """Arrange to close a connection if its login is revoked or changed.
+
+        `proof` is the hash that the connection's password matched.
+        """
         if self._path:
             self._connections[connection] = login, proof
             if self._watching is None:
                 self._watching = asyncio.get_running_loop().call_later(WATCH_SECONDS, self._watch)
 
     async def _matching_hash(self, login: LoginEntry, password: str, address: str) -> str | None:
+        """Return the hash of `login` that `password` matches, `_CLEAR_TEXT` for a clear-text password, or None.
+
+        Cheap checks come first: clear-text passwords, fast hashes and cached results. Only then are slow hashes
+        computed, in a thread.
+        """
         given = password.encode(errors="surrogateescape")
         if any(hmac.compare_digest(given, secret.encode()) for secret in self.passwords.get(login.name, ())):
             return _CLEAR_TEXT
+
         slow: dict[str, bytes] = {}
         for hashed in login.hashes:
             if is_slow(hashed):
@@ -111,6 +138,7 @@ class Logins:
                     return hashed
             elif verify_password(password, hashed):
                 return hashed
+
         for hashed, key in slow.items():
             # Addresses take turns, so one that guesses passwords delays the others by one hash at most.
             async with self._turns.setdefault(address, asyncio.Lock()):
@@ -122,12 +150,14 @@ class Logins:
         return None
 
     def _remember(self, key: bytes, matches: bool) -> None:
+        """Cache the result of a slow hash. A full cache is first reduced to its most recent successes."""
         if len(self._results) >= _REMEMBERED:
             accepted = [known for known, has_matched in self._results.items() if has_matched]
             self._results = dict.fromkeys(accepted[-_REMEMBERED // 2 :], True)
         self._results[key] = matches
 
     def _is_current(self, login: LoginEntry, proof: str) -> bool:
+        """Check whether a login still exists with the same rights, and still accepts the hash `proof`."""
         current = self._listed.get(login.name) or self._administrators.get(login.name)
         if current is login:
             return True
@@ -135,10 +165,12 @@ class Logins:
         return current is not None and same_rights and proof in (_CLEAR_TEXT, *current.hashes)
 
     def _watch(self) -> None:
+        """Close the connections whose login was revoked or changed. This runs every second."""
         # The next check is scheduled first, so that a failure does not end the series.
         loop = asyncio.get_running_loop()
         self._watching = loop.call_later(WATCH_SECONDS, self._watch) if self._connections else None
 
+        # This reads the file again if it has changed.
         self.get("")
         for connection, (login, proof) in [*self._connections.items()]:
             if not connection.is_closing() and not self._is_current(login, proof):
@@ -150,9 +182,13 @@ class Logins:
                 del self._connections[connection]
 
     def _read(self) -> str | None:
-        """Read the file if it has changed. Returns what is wrong with it, once for each change."""
+        """Read the file of logins if it has changed, and return an error message if that fails.
+
+        The same error is returned only once for each change of the file.
+        """
         if self._path is None:
             return None
+
         previous = self._version
         try:
             status = os.stat(self._path)
@@ -172,7 +208,7 @@ class Logins:
 
 
 def _name_and_password(header: str) -> tuple[str, str]:
-    """Parse an `Authorization` header. The name is empty unless it is well-formed basic authentication."""
+    """Return the user name and password in an `Authorization` header, or two empty strings if it is not valid Basic."""
     scheme, _, value = header.strip().partition(" ")
     try:
         name, colon, password = b64decode(value.strip(), validate=True).decode(errors="surrogateescape").partition(":")

@@ -1,4 +1,8 @@
-"""Long bodies in consecutive parts. Joining them would block the event loop while they are copied."""
+"""Helpers for large HTTP bodies that are kept as a sequence of byte strings, called `Parts`.
+
+Joining the parts into one string would block the event loop while they are copied. These functions measure, compress
+and send them without that.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,7 @@ def length(parts: Parts) -> int:
 
 
 def blocks(parts: Parts) -> Iterator[bytes]:
-    """Return the same bytes in fewer parts, for a socket."""
+    """Yield the same bytes joined into blocks of about 128 KiB, which suit a socket better than many small parts."""
     waiting: list[bytes] = []
     size = 0
     for part in parts:
@@ -34,20 +38,20 @@ def blocks(parts: Parts) -> Iterator[bytes]:
 
 
 async def write_all(parts: Parts, write: Callable[[bytes], Awaitable[None]]) -> None:
-    """Write the parts to a client. Other tasks can run even if the client reads so fast that `write` never waits."""
+    """Write the parts to a client. Other tasks get to run even if the client is so fast that `write` never waits."""
     for block in blocks(parts):
         await write(block)
         await asyncio.sleep(0)
 
 
 def compress(parts: Parts, level: int) -> bytes:
-    """Compress with gzip. Not for an event loop."""
+    """Compress the parts with gzip. This blocks, so call it in a thread if they are large."""
     compressor = zlib.compressobj(level, wbits=_GZIP)
     return b"".join((*map(compressor.compress, blocks(parts)), compressor.flush()))
 
 
 class PartsPayload(Payload):
-    """The body of a response."""
+    """An aiohttp response body that is written from parts, block by block."""
 
     def __init__(self, parts: Parts, content_type: str) -> None:
         super().__init__(parts, content_type=content_type)

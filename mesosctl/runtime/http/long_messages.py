@@ -1,4 +1,9 @@
-"""Long messages of the operator API, in JSON or protobuf, written in pieces like the older endpoints' answers."""
+"""Encodes large responses of Mesos' operator API as JSON or protobuf, without blocking the event loop.
+
+A handler builds its response message with `make_lazy_list` in place of each long list. `message_parts` then computes
+and encodes the entries of those lists a few at a time, and lets other requests run in between. The module `pieces` has
+the mechanism, which the older JSON endpoints use as well.
+"""
 
 from __future__ import annotations
 
@@ -15,30 +20,39 @@ from mesosctl.runtime.protocol.wire import WireMessage, fields, head
 T = TypeVar("T")
 M = TypeVar("M", bound=WireMessage)
 _prepared: set[type[WireMessage]] = set()
-"""Messages for which protobuf's runtime is prepared."""
+"""The message types for which the protobuf codec has been prepared."""
 
 
 async def prepare(message: type[WireMessage], media: MediaType) -> None:
-    """Prepare the codec for this message in a thread, before the event loop uses it."""
+    """Prepare the protobuf codec for a message type in a thread, so that its first use does not block."""
     if media is MediaType.PROTOBUF and message not in _prepared:
         await asyncio.to_thread(prepare_protobuf, message)
         _prepared.add(message)
 
 
 def listed(view: Callable[[T], M], items: Iterable[T]) -> tuple[M, ...]:
-    """Return the list of `view` applied to each item, computed late: a `Later`, which `message_parts` can write."""
+    """Return a list of `view(item)` for each item, whose entries are computed only when the message is encoded.
+
+    The result is really a `Later`. It is typed as a tuple so that it fits into a message, which must then be encoded
+    with `message_parts`.
+    """
     later = Later(view, items)
     return cast("tuple[M, ...]", later) if len(later) else ()
 
 
 async def message_parts(message: WireMessage, media: MediaType) -> Parts:
-    """Encode a message as `codec.encode` does, with lists from `listed`."""
+    """Encode a message like `codec.encode`, but in parts, and with support for lists from `make_lazy_list`."""
     return await (_protobuf(message) if media is MediaType.PROTOBUF else json_parts(message))
 
 
 async def _protobuf(message: WireMessage) -> Parts:
-    """Encode as protobuf. The fields of a message may be written in any order, so long ones come last."""
+    """Encode a message as protobuf, in parts.
+
+    The ordinary fields are encoded together and come first. Those that contain a lazy list follow, which is allowed
+    because protobuf accepts fields in any order.
+    """
     await prepare(type(message), MediaType.PROTOBUF)
+
     short: dict[str, Any] = {}
     parts: list[bytes] = []
     for field in fields(type(message)):
@@ -52,6 +66,7 @@ async def _protobuf(message: WireMessage) -> Parts:
                 parts += (head(field.number, length(inner)), *inner)
         else:
             short[field.name] = value
+
     return [encode(type(message)(**short), MediaType.PROTOBUF), *parts]
 
 
@@ -67,6 +82,6 @@ def _is_long(value: object) -> bool:
 
 
 def _entries(number: int, entries: list[Any]) -> bytes:
-    """Encode the messages of a list, the field `number` of another message."""
+    """Encode `entries` as elements of the repeated field `number` of a protobuf message."""
     encoded = (encode(entry, MediaType.PROTOBUF) for entry in entries)
     return b"".join(part for encoded_entry in encoded for part in (head(number, len(encoded_entry)), encoded_entry))

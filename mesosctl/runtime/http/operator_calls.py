@@ -1,6 +1,8 @@
-"""The common part of `/api/v1`, the operator API of masters and agents. A call is answered with a message or a status.
+"""The parts of Mesos' operator API (`/api/v1`) that masters and agents share.
 
-`common_functions` answers the calls that both have: health, flags, version, metrics, logging, files.
+A client posts a `Call` message, and gets either a `Response` message or only an HTTP status. This module validates,
+audits and authorizes a call, and encodes its response. `common_functions` implements the calls that both servers have:
+health, flags, version, metrics, logging and files.
 """
 
 from __future__ import annotations
@@ -32,19 +34,23 @@ from mesosctl.runtime.rights import READING_CALLS
 from mesosctl.runtime.version import about
 
 _LONG = frozenset({"GET_STATE", "GET_TASKS", "GET_EXECUTORS", "GET_FRAMEWORKS", "GET_AGENTS"})
-"""Calls without parameters whose answers grow with the cluster."""
+"""The calls without parameters whose responses grow with the cluster."""
 
 _IDENTIFYING = frozenset({"id", "role", "hostname", "path"})
+"""The fields of a call's arguments that are mentioned in the audit log."""
 _MOST_IDENTIFIERS = 10
 
 Answer = WireMessage | int
-"""A Response, written with 200; or the status of an empty answer."""
+"""The result of a call: a Response message, which is sent with status 200, or the status of an empty response."""
 
 
 def problem_of_call(
     call: WireMessage, kind: WireEnum | None, optional: frozenset[WireEnum] = frozenset()
 ) -> str | None:
-    """Return the missing field of an operator's call of type `kind`. The types in `optional` may omit theirs."""
+    """Return an error message if a call lacks its type or the field with its arguments, and None otherwise.
+
+    `kind` is the call's type. The types in `optional` may omit their arguments.
+    """
     if kind is None:
         return "Expecting 'type' to be present"
     field = kind.value.lower()
@@ -54,7 +60,7 @@ def problem_of_call(
 
 
 def admit_call(request: web.Request, call: WireMessage, kind: WireEnum | None) -> None:
-    """Name a call in the audit line. Raises Refusal (403) if the caller's kind of login may not make it."""
+    """Record a call in the request's audit entry, and raise Refusal (403) if the caller may not make it."""
     name = kind.value if kind else "UNKNOWN"
     changes = name not in READING_CALLS and not name.startswith("WAIT_")
     describe(request, name, audit_object(getattr(call, name.lower(), None)), changes=changes)
@@ -62,11 +68,15 @@ def admit_call(request: web.Request, call: WireMessage, kind: WireEnum | None) -
 
 
 def audit_object(given: object) -> str:
-    """Return the ids, roles, hosts and paths in the arguments of a call, which say what it is about."""
+    """Return the ids, roles, hosts and paths in a call's arguments as one string, for the audit log."""
     return " ".join(islice(_identifiers(given), _MOST_IDENTIFIERS))
 
 
 def _identifiers(given: object) -> Iterator[str]:
+    """Yield the ids, roles, hosts and paths in a message, at any depth.
+
+    The id of a nested container includes those of its parents.
+    """
     if isinstance(given, ContainerID):
         yield ".".join([*_identifiers(given.parent), given.value])
     elif isinstance(given, tuple):
@@ -92,12 +102,17 @@ async def write(
     kind: WireEnum,
     shared: Shared,
 ) -> web.Response:
-    """Call `answer` and write its result, which may be awaitable. Equal calls share long answers (`shared`)."""
+    """Call `answer`, and return its result as an HTTP response, without what the caller may not see.
+
+    `answer` may return an awaitable. For the calls with large responses, concurrent clients that ask for the same thing
+    share one result through `shared`.
+    """
     permit = permit_of(request)
     if kind in _LONG:
         key = kind, media, permit.viewer
         parts = await shared.parts(key, lambda: shown_to(permit, answer()), partial(message_parts, media=media))
         return await long_response(request, parts, media.value)
+
     with without_collection():
         outcome = shown_to(permit, answer())
     if isawaitable(outcome):
@@ -108,6 +123,8 @@ async def write(
 
 
 class CommonContext(Protocol):
+    """What the shared calls and endpoints need from the master or agent that serves them."""
+
     @property
     def flags(self) -> Mapping[str, str]:
         """The flags as `/flags` shows them."""
@@ -128,8 +145,11 @@ class CommonContext(Protocol):
 
 
 def common_functions(api: ModuleType) -> dict[Any, Any]:
-    """Return the functions that answer the common calls, by type. `api` defines the messages: `protocol.master` or
-    `.agent`."""
+    """Return the handlers of the calls that masters and agents share, by call type.
+
+    `api` is the module that defines the server's messages: `protocol.master` or `protocol.agent`. Each handler takes
+    the context and the call, and returns a Response or an HTTP status.
+    """
     kind, response, call_type = api.Response.Type, api.Response, api.Call.Type
 
     def get_health(context: CommonContext, call: Any) -> Any:
@@ -177,4 +197,5 @@ def common_functions(api: ModuleType) -> dict[Any, Any]:
         list_files,
         read_file,
     )
+    # The name of each function is that of its call type, in lower case.
     return {call_type[function.__name__.upper()]: function for function in functions}

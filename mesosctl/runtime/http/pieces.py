@@ -1,7 +1,11 @@
-"""Writes long answers in pieces, and lets other requests be answered in between.
+"""Builds large JSON responses a piece at a time, so that the server can handle other requests in between.
 
-A view returns its long lists as `Later`: the items are fixed at once, and each entry is written in its turn. So
-everything appears exactly once, in its newest state.
+A "view" is a function that turns an object of the server, such as a task, into the data for a response. A handler puts
+a `Later` in place of each long list. It fixes the list's items at once, but applies the view to an item only when that
+entry is encoded. So every item appears exactly once, in the state that it has at that moment.
+
+A "piece" is as much of this work as fits into `PIECE_SECONDS`. All large responses take turns at doing one piece.
+`Shared` lets clients that ask for the same response share the work.
 """
 
 from __future__ import annotations
@@ -25,22 +29,24 @@ R = TypeVar("R")
 
 PIECE_SECONDS = TURN_SECONDS
 _FEW = 10
-"""Entries that are written together."""
+"""How many entries of a `Later` are encoded together."""
 _MANY = 25
 _GAP = b"\0"
-"""Stands for a list that is not written yet. JSON itself never contains this byte."""
+"""The placeholder in JSON text for a list that is not encoded yet. JSON itself never contains this byte."""
 _turns: WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock] = WeakKeyDictionary()
-"""The holder of the lock writes a piece. All long answers share it, so other requests wait for one piece, however
-many answers are being written."""
+"""The lock of each event loop that must be held to work on a piece. All large responses share it, so another request
+waits for at most one piece, however many responses are being built.
+"""
 
 
 class Listed(Protocol):
-    """How a view creates a list: `at_once` or `Later`."""
+    """A function that makes the list of `view(item)` for each item: either `map_at_once` or `Later`."""
 
     def __call__(self, view: Callable[[Any], object], items: Iterable[Any]) -> object: ...
 
 
 def at_once(view: Callable[[T], object], items: Iterable[T]) -> list[object]:
+    """Return the list of `view(item)` for each item. This is the eager counterpart of `Later`."""
     return [view(item) for item in items]
 
 
@@ -50,7 +56,7 @@ def batches(items: Sequence[T], size: int) -> Iterator[Sequence[T]]:
 
 
 async def in_turn(act: Callable[[], R]) -> R:
-    """Call `act`, which writes one piece of a long answer, while no other answer's piece is being written."""
+    """Wait until no other large response is working on a piece, let other tasks run, and then return `act()`."""
     async with _turns.setdefault(asyncio.get_running_loop(), asyncio.Lock()):
         await asyncio.sleep(0)
         with without_collection():
@@ -58,12 +64,12 @@ async def in_turn(act: Callable[[], R]) -> R:
 
 
 async def in_turns(act: Callable[[T], R], items: Iterable[T]) -> list[R]:
-    """Apply `act` to each item, and let other tasks run in between. The items must not change meanwhile."""
+    """Return the list of `act(item)` for each item, computed in pieces. The items must not change meanwhile."""
     return [result async for piece in _pieces(map(act, items)) for result in piece]
 
 
 async def _pieces(steps: Iterable[R]) -> AsyncIterator[list[R]]:
-    """Yield an iterator's items in lists, each with as many as fit into PIECE_SECONDS."""
+    """Consume a lazy iterable, and yield its items in lists, each with as many as PIECE_SECONDS was enough for."""
     rest = iter(steps)
     ended = False
 
@@ -83,7 +89,7 @@ async def _pieces(steps: Iterable[R]) -> AsyncIterator[list[R]]:
 
 
 class Later(Generic[T]):
-    """The list of `view` applied to each item."""
+    """A lazy list of `view(item)` for each item. The items are copied now, and the view is applied on encoding."""
 
     def __init__(self, view: Callable[[T], object], items: Iterable[T]) -> None:
         self._view = view
@@ -93,25 +99,28 @@ class Later(Generic[T]):
         return len(self._items)
 
     def then(self, change: Callable[[object], object]) -> Later[T]:
-        """Return the list with `change` applied to each entry."""
+        """Return a lazy list that also applies `change` to each entry."""
         return Later(lambda item: change(self._view(item)), self._items)
 
     def parts(self, write: Callable[[list[object]], R]) -> Iterator[R]:
-        """Apply `write` to the entries, a few at a time."""
+        """Compute the entries a few at a time, and yield the result of `write` for each batch."""
         return (write(at_once(self._view, few)) for few in batches(self._items, _FEW))
 
     async def written(self, write: Callable[[list[object]], bytes]) -> list[bytes]:
-        """The same in pieces."""
+        """Encode all entries with `write`, letting other tasks run in between, and return the bytes of each piece."""
         return [b"".join(piece) async for piece in _pieces(self.parts(write))] if self._items else []
 
 
 def later_if_many(view: Callable[[T], object], items: Sequence[T]) -> object:
-    """For a list that is usually short, so that most answers need not wait for a turn."""
+    """Return a `Later` for many items, and a plain list for few.
+
+    This suits lists that are usually short, so that most responses need not wait for a turn.
+    """
     return Later(view, items) if len(items) > _MANY else at_once(view, items)
 
 
 async def json_parts(value: object) -> Parts:
-    """Return the JSON of `value`. Any list in it may be a `Later`, also in the entries of another."""
+    """Encode `value` as JSON, in parts. Any list in it may be a `Later`, even inside the entries of another."""
     with without_collection():
         text, lists = _with_gaps(value)
     if not lists:
@@ -120,11 +129,12 @@ async def json_parts(value: object) -> Parts:
 
 
 def _with_gaps(value: object) -> tuple[bytes, list[Later[Any]]]:
-    """The JSON of `value` with a gap for each `Later`, and the lists that belong there."""
+    """Return the JSON of `value` with a placeholder for each `Later`, and those lazy lists in the same order."""
     lists: list[Later[Any]] = []
 
     def leave_out(unknown: object) -> msgspec.Raw:
-        if not isinstance(unknown, Later):  # msgspec asks its hooks for this exception
+        # msgspec expects this exception from a hook that does not know a type.
+        if not isinstance(unknown, Later):
             raise NotImplementedError(f"{type(unknown)} cannot be encoded as JSON")
         lists.append(unknown)
         return msgspec.Raw(_GAP)
@@ -133,37 +143,45 @@ def _with_gaps(value: object) -> tuple[bytes, list[Later[Any]]]:
 
 
 def _filled(text: bytes, lists: Sequence[Later[Any]]) -> Iterator[bytes]:
-    """Yield the text, with the lists in its gaps, a few entries at a time."""
+    """Yield the JSON text with each placeholder replaced by its list, a few entries at a time."""
     first, *others = text.split(_GAP)
     yield first
     for later, after in zip(lists, others, strict=True):
         separator = b"["
         for entries, inner_lists in later.parts(_with_gaps):
+            # Each batch is encoded as a list of its own, so drop its brackets.
             yield from _filled(separator + entries[1:-1], inner_lists)
             separator = b","
         yield (b"]" if len(later) else b"[]") + after
 
 
 class Shared:
-    """Long answers for several clients. Clients that ask while one is being written share the next one, which has
-    the state of that time."""
+    """Lets clients that ask for the same large response share the work of building it.
+
+    Clients that ask while a response is being built do not get that one, because it may be older than their request.
+    They all wait for the next one, which is built afterwards.
+    """
 
     def __init__(self) -> None:
         self._running: dict[Hashable, asyncio.Task[Parts]] = {}
+        """The task that is building a response, by key."""
         self._next: dict[Hashable, asyncio.Task[Parts]] = {}
+        """The task that has not read the server's state yet, by key. New clients join this one."""
 
     async def answer(self, key: Hashable, view: Callable[[], object]) -> Encoded:
         """Return the JSON of the result of `view`, which may be awaitable. Equal requests have the same `key`."""
         return Encoded(await self.parts(key, view, json_parts))
 
     async def parts(self, key: Hashable, view: Callable[[], Any], write: Callable[[Any], Awaitable[Parts]]) -> Parts:
-        """Return the same, encoded by `write`."""
+        """Return the result of `view`, encoded by `write`. Requests with the same `key` may share one result."""
         task = self._next.get(key)
         if task is None:
             task = self._next[key] = asyncio.create_task(self._make(key, view, write))
-        return await asyncio.shield(task)  # others may wait for it
+        # Other clients may be waiting for the same task, so one that disconnects must not cancel it.
+        return await asyncio.shield(task)
 
     async def _make(self, key: Hashable, view: Callable[[], Any], write: Callable[[Any], Awaitable[Parts]]) -> Parts:
+        """Wait until the previous response for `key` is complete, and then build the next one."""
         if before := self._running.get(key):
             await asyncio.wait([before])
         self._running[key] = self._next[key]
@@ -174,6 +192,6 @@ class Shared:
             del self._running[key]
 
     def _begin(self, key: Hashable, view: Callable[[], R]) -> R:
-        """Let later requests get the next answer."""
+        """Call `view`. From now on, new requests for `key` wait for another response."""
         del self._next[key]
         return view()
