@@ -126,8 +126,8 @@ class AuditLog:
             asyncio.get_running_loop().call_later(WINDOW_SECONDS, self._end_window)
 
         caller = f"address {address}" if login is None else f"login {login}"
-        crowded = login is None and self._refusals[None] >= REFUSALS_OF_STRANGERS
-        if crowded or self._refusals[caller] >= REFUSALS_PER_CALLER:
+        too_many_strangers = login is None and self._refusals[None] >= REFUSALS_OF_STRANGERS
+        if too_many_strangers or self._refusals[caller] >= REFUSALS_PER_CALLER:
             self._left_out += 1
             return False
 

@@ -118,15 +118,15 @@ class BrowserHosts:
         """Read the file again if it has changed. If that fails, keep the previous hosts and log the error once."""
         try:
             status = path.stat()
-            seen: tuple[int, ...] | str = (status.st_ino, status.st_mtime_ns, status.st_size)
-            if seen != self._seen:
+            version: tuple[int, ...] | str = (status.st_ino, status.st_mtime_ns, status.st_size)
+            if version != self._seen:
                 lines = (line.partition("#")[0].strip() for line in path.read_text(encoding="utf-8").splitlines())
                 self._places = frozenset(place(line) for line in lines if line)
         except (OSError, UnicodeDecodeError) as error:
-            seen = str(error)
-            if seen != self._seen:
+            version = str(error)
+            if version != self._seen:
                 log.warning("The hosts known to browsers stay as they were: %s", error)
-        self._seen = seen
+        self._seen = version
 
 
 class BrowserCheck:
@@ -160,23 +160,26 @@ class BrowserCheck:
         if tidy(request.path) in _PROBES or not is_browser(request):
             return
 
-        known = self._hosts.places()
+        known_hosts = self._hosts.places()
         origin = request.headers.get(hdrs.ORIGIN)
-        if origin is not None and (origin in self._origins or (origin != _NULL and place(origin) in known)):
+        is_trusted_origin = origin is not None and (
+            origin in self._origins or (origin != _NULL and place(origin) in known_hosts)
+        )
+        if is_trusted_origin:
             return
 
         host = place(request.headers.get(hdrs.HOST, "")).host
-        if not (self._is_name(host, known) or host == await self._looked_up(request)):
+        if not (self._is_name(host, known_hosts) or host == await self._looked_up(request)):
             raise _refusal(f"Browsers may not use this server under the name '{host}'.", host)
 
-        if ANY in self._origins or self._is_harmless(request, known):
+        if ANY in self._origins or self._is_harmless(request, known_hosts):
             return
         source = place(origin or request.headers.get(hdrs.REFERER) or _NULL)
         if source.host == _NULL:
             raise Refusal(403, "A web page of unknown origin may not do this.")
         raise _refusal(f"Web pages of '{source}' may not do this.", str(source))
 
-    def _is_name(self, host: str, known: frozenset[WebOrigin]) -> bool:
+    def _is_name(self, host: str, known_hosts: frozenset[WebOrigin]) -> bool:
         """Check whether `host` is a name under which browsers may use this server.
 
         Any other name may be an attack by DNS rebinding: its owner first serves a page, and then points the name at
@@ -187,10 +190,10 @@ class BrowserCheck:
         try:
             ipaddress.ip_address(host)
         except ValueError:
-            return any(origin.host == host for origin in known)
+            return any(origin.host == host for origin in known_hosts)
         return True
 
-    def _is_harmless(self, request: web.Request, known: frozenset[WebOrigin]) -> bool:
+    def _is_harmless(self, request: web.Request, known_hosts: frozenset[WebOrigin]) -> bool:
         """Check whether a request changes nothing, or comes from a page of this server."""
         headers = request.headers
         unsafe_read = _is_unsafe_read(request)
@@ -208,7 +211,10 @@ class BrowserCheck:
             return True
 
         forwarded = ",".join(headers.getall(FORWARDED_HOST, [])).split(",")
-        return place(source) in {*known, *(place(host) for host in (headers.get(hdrs.HOST, ""), *forwarded) if host)}
+        return place(source) in {
+            *known_hosts,
+            *(place(host) for host in (headers.get(hdrs.HOST, ""), *forwarded) if host),
+        }
 
     async def _looked_up(self, request: web.Request) -> str:
         """Return the DNS name of the local address at which the browser has reached this server, or "" if it has none.

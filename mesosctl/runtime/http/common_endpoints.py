@@ -45,24 +45,24 @@ def view_route(path: str, view: Callable[[web.Request], object]) -> web.RouteDef
     async def handler(request: web.Request) -> web.StreamResponse:
         with without_collection():
             content = view(request)
-            answer = None if isawaitable(content) else as_json(request, content)
+            body_and_type = None if isawaitable(content) else as_json(request, content)
         if isawaitable(content):
-            answer = as_json(request, await content)
-        assert answer is not None
-        return await long_response(request, *answer)
+            body_and_type = as_json(request, await content)
+        assert body_and_type is not None
+        return await long_response(request, *body_and_type)
 
     return web.route(hdrs.METH_ANY, path, handler)
 
 
 def with_older_names(routes: Iterable[web.RouteDef], *paths: str) -> list[web.RouteDef]:
     """Return `routes` plus an alias for each of `paths` under its name before Mesos 1.8, such as `/state.json`."""
-    present = [*routes]
-    older = (
+    current_routes = [*routes]
+    aliases = (
         web.RouteDef(route.method, f"{route.path}.json", route.handler, route.kwargs)
-        for route in present
+        for route in current_routes
         if route.path in paths
     )
-    return [*present, *older]
+    return [*current_routes, *aliases]
 
 
 def common_routes(context: CommonContext) -> list[web.RouteDef]:

@@ -138,16 +138,16 @@ class Connections:
 
     def add(self, connection: socket.socket, peer: Endpoint) -> None:
         """Start tracking a connection that was just accepted. `peer` is the client's address and port."""
-        now, descriptor, own = time.monotonic(), connection.fileno(), connection.getsockname()[:2]
+        now, descriptor, own_endpoint = time.monotonic(), connection.fileno(), connection.getsockname()[:2]
         # A closed connection may have had the same descriptor.
         self._anonymous.pop(descriptor, None)
         # A connection to any loopback address comes from 127.0.0.1.
-        is_local = peer[0] in (own[0], "127.0.0.1")
+        is_local = peer[0] in (own_endpoint[0], "127.0.0.1")
         self._anonymous[descriptor] = _Anonymous(connection, peer[0], is_local, now, now + self.limits.seconds)
 
         if self.limits.owner_only:
             self._of_other_users.add(descriptor)
-            if (other_end := local_peer(peer, own)) and other_end.uid in (0, os.geteuid()):
+            if (other_end := local_peer(peer, own_endpoint)) and other_end.uid in (0, os.geteuid()):
                 self._of_other_users.remove(descriptor)
 
         if self._sweeping is None:
@@ -178,9 +178,9 @@ class Connections:
         if len(self._anonymous) < self.limits.total:
             return True
 
-        crowd = max(by_address.values(), key=len)
-        if len(crowd) > self.limits.per_address:
-            self._evict(crowd[: -self.limits.per_address][:_EVICTED_AT_ONCE])
+        largest_group = max(by_address.values(), key=len)
+        if len(largest_group) > self.limits.per_address:
+            self._evict(largest_group[: -self.limits.per_address][:_EVICTED_AT_ONCE])
         else:
             self._evict(_past_grace([*self._anonymous.values()][:_EVICTED_AT_ONCE]))
         return len(self._anonymous) < self.limits.total
@@ -233,5 +233,5 @@ def _past_grace(connections: list[_Anonymous]) -> list[_Anonymous]:
 
 def _descriptor(transport: asyncio.BaseTransport | None) -> int:
     """Return the file descriptor of a connection, or -1 if it is closed."""
-    end = transport.get_extra_info("socket") if transport else None
-    return int(end.fileno()) if end else -1
+    connection = transport.get_extra_info("socket") if transport else None
+    return int(connection.fileno()) if connection else -1

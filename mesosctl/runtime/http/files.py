@@ -84,8 +84,8 @@ class Files:
         """
         with self.open(path, "read", permit) as file:
             size = os.fstat(file).st_size
-            wanted = MAX_READ_BYTES if length is None else min(length, MAX_READ_BYTES)
-            return size, os.pread(file, wanted, offset) if offset < size else b""
+            byte_count = MAX_READ_BYTES if length is None else min(length, MAX_READ_BYTES)
+            return size, os.pread(file, byte_count, offset) if offset < size else b""
 
     @contextmanager
     def open(self, path: str, purpose: str, permit: Permit = ANYTHING) -> Iterator[int]:
@@ -96,9 +96,9 @@ class Files:
         resolved = self._resolve(path, permit)
         if os.path.isdir(resolved.path):
             raise Refusal(400, f"Cannot {purpose} a directory.\n")
-        base = (
-            os.path.dirname(resolved.root) if resolved.path == resolved.root else resolved.root
-        )  # a log is attached itself
+
+        # A log file is attached by itself, so it is opened relative to its directory.
+        base = os.path.dirname(resolved.root) if resolved.path == resolved.root else resolved.root
         try:
             file = open_in_sandbox(base, os.path.relpath(resolved.path, base), os.O_RDONLY)
         except OSError as error:
@@ -121,8 +121,8 @@ class Files:
             raise Refusal(400, "A path cannot contain a NUL byte.\n")
 
         attached = self._attached()
-        wanted = PurePosixPath(path)
-        for virtual in (wanted, *wanted.parents):
+        requested = PurePosixPath(path)
+        for virtual in (requested, *requested.parents):
             root = attached.get(str(virtual))
             if root is None:
                 continue
@@ -130,12 +130,12 @@ class Files:
             action, value = self._needed(str(virtual))
             permit.require(action, [value])
 
-            suffix = wanted.relative_to(virtual)
+            suffix = requested.relative_to(virtual)
             if suffix.parts and not os.path.isdir(root):
                 break
             root = os.path.realpath(root)
-            real = os.path.realpath(os.path.join(root, suffix))
-            if not _is_below(real, root):
+            real_path = os.path.realpath(os.path.join(root, suffix))
+            if not _is_below(real_path, root):
                 raise _inaccessible(path)
 
             # A user with limited rights may list sandboxes and read their stdout and stderr. Other files are only for
@@ -143,13 +143,13 @@ class Files:
             if permit.is_limited:
                 if action != "access_sandboxes":
                     raise permit.refusal("read the log of a master or an agent")
-                is_log = _TASK_LOG.fullmatch(os.path.basename(real))
-                if not (is_log or os.path.isdir(real) or permit.deploys(self._app_at(str(virtual)))):
+                is_task_log = _TASK_LOG.fullmatch(os.path.basename(real_path))
+                if not (is_task_log or os.path.isdir(real_path) or permit.deploys(self._app_at(str(virtual)))):
                     raise permit.refusal("read files of this sandbox other than stdout and stderr")
 
-            if not os.path.lexists(real):
+            if not os.path.lexists(real_path):
                 break
-            return Found(real, root)
+            return Found(real_path, root)
         raise Refusal(404, "")
 
 
@@ -160,13 +160,13 @@ def _entries(directory: Path, path: str, root: str) -> Iterator[FileInfo]:
     even the size of its target might reveal something about a secret.
     """
     for name in sorted(os.listdir(directory)):
-        shown = os.fsencode(name).decode(errors="replace")  # names need not be valid text
+        display_name = os.fsencode(name).decode(errors="replace")  # names need not be valid text
         with suppress(OSError):
             status = os.lstat(directory / name)
             if stat.S_ISLNK(status.st_mode) and _is_below(target := os.path.realpath(directory / name), root):
                 with directory_in_sandbox(root, os.path.dirname(relative := os.path.relpath(target, root))) as parent:
                     status = os.lstat(parent / os.path.basename(relative))
-            yield _info(f"{path.rstrip('/')}/{shown}", status)
+            yield _info(f"{path.rstrip('/')}/{display_name}", status)
 
 
 def _is_below(path: str, root: str) -> bool:

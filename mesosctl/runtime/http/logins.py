@@ -126,33 +126,35 @@ class Logins:
         Cheap checks come first: clear-text passwords, fast hashes and cached results. Only then are slow hashes
         computed, in a thread.
         """
-        given = password.encode(errors="surrogateescape")
-        if any(hmac.compare_digest(given, secret.encode()) for secret in self.passwords.get(login.name, ())):
+        password_bytes = password.encode(errors="surrogateescape")
+        if any(hmac.compare_digest(password_bytes, secret.encode()) for secret in self.passwords.get(login.name, ())):
             return _CLEAR_TEXT
 
-        slow: dict[str, bytes] = {}
+        cache_keys: dict[str, bytes] = {}
         for hashed in login.hashes:
             if is_slow(hashed):
-                slow[hashed] = hmac.digest(self._key, hashed.encode() + given, hashlib.sha256)
-                if self._results.get(slow[hashed]):
+                cache_keys[hashed] = hmac.digest(self._key, hashed.encode() + password_bytes, hashlib.sha256)
+                if self._results.get(cache_keys[hashed]):
                     return hashed
             elif verify_password(password, hashed):
                 return hashed
 
-        for hashed, key in slow.items():
+        for hashed, cache_key in cache_keys.items():
             # Addresses take turns, so one that guesses passwords delays the others by one hash at most.
             async with self._turns.setdefault(address, asyncio.Lock()):
-                if key not in self._results:
+                if cache_key not in self._results:
                     loop = asyncio.get_running_loop()
-                    self._remember(key, await loop.run_in_executor(self._hasher, verify_password, password, hashed))
-                if self._results[key]:
+                    self._remember(
+                        cache_key, await loop.run_in_executor(self._hasher, verify_password, password, hashed)
+                    )
+                if self._results[cache_key]:
                     return hashed
         return None
 
     def _remember(self, key: bytes, matches: bool) -> None:
         """Cache the result of a slow hash. A full cache is first reduced to its most recent successes."""
         if len(self._results) >= _REMEMBERED:
-            accepted = [known for known, has_matched in self._results.items() if has_matched]
+            accepted = [cached_key for cached_key, has_matched in self._results.items() if has_matched]
             self._results = dict.fromkeys(accepted[-_REMEMBERED // 2 :], True)
         self._results[key] = matches
 

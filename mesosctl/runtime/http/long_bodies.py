@@ -25,16 +25,16 @@ def length(parts: Parts) -> int:
 
 def blocks(parts: Parts) -> Iterator[bytes]:
     """Yield the same bytes joined into blocks of about 128 KiB, which suit a socket better than many small parts."""
-    waiting: list[bytes] = []
+    pending: list[bytes] = []
     size = 0
     for part in parts:
-        waiting.append(part)
+        pending.append(part)
         size += len(part)
         if size >= _BLOCK_BYTES:
-            yield b"".join(waiting)
-            waiting, size = [], 0
-    if waiting:
-        yield b"".join(waiting)
+            yield b"".join(pending)
+            pending, size = [], 0
+    if pending:
+        yield b"".join(pending)
 
 
 async def write_all(parts: Parts, write: Callable[[bytes], Awaitable[None]]) -> None:

@@ -53,7 +53,7 @@ async def _protobuf(message: WireMessage) -> Parts:
     """
     await prepare(type(message), MediaType.PROTOBUF)
 
-    short: dict[str, Any] = {}
+    ordinary_fields: dict[str, Any] = {}
     parts: list[bytes] = []
     for field in fields(type(message)):
         value = getattr(message, field.name)
@@ -62,12 +62,12 @@ async def _protobuf(message: WireMessage) -> Parts:
             parts += await value.written(partial(_entries, field.number))
         elif _is_long(value):
             for element in value if isinstance(value, tuple) else (value,):
-                inner = await _protobuf(element)
-                parts += (head(field.number, length(inner)), *inner)
+                element_parts = await _protobuf(element)
+                parts += (head(field.number, length(element_parts)), *element_parts)
         else:
-            short[field.name] = value
+            ordinary_fields[field.name] = value
 
-    return [encode(type(message)(**short), MediaType.PROTOBUF), *parts]
+    return [encode(type(message)(**ordinary_fields), MediaType.PROTOBUF), *parts]
 
 
 def _is_long(value: object) -> bool:

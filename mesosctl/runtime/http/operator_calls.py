@@ -67,25 +67,25 @@ def admit_call(request: web.Request, call: WireMessage, kind: WireEnum | None) -
     permit_of(request).require_call(name)
 
 
-def audit_object(given: object) -> str:
+def audit_object(arguments: object) -> str:
     """Return the ids, roles, hosts and paths in a call's arguments as one string, for the audit log."""
-    return " ".join(islice(_identifiers(given), _MOST_IDENTIFIERS))
+    return " ".join(islice(_identifiers(arguments), _MOST_IDENTIFIERS))
 
 
-def _identifiers(given: object) -> Iterator[str]:
+def _identifiers(part: object) -> Iterator[str]:
     """Yield the ids, roles, hosts and paths in a message, at any depth.
 
     The id of a nested container includes those of its parents.
     """
-    if isinstance(given, ContainerID):
-        yield ".".join([*_identifiers(given.parent), given.value])
-    elif isinstance(given, tuple):
-        for element in given:
+    if isinstance(part, ContainerID):
+        yield ".".join([*_identifiers(part.parent), part.value])
+    elif isinstance(part, tuple):
+        for element in part:
             yield from _identifiers(element)
-    elif isinstance(given, WireMessage):
-        for name in given.__struct_fields__:
-            value = getattr(given, name)
-            if isinstance(value, str) and (name in _IDENTIFYING or type(given).__name__.endswith("ID")):
+    elif isinstance(part, WireMessage):
+        for name in part.__struct_fields__:
+            value = getattr(part, name)
+            if isinstance(value, str) and (name in _IDENTIFYING or type(part).__name__.endswith("ID")):
                 yield value
             else:
                 yield from _identifiers(value)
@@ -174,8 +174,8 @@ def common_functions(api: ModuleType) -> dict[Any, Any]:
 
     def set_logging_level(context: CommonContext, call: Any) -> Any:
         context.permit.require("set_log_level")
-        wanted = call.set_logging_level
-        context.log_level.set(wanted.level, wanted.duration.nanoseconds / 1e9)
+        arguments = call.set_logging_level
+        context.log_level.set(arguments.level, arguments.duration.nanoseconds / 1e9)
         return 200
 
     def list_files(context: CommonContext, call: Any) -> Any:
@@ -183,8 +183,8 @@ def common_functions(api: ModuleType) -> dict[Any, Any]:
         return response(type=kind.LIST_FILES, list_files=listing)
 
     def read_file(context: CommonContext, call: Any) -> Any:
-        wanted = call.read_file
-        size, data = context.files.read(wanted.path, wanted.offset, wanted.length, context.permit)
+        arguments = call.read_file
+        size, data = context.files.read(arguments.path, arguments.offset, arguments.length, context.permit)
         return response(type=kind.READ_FILE, read_file=CommonResponse.ReadFile(size, data))
 
     functions = (

@@ -70,16 +70,16 @@ async def in_turns(act: Callable[[T], R], items: Iterable[T]) -> list[R]:
 
 async def _pieces(steps: Iterable[R]) -> AsyncIterator[list[R]]:
     """Consume a lazy iterable, and yield its items in lists, each with as many as PIECE_SECONDS was enough for."""
-    rest = iter(steps)
+    remaining = iter(steps)
     ended = False
 
     def go_on() -> list[R]:
         nonlocal ended
         piece = []
-        end = time.monotonic() + PIECE_SECONDS
-        for item in rest:
+        deadline = time.monotonic() + PIECE_SECONDS
+        for item in remaining:
             piece.append(item)
-            if time.monotonic() >= end:
+            if time.monotonic() >= deadline:
                 return piece
         ended = True
         return piece
@@ -104,7 +104,7 @@ class Later(Generic[T]):
 
     def parts(self, write: Callable[[list[object]], R]) -> Iterator[R]:
         """Compute the entries a few at a time, and yield the result of `write` for each batch."""
-        return (write(at_once(self._view, few)) for few in batches(self._items, _FEW))
+        return (write(at_once(self._view, batch)) for batch in batches(self._items, _FEW))
 
     async def written(self, write: Callable[[list[object]], bytes]) -> list[bytes]:
         """Encode all entries with `write`, letting other tasks run in between, and return the bytes of each piece."""
@@ -144,15 +144,15 @@ def _with_gaps(value: object) -> tuple[bytes, list[Later[Any]]]:
 
 def _filled(text: bytes, lists: Sequence[Later[Any]]) -> Iterator[bytes]:
     """Yield the JSON text with each placeholder replaced by its list, a few entries at a time."""
-    first, *others = text.split(_GAP)
-    yield first
-    for later, after in zip(lists, others, strict=True):
+    prefix, *suffixes = text.split(_GAP)
+    yield prefix
+    for later, suffix in zip(lists, suffixes, strict=True):
         separator = b"["
         for entries, inner_lists in later.parts(_with_gaps):
             # Each batch is encoded as a list of its own, so drop its brackets.
             yield from _filled(separator + entries[1:-1], inner_lists)
             separator = b","
-        yield (b"]" if len(later) else b"[]") + after
+        yield (b"]" if len(later) else b"[]") + suffix
 
 
 class Shared:
@@ -182,8 +182,8 @@ class Shared:
 
     async def _make(self, key: Hashable, view: Callable[[], Any], write: Callable[[Any], Awaitable[Parts]]) -> Parts:
         """Wait until the previous response for `key` is complete, and then build the next one."""
-        if before := self._running.get(key):
-            await asyncio.wait([before])
+        if previous := self._running.get(key):
+            await asyncio.wait([previous])
         self._running[key] = self._next[key]
         try:
             content = await in_turn(partial(self._begin, key, view))
