@@ -1,4 +1,9 @@
-"""Kill selection: which of an app's instances to kill when it has too many."""
+"""Chooses which of an app's instances Marathon kills when the app has too many.
+
+`select` is the general rule, as for scaling down or upgrading: it gives up the least useful instances first.
+`select_surplus` is for an app whose unreachable instances have returned after they were replaced. Both are pure
+functions.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +23,9 @@ _ORDER = (
     Condition.STAGING,
     Condition.STARTING,
 )
+"""The conditions of instances that are not running, in the order in which they are killed."""
 _BY_HEALTH = (False, None, True)
+"""Unhealthy instances are killed first, then those whose health is unknown, then healthy ones."""
 
 
 def select(
@@ -28,11 +35,16 @@ def select(
     preferred: Collection[str] = (),
     healthy: Callable[[Instance], bool | None] = lambda _: None,
 ) -> tuple[Instance, ...]:
-    """The `count` instances to kill.
+    """Return the `count` instances to kill.
 
-    In this order: those that were asked for (`preferred`); those that do not run; unhealthy ones; those whose health
-    is unknown; those of another configuration; those in the largest groups of the app's GROUP_BY constraints; and then
-    by age, as `killSelection` says.
+    They are chosen in this order:
+
+    1. those whose ids are in `preferred`;
+    2. those that are not running;
+    3. unhealthy ones, and then those whose health is unknown;
+    4. those of another configuration than `app`;
+    5. those in the largest groups of the app's GROUP_BY constraints;
+    6. the youngest or the oldest, as the app's `killSelection` specifies.
     """
     present = config_version(app)
     left = sorted(instances, key=lambda i: i.created, reverse=app.killSelection == "YOUNGEST_FIRST")
@@ -46,6 +58,8 @@ def select(
 
     if not fields:
         return tuple(sorted(left, key=rank)[:count])
+
+    # Each choice shrinks a group, which changes the ranks. So choose one instance at a time.
     chosen = []
     for _ in range(min(count, len(left))):
         victim = min(left, key=rank)
@@ -62,7 +76,7 @@ def select_surplus(
 ) -> tuple[Instance, ...]:
     """Return the `count` instances to kill of an app that has too many because replaced ones have returned.
 
-    Constraints ignore a replaced instance, so it may break one when it returns. Such conflicts are resolved first.
+    Constraints ignore a replaced instance, so it may violate one when it returns. Such conflicts are resolved first.
     """
     left = list(instances)
     chosen: list[Instance] = []
@@ -75,9 +89,10 @@ def select_surplus(
 def _select_least_proven(
     app: RunSpec, instances: Sequence[Instance], count: int, healthy: Callable[[Instance], bool | None]
 ) -> tuple[Instance, ...]:
-    """Choose like `select`, but take the youngest of the running instances whose health is unknown.
+    """Choose like `select`, but among running instances of unknown health always take the youngest.
 
-    An instance that has returned may not have been checked again, while its replacement is still starting.
+    An instance that has returned may just not have been checked again yet, whereas its younger replacement is still
+    starting.
     """
     chosen = select(app, instances, count, (), healthy)
 
@@ -92,7 +107,10 @@ def _select_least_proven(
 def _find_conflict(
     app: RunSpec, instances: Sequence[Instance], healthy: Callable[[Instance], bool | None]
 ) -> list[Instance]:
-    """Return instances of which one must go to satisfy a UNIQUE, MAX_PER or CLUSTER constraint; none if all hold."""
+    """Return a group of instances of which one must be killed to satisfy a constraint, or [] if none must.
+
+    Only UNIQUE, MAX_PER and CLUSTER are checked. For CLUSTER, it is the group with the fewest working instances.
+    """
     for constraint in app.constraints:
         if constraint.operator not in ("UNIQUE", "MAX_PER", "CLUSTER"):
             continue
@@ -113,6 +131,7 @@ def _find_conflict(
 
 
 def _count_working(instances: Sequence[Instance], healthy: Callable[[Instance], bool | None]) -> int:
+    """Count the instances that are running and, if they have health checks, healthy."""
     running = (instance for instance in instances if instance.condition is Condition.RUNNING)
     return sum(not instance.app.checked or bool(healthy(instance)) for instance in running)
 

@@ -1,27 +1,31 @@
-"""The launch queue: instances that wait to be launched, their backoff after failures, and their launch from offers.
+"""Marathon's launch queue: launches waiting instances on the resources that the Mesos master offers.
 
-Each offer is shown to the waiting apps in turn, and launches one instance at a time. Offers that arrive together take
-turns as well, until nothing waits or fits, so that instances spread over the agents.
+`Launcher` shows each offer to the waiting apps in turn, and launches one instance at a time. Offers that arrive
+together take turns as well, until nothing waits or fits, so that instances spread over the agents. Jobs get what the
+apps leave. This module also keeps each app's backoff after failures, and the statistics for `GET /v2/queue`.
 
 The queue is not stored. It consists of the instances that are Scheduled, should run and are not held, so a new leader
 has it as soon as it has loaded them. A launch has four steps:
 
-    enqueue    an instance waits; offers are revived once its app's backoff allows
+    enqueue    an instance waits; once its app's backoff allows, Marathon asks the master for offers (a *revive*)
     match      it fits an offer, and becomes Provisioned in memory
     store      it is written, with the ids of its tasks and its reservation
     accept     Marathon asks the master to reserve and to launch
+
+An instance with persistent volumes has a reservation on one agent, its *site*. A *spare* is a reservation that is made
+without launching a task, so that a client can copy data into its volumes first, as for a move or a restore.
 
 Invariants:
 
 - The store knows a task or a reservation before the master does. A new leader kills the tasks and releases the
   reservations that it does not know.
-- Every offer is accepted or declined. One that is kept is withheld from all other frameworks.
+- Every offer is accepted or declined, because an unanswered offer is withheld from all other frameworks.
 - Whatever needs an offer asks for a revive. The master sends nothing while offers are suppressed, and holds back what
   was declined.
-- An app that cannot be launched does not hold up the others: it is skipped, and its exceptions are contained.
+- An app that cannot be launched does not hold up the others: it is skipped, and its exceptions are caught.
 
-Requests and status updates can run at every `yield`. That is why an offer's turns are ids, which are looked up when
-their turn comes.
+The generators here yield so that requests and status updates can run in between. That is why an offer's turns are
+kept as ids, which are looked up again when their turn comes.
 """
 
 from __future__ import annotations
@@ -79,41 +83,53 @@ from mesosctl.shared.marathon_model import Pod, RunSpec, config_version
 _replace = msgspec.structs.replace
 _Operation = Offer.Operation
 _Attempts = Generator[None, None, bool]
-"""Yields after each thing that does not fit, because thousands may wait. Returns whether one has fitted."""
+"""A generator that tries to place something on an offer, and returns whether it succeeded.
+
+It yields after each candidate that does not fit, because thousands may be waiting.
+"""
 _EXECUTOR_EXIT_SECONDS = 10.0
 _CONFIRM_SECONDS = 10.0
-"""A reservation without a task that has not been offered after this time is taken for lost, and made again."""
+"""If a spare reservation has not been offered back after this time, it is assumed lost and is made again."""
 _USED_REFUSE_SECONDS = 0.0
-"""The filter for the rest of an accepted offer: the next instance may fit."""
+"""For how long the rest of an accepted offer is refused: not at all, because the next instance may fit."""
 _AT_ONCE, _AT_ONCE_PER_OFFER = 100, 5
-"""Instances launched before other work gets its turn: the larger of 100 and 5 for each offer. A revive brings the rest
-of the offers back."""
+"""The most launches on one batch of offers: the larger of 100 and 5 for each offer.
+
+Then other work gets its turn, and a revive brings the rest of the offers back.
+"""
 _MOST_OFFERS_KEPT = 5
 _SECRET_RETRY_SECONDS = 1.0
 _LAUNCH_BYTES_PER_OFFER = 2**22 + 2**16
-"""The master refuses a call of more than 32 MiB. The rest of the offer comes back at once."""
+"""The size at which an offer takes no more launches, because the master refuses a call of more than 32 MiB.
+
+The rest of the offer comes back at once.
+"""
 _OPERATIONS_PER_OFFER = 200
-"""Within the master's limits for one call."""
+"""The most operations on one offer, which keeps the call within the master's limits."""
 _MOST_AGENTS_KEPT = 1000
 
 
 @dataclass
 class _OfferUse:
-    """An offer in use: the operations so far, and what is left of it."""
+    """An offer that is being filled: the operations collected so far, and what is left of it."""
 
     remaining: RemainingOffer
     turns: deque[str]
-    """Apps that may still launch an instance on it."""
+    """The ids of the apps that may still launch an instance on it, in the order of their turns."""
     operations: list[Offer.Operation]
     site_turns: deque[str]
-    """Instances that may still reserve volumes on it without a task."""
+    """The ids of the instances that may still reserve a spare on it."""
     launched: list[Instance] = field(default_factory=list)
     launch_bytes: int = 0
     suits_jobs: bool = True
+    """False once no waiting job has fitted into what is left."""
     is_first_round: bool = True
-    """`GROUP_BY` knows only the groups that have an instance, so the first round is for the offers of other groups."""
+    """In the first round, an app with `GROUP_BY` passes up the offer if its group already has an instance.
+
+    `GROUP_BY` knows only the groups that have an instance, so this gives the offers of other groups their chance.
+    """
     is_exclusive: bool = False
-    """Whether it has a launch that must be the only one of its call."""
+    """Whether it has a launch that must be the only one in its call to the master."""
 
     @property
     def is_full(self) -> bool:
@@ -122,7 +138,10 @@ class _OfferUse:
 
 
 class Launcher:
-    """Launches waiting instances from offers. `definition` gives what a waiting instance should run."""
+    """Answers the master's offers by launching waiting instances, and asks for offers when they are needed.
+
+    `definition` returns the definition that a waiting instance should run.
+    """
 
     def __init__(
         self,
@@ -141,6 +160,7 @@ class Launcher:
         self._definition = definition
         self._random = random
         self._secrets = secrets
+
         self._lacking_secrets: set[str] = set()
         """Apps that passed up an offer because a secret was unavailable."""
         self.matcher = Matcher(options, random)
@@ -148,15 +168,18 @@ class Launcher:
         self.faults = Faults(clock)
         self.resizer = Resizer(options, clock, instances, definition, random, self.faults, self._want_offers)
         self._spreading = Spreading(clock, self.matcher, self._want_offers)
+
         self._reviews = DefinitionReviews()
         self._backoff = LaunchDelays()
         self._attempts = LaunchAttempts()
         self._first = 0
-        """Which of the waiting apps sees the next offer first."""
+        """A counter that rotates which of the waiting apps sees the next offer first."""
+
         self._suppressed = False
         self._revives = Revives(options.revive_seconds, clock, self._revive, self._delays)
         self._connected = False
         self._framework_id = ""
+
         self._unneeded: dict[str, Reservation] = {}
         """Reservations to release when they are offered, by id."""
         self._unconfirmed: set[str] = set()
@@ -167,7 +190,7 @@ class Launcher:
     # The queue.
 
     def enqueue(self, app: RunSpec) -> None:
-        """Another instance of the app waits: revive offers as soon as it may be launched."""
+        """Note that another instance of the app is waiting, and ask for offers as soon as its backoff allows."""
         self._want_offers(self._backoff.until(app))
 
     def check_early(self, instance: Instance) -> None:
@@ -184,7 +207,11 @@ class Launcher:
         self._unneeded.pop(reservation.id, None)
 
     def look_for_reservation(self) -> None:
-        """Ask for offers. Only they show that a stranded instance's host is back, or can free an abandoned site."""
+        """Ask for offers for the sake of an existing reservation.
+
+        Only an offer shows that the host of an unreachable instance with volumes is back, or allows an abandoned
+        reservation to be released.
+        """
         self._want_offers()
 
     def look_for_site(self) -> None:
@@ -192,23 +219,23 @@ class Launcher:
         self._want_offers()
 
     def look_for_unknown_reservation(self) -> None:
-        """Ask for offers, because a task without an instance has ended, as after a restore.
+        """Ask for offers, because a task without an instance has ended, as happens after a restore.
 
-        Its volumes are then released now, and not whenever offers are next wanted. A pod's executor holds them a little
-        longer than its tasks, hence the second revive.
+        That task's volumes are then released now, rather than whenever offers are next wanted. A pod's executor holds
+        them a little longer than its tasks, so offers are requested a second time.
         """
         if self._options.principal:
             self._want_offers()
             self._clock.after(_EXECUTOR_EXIT_SECONDS, self._want_offers)
 
     def stranded_on(self, offers: Sequence[Offer]) -> list[Instance]:
-        """The unreachable instances whose reservations these offers hold, and whose tasks have therefore ended."""
+        """Return the unreachable instances whose reservations are in these offers, so their tasks must have ended."""
         stranded = self._instances.stranded
         offered = {id for offer in offers for id in reserved_resources(offer, self._framework_id)} if stranded else ()
         return [stranded[id] for id in sorted(offered) if id in stranded]
 
     def connected(self, framework_id: str, region: str | None) -> None:
-        """Marathon has subscribed, for the first time or again. `region` is the master's."""
+        """Resume asking for offers, now that Marathon has subscribed to a master. `region` is the master's."""
         self._framework_id, self.matcher.region = framework_id, region
         self._connected, self._suppressed = True, False
         self._revives.reset()
@@ -225,17 +252,18 @@ class Launcher:
         self.jobs.disconnected()
 
     def failed(self, app: RunSpec) -> None:
-        """A task has failed: delay the next launch of the app."""
+        """Delay the app's next launch, because one of its tasks has failed."""
         self._backoff.failed(app, self._clock.monotonic())
 
     def forget(self, app_id: str) -> None:
-        """The app was removed."""
+        """Drop all that is known about an app that was removed."""
         self._backoff.reset(app_id)
         self._reviews.forget(app_id)
         self.resizer.forget(app_id)
         self.faults.forget(app_id)
 
     def set_aside_reason(self, app: RunSpec) -> str | None:
+        """Return why Marathon cannot launch this app at all (see `set_aside.py`), or None if it can."""
         return self._reviews.of(app).defect or self.faults.reason(app.id)
 
     def reset_delay(self, app_id: str) -> None:
@@ -246,7 +274,7 @@ class Launcher:
             self.enqueue(self._next_app(app_id))
 
     def items(self) -> list[QueueItem]:
-        """The queue as clients see it: one item for each waiting app."""
+        """Return the queue as clients see it, with one item for each waiting app."""
         waiting = self._instances.waiting()
         self._attempts.keep_only(waiting)
         entries = []
@@ -259,40 +287,46 @@ class Launcher:
         return entries
 
     def delay(self, app: RunSpec) -> float:
-        """Seconds until the backoff allows the next launch."""
+        """Return the seconds until the app's backoff allows the next launch."""
         until = self._backoff.until(app)
         return max(0.0, until - self._clock.monotonic()) if until else 0.0
 
     def seconds_ready(self, app_id: str) -> float | None:
-        """For how long an instance has lacked nothing but an offer; None if none waits, or during the backoff."""
+        """Return for how long the app's next instance has been waiting for nothing but an offer.
+
+        Return None if no instance is waiting, or the app's backoff is still running.
+        """
         instance = self._instances.next_waiting(app_id)
         if instance is None or self.delay(app := self._definition(instance)):
             return None
         return self._clock.now() - max(instance.since, self._delayed_until(app), self._attempts.last_used(app_id))
 
     def declined(self, app_id: str) -> list[DeclinedOffer]:
-        """The last offer of each agent, if it was declined for the configuration that waits now."""
+        """Return the last offer of each agent, if it was declined for the configuration that is waiting now."""
         if self._instances.next_waiting(app_id) is None:
             return []
         return self._attempts.declined(self._next_app(app_id))
 
     def secret_problem(self, app: RunSpec) -> str | None:
+        """Return a message about the first of the app's secrets that cannot be used, or None."""
         return next((violation.message for violation in self._secrets.violations(app)), None)
 
     def roles(self, app: RunSpec) -> Collection[str]:
         return self.matcher.roles(app)
 
     def _delayed_until(self, app: RunSpec) -> float:
-        """The end of the app's backoff in seconds since the epoch; 0 without one."""
+        """Return the end of the app's backoff in seconds since the epoch, or 0 if it has none."""
         until = self._backoff.until(app)
         return self._clock.now() + until - self._clock.monotonic() if until else 0.0
 
     def _next_app(self, app_id: str) -> RunSpec:
+        """Return the definition that the app's next waiting instance will run."""
         instance = self._instances.next_waiting(app_id)
         assert instance is not None
         return self._definition(instance)
 
     def _want_offers(self, delay_ends: float = 0.0) -> None:
+        """Ask for a revive, if connected. `delay_ends` is the end of the backoff of the app that needs it."""
         if self._connected:
             self._revives.request(delay_ends)
 
@@ -310,10 +344,15 @@ class Launcher:
         each_in_turn(self._clock, lambda _: None, self._use(offers))
 
     def _use(self, offers: Sequence[Offer]) -> Iterator[None]:
-        """Launch on the offers. Yields after each attempt and each answer to the master."""
+        """Fill a batch of offers with launches, accept those that were used, and decline the others.
+
+        Afterwards, suppress offers if nothing is waiting, or ask for more if some are needed. The generator yields
+        after each attempt and each answer to the master.
+        """
         revives_before = self._revives.sent
         uses = [self._begin(offer) for offer in offers]
         launches_left = max(_AT_ONCE, _AT_ONCE_PER_OFFER * len(uses))
+
         # One launch per offer and round spreads the instances over the agents.
         has_progressed = True
         while has_progressed:
@@ -333,6 +372,7 @@ class Launcher:
                 self._accept(use)
                 yield
         self._decline(unused)
+
         waiting = self._instances.waiting()
         self._attempts.keep_only(waiting)
         self._spreading.offers_answered(waiting)
@@ -349,16 +389,21 @@ class Launcher:
         if len(unused) == len(uses):
             answered()
         else:
-            self._effects.persist((), answered)  # after the accepts, which wait for the store
+            # Wait for the store, so that this runs after the accepts, which wait for it too.
+            self._effects.persist((), answered)
 
     def _suppress_if_idle(self) -> None:
-        """No instance is waiting. Ask for no more offers, unless reservations or jobs need them."""
+        """Tell the master to send no more offers, unless reservations or jobs need them.
+
+        This is called when no instance is waiting.
+        """
         if not (self._seeks_reservations() or self.jobs.wants_offers or self._suppressed):
             self._suppressed = True
             self._revives.cancel()
             self._effects.suppress()
 
     def _seeks_reservations(self) -> bool:
+        """Return whether offers are needed to make, resize, release or rediscover a reservation."""
         instances = self._instances
         return bool(self._unneeded or instances.stranded or instances.needing_site or self.resizer.wants_offers)
 
@@ -378,6 +423,7 @@ class Launcher:
         self._confirm_spares(remaining)
         remaining, resizing = self.resizer.use(remaining, self._framework_id, _OPERATIONS_PER_OFFER)
         self._spreading.note(remaining)
+
         turns = deque(self._instances.waiting())
         # In a full cluster, the first app in the queue would otherwise take everything that becomes free.
         turns.rotate(-self._first % len(turns) if turns else 0)
@@ -389,7 +435,10 @@ class Launcher:
         )
 
     def _confirm_spares(self, remaining: RemainingOffer) -> None:
-        """Confirm the spare sites that an offer shows. Unless its instance is moving, a spare becomes its site."""
+        """Confirm the spare reservations whose volumes appear in an offer.
+
+        If the instance is not moving, it has no other reservation, and the spare becomes its own.
+        """
         for reservation_id, resources in remaining.reserved.items():
             instance = self._instances.with_spare(reservation_id)
             if instance is None or instance.spare is None or not instance.needs_site:
@@ -397,6 +446,7 @@ class Launcher:
             # The reservation alone is not enough: a client will copy data into the volumes of a confirmed site.
             if find_volumes(resources, instance.spare.reservation) is None:
                 continue
+
             reservation = _replace(instance.spare.reservation, confirmed=True)
             if instance.move:
                 confirmed = _replace(instance, spare=ReservationSite(remaining.agent, reservation))
@@ -405,7 +455,7 @@ class Launcher:
             self._instances.put(confirmed, quiet=True)
 
     def _place_one(self, use: _OfferUse) -> _Attempts:
-        """Put one more thing on an offer: volumes, else an instance, else a run of a job."""
+        """Put one more thing on an offer: a spare reservation, else an instance, else a run of a job."""
         if self._reserve_one(use):
             return True
         if (yield from self._launch_one(use)):
@@ -413,7 +463,7 @@ class Launcher:
         return (yield from self._launch_job(use))
 
     def _reserve_one(self, use: _OfferUse) -> bool:
-        """Reserve volumes for one instance without launching it. Returns whether there was one that fits."""
+        """Reserve a spare for one instance on the offer, and return whether there was one that fits."""
         while use.site_turns and not use.is_full:
             instance = self._instances.needing_site.get(use.site_turns.popleft())
             # A new reservation shows only in a later offer. Until then, every offer would get another one.
@@ -425,47 +475,57 @@ class Launcher:
         return False
 
     def _reserve_spare(self, use: _OfferUse, instance: Instance) -> bool:
+        """Add the operations that reserve a spare for the instance to the offer. Return False if it does not fit."""
         app, remaining = self._definition(instance), use.remaining
         if not _may_go_to(instance, remaining.agent):
             return False
+
         # The instance must not count against its own constraints, or `rack UNIQUE` would forbid a move within a rack.
         others = self._instances.placement(app).without([instance], config_version(app))
         match = self.matcher.match(app, remaining, others, self._clock.now())
         if not isinstance(match, Match):
             return False
-        # Each attempt has its own id. One that was taken for lost and appears after all is then released as unknown.
+
+        # Each attempt has its own id. If one that was assumed lost appears after all, it is released as unknown.
         reservation_id = f"{safe_id(app.id)}.{uuid.UUID(int=self._random.getrandbits(128), version=4)}"
         reservation, match, operations = self._reserve(reservation_id, app, match)
         reserving = _replace(instance, spare=ReservationSite(match.agent, reservation))
         self._instances.note(reserving)
         self._unconfirmed.add(reservation_id)
         self._clock.after(_CONFIRM_SECONDS, lambda: self._stop_awaiting(reservation_id))
+
         use.launched.append(reserving)
         use.remaining = remaining._replace(pool=match.left)
         use.operations += operations
         return True
 
     def _stop_awaiting(self, reservation_id: str) -> None:
+        """Stop waiting for a spare reservation to be offered, so that it is made again if it is still needed."""
         self._unconfirmed.discard(reservation_id)
         if self._instances.needing_site:
             self._want_offers()
 
     def _launch_one(self, use: _OfferUse) -> _Attempts:
-        """Launch one instance on an offer. An app loses its turn on this offer unless `_launch` gives it another."""
+        """Give the apps their turns on an offer until one launches an instance, and return whether one did.
+
+        An app loses its turn on this offer unless `_launch` gives it another.
+        """
         if len(use.launched) == self._options.max_instances_per_offer or use.is_full:
             use.turns.clear()
+
         for _ in range(len(use.turns)):
             app_id = use.turns.popleft()
-            # The owner of a reservation in this offer goes first, or it would wait behind one whose agent is down.
+            # Prefer an instance whose reservation is in this offer, or it would wait behind one whose agent is down.
             instance = self._instances.next_waiting(app_id, use.remaining.reserved)
             if instance is None:
                 continue
             app = self._definition(instance)
-            # Offers also come for other apps, and must not let a crashing one restart early.
+            # Offers also arrive for other apps, and must not let a crashing app restart before its backoff ends.
             if self._backoff.until(app) > self._clock.monotonic():
                 continue
             if self._reviews.of(app).defect or self.faults.is_paused(app_id):
                 continue
+
             with self.faults.contained(app_id, "launch it"):
                 if self._launch(use, instance, app):
                     return True
@@ -473,29 +533,38 @@ class Launcher:
         return False
 
     def _launch(self, use: _OfferUse, instance: Instance, app: RunSpec) -> bool:
-        """Launch this instance if it fits. An exception leaves the offer as it was."""
+        """Add the launch of this instance to the offer if it fits, and return whether it did.
+
+        An app with volumes also gets its reservation here. The app gets another turn on the offer if it was launched,
+        or was only postponed to spread it over groups. If this raises, the offer is left as it was.
+        """
         # The master may refuse a definition that is over the usual limits, and with it the rest of the call.
         is_oversized = self._reviews.of(app).is_oversized
         if (is_oversized and use.operations) or (secrets := self._secret_values(app)) is None:
             return False
+
         now, remaining = self._clock.now(), use.remaining
         attempt = self._attempts.of(app.id, instance.since)
         placed = self._instances.placement(app) if app.constraints else ()
         may_be_choosy = use.is_first_round and not instance.reservation
+        # Leave the first round to the offers of groups that have no instance yet.
         if may_be_choosy and joins_occupied_group(app.constraints, remaining.agent, placed):
             use.turns.append(app.id)
             return False
+
         match = self.matcher.match(app, remaining, placed, now, instance.reservation)
         if not isinstance(match, Match):
             # Only a whole offer is recorded. What other launches have left of it would suggest too small an agent.
             if not use.launched:
                 attempt.unused(app, remaining, match, now)
             if match == (Reason.CONSTRAINT,) and any(rule.operator == "GROUP_BY" for rule in app.constraints):
-                use.turns.append(app.id)  # it may fit once other groups have grown
+                # It may fit once other groups have grown.
+                use.turns.append(app.id)
             return False
         if not instance.reservation and self._spreading.passes_up(app, remaining, placed):
             use.turns.append(app.id)
             return False
+
         size = checked_launch_size(app, secrets)
         reserving: list[Offer.Operation] = []
         if app.resident and not instance.reservation:
@@ -504,7 +573,8 @@ class Launcher:
         if instance.hostname is None and has_lasting_hostname(app):
             instance = named(instance, app, self._instances.of_app(app.id))
         launch = self._operation(app, instance, match, secrets)
-        # Neither the instance nor the offer has changed so far, so a definition that raises leaves no half launch.
+
+        # Neither the instance nor the offer has changed so far, so an exception above leaves no half-made launch.
         use.launched.append(self._provision(instance, app, match))
         attempt.used(remaining.agent.id, now)
         use.remaining = remaining._replace(pool=match.left)
@@ -515,7 +585,10 @@ class Launcher:
         return True
 
     def _secret_values(self, app: RunSpec) -> SecretValues | None:
-        """The values of the app's secrets, or None if one is unavailable. The app asks for offers once it is back."""
+        """Return the values of the app's secrets, or None if one is unavailable.
+
+        In that case they are retried periodically, and the app asks for offers once they are back.
+        """
         try:
             return self._secrets.resolve(app)
         except UnavailableSecretError:
@@ -530,7 +603,7 @@ class Launcher:
             self.enqueue(app)
 
     def _launch_job(self, use: _OfferUse) -> _Attempts:
-        """Launch one run of a job on what the apps have left of an offer."""
+        """Launch one run of a job on what the apps have left of an offer, and return whether one fitted."""
         if not use.suits_jobs or use.is_full:
             return False
         for job_id in self.jobs.waiting():
@@ -544,14 +617,20 @@ class Launcher:
         return False
 
     def _accept(self, use: _OfferUse) -> None:
-        """Store the instances before the master launches them: a later leader would not know their tasks otherwise."""
+        """Store the instances that were placed on an offer, and then accept the offer.
+
+        In the other order, a later leader might not know the tasks that the master has launched.
+        """
         offers, operations = (use.remaining.offer,), use.operations
-        # Requests have had their turns since, and what they changed must not be overwritten.
+        # Store the current version of each instance, because a request may have changed it since it was placed.
         present = [instance for launched in use.launched if (instance := self._instances.get(launched.id))]
         self._instances.put_all(present, lambda: self._effects.accept(offers, operations, _USED_REFUSE_SECONDS))
 
     def _release_unneeded(self, remaining: RemainingOffer) -> Iterator[Offer.Operation]:
-        """Release reservations without an instance. One may be offered in parts, its volumes with the last of them."""
+        """Yield the operations that release the offered reservations which no instance needs.
+
+        A reservation may be offered in several parts, with its volumes in the last.
+        """
         for id, resources in remaining.reserved.items():
             if not self._instances.reserves(id):
                 # Until the volumes have been offered, the entry keeps Marathon from suppressing offers.
@@ -560,7 +639,11 @@ class Launcher:
                 yield from release_operations(resources)
 
     def _reserve(self, id: str, app: RunSpec, match: Match) -> tuple[Reservation, Match, list[Offer.Operation]]:
-        """Reserve everything that an instance takes."""
+        """Prepare a new reservation for everything that the match takes.
+
+        Return the reservation, the match with its resources marked as reserved, and the operations that make the
+        reservation and its volumes.
+        """
         principal = self._options.principal or ""
         reservation = new_reservation(app, id, match.volumes, self._random)
 
@@ -578,7 +661,7 @@ class Launcher:
         return reservation, match, reserve_operations(match.resources, volumes)
 
     def _operation(self, spec: RunSpec, instance: Instance, match: Match, secrets: SecretValues) -> Offer.Operation:
-        """The launch of a task for an app; for a pod, of a task group with its own executor."""
+        """Return the operation that launches an app's task, or a pod's task group with its own executor."""
         is_checked_early = instance.id in self._checked_early
         self._checked_early.discard(instance.id)
 
@@ -596,7 +679,7 @@ class Launcher:
         return _Operation(type=_Operation.Type.LAUNCH, launch=_Operation.Launch((task,)))
 
     def _provision(self, instance: Instance, app: RunSpec, match: Match) -> Instance:
-        """The instance with the tasks that `_operation` launches."""
+        """Mark the instance as Provisioned in memory, with the tasks that are about to be launched, and return it."""
         now = self._clock.now()
         tasks = _task_records(app, instance, match, now)
         provisioned = _replace(
@@ -608,6 +691,7 @@ class Launcher:
             task=tasks[0],
             others=tasks[1:],
         )
+
         # This takes it out of the queue before it is stored, so the next offer cannot launch it again, and constraints
         # already count it.
         self._instances.note(provisioned)
@@ -615,7 +699,10 @@ class Launcher:
 
 
 def _may_go_to(instance: Instance, agent: TaskAgent) -> bool:
-    """Whether a spare site may be on this agent. Hosts are compared, because a host can return as a new agent."""
+    """Return whether the instance's spare reservation may be made on this agent.
+
+    Hosts are compared rather than agent ids, because a host can return as a new agent.
+    """
     if instance.move is None:
         return instance.hold is None or instance.hold.host in ("", agent.host)
     is_its_own = instance.agent is not None and instance.agent.host == agent.host
@@ -623,6 +710,7 @@ def _may_go_to(instance: Instance, agent: TaskAgent) -> bool:
 
 
 def _task_records(spec: RunSpec, instance: Instance, match: Match, now: float) -> tuple[InstanceTask, ...]:
+    """Return Marathon's records of the tasks to launch: one for an app, and one for each container of a pod."""
     if isinstance(spec, Pod):
         return tuple(
             InstanceTask(
@@ -646,21 +734,22 @@ class _Delay(NamedTuple):
 
 
 class LaunchDelays:
-    """Delays the next launch of an app after its tasks have failed. Times are those of the monotonic clock.
+    """The backoff: delays the next launch of an app after its tasks have failed.
 
-    A delay belongs to a configuration of an app: scaling keeps it, any other change starts without one.
+    A delay belongs to one configuration of an app: scaling keeps it, and any other change starts without one. Times are
+    on the monotonic clock.
     """
 
     def __init__(self) -> None:
         self._delays: dict[tuple[str, str], _Delay] = {}
 
     def until(self, app: RunSpec) -> float:
-        """The earliest time of the next launch; 0 without a delay."""
+        """Return the earliest time of the app's next launch, or 0 if it has no delay."""
         delay = self._delays.get(_key(app))
         return delay.until if delay else 0.0
 
     def failed(self, app: RunSpec, now: float) -> float:
-        """Count a failure. Returns the earliest time of the next launch."""
+        """Lengthen the app's delay after a failure, and return the earliest time of its next launch."""
         last = self._delays.get(_key(app))
         longest = float(app.maxLaunchDelaySeconds)
         # After a long quiet time the delay starts over, or rare failures would add up to the longest one.
@@ -686,7 +775,7 @@ def _key(app: RunSpec) -> tuple[str, str]:
 
 
 class LaunchAttempt:
-    """The offers that one app has seen since it began to wait."""
+    """Statistics on the offers that one app has seen since it began to wait."""
 
     def __init__(self, since: float) -> None:
         self._since = since
@@ -695,10 +784,11 @@ class LaunchAttempt:
         self._last_unused: float | None = None
         self.last_used: float | None = None
         self._declined: Counter[Reason] = Counter()
-        """By the first reason that applies."""
+        """The number of declined offers, counted under the first reason of each."""
         self._of_agent: dict[str, tuple[Reason, ...]] = {}
+        """Why the last offer of each agent was declined, by agent id. It is empty for an offer that was used."""
         self._offers: dict[str, UnusedOffer] = {}
-        """By agent, the latest last."""
+        """The last few declined offers by agent id, oldest first."""
         self.configuration = ""
         self.declined: dict[str, DeclinedOffer] = {}
         """The last offer of each agent that did not suit `configuration`."""
@@ -710,17 +800,21 @@ class LaunchAttempt:
         self._of_agent[agent_id] = ()
 
     def unused(self, app: RunSpec, remaining: RemainingOffer, reasons: Sequence[Reason], now: float) -> None:
+        """Count an offer that did not fit the app, and remember it and the reasons as its agent's latest."""
         offer = remaining.offer
         if self.configuration != config_version(app):
             self.configuration, self.declined = config_version(app), {}
+
         self._processed += 1
         self._unused += 1
         self._last_unused = now
         self._declined[reasons[0]] += 1
+
         agent_id = offer.agent_id.value
         if len(self._of_agent) < _MOST_AGENTS_KEPT or agent_id in self._of_agent:
             self._of_agent[agent_id] = tuple(reasons)
             self.declined[agent_id] = DeclinedOffer(remaining, tuple(reasons))
+
         self._offers.pop(agent_id, None)
         self._offers[agent_id] = UnusedOffer(offer, tuple(reason.value for reason in reasons), now)
         if len(self._offers) > _MOST_OFFERS_KEPT:
@@ -750,17 +844,19 @@ class LaunchAttempts:
         self._attempts: dict[str, LaunchAttempt] = {}
 
     def of(self, app_id: str, since: float) -> LaunchAttempt:
-        """That of an app, which begins to wait at `since` if it is new."""
+        """Return the app's statistics. If it has none yet, they begin at `since`."""
         attempt = self._attempts.get(app_id)
         if attempt is None:
             attempt = self._attempts[app_id] = LaunchAttempt(since)
         return attempt
 
     def last_used(self, app_id: str) -> float:
+        """Return when the app last used an offer, or 0 if it has not."""
         attempt = self._attempts.get(app_id)
         return (attempt and attempt.last_used) or 0.0
 
     def declined(self, app: RunSpec) -> list[DeclinedOffer]:
+        """Return the last offer of each agent that was declined for this configuration of the app."""
         attempt = self._attempts.get(app.id)
         return list(attempt.declined.values()) if attempt and attempt.configuration == config_version(app) else []
 
@@ -772,7 +868,7 @@ class LaunchAttempts:
 
 
 def _summary(declined: Counter[Reason], processed: int) -> dict[str, tuple[int, int]]:
-    """For each reason, how many offers it declined of how many that passed the reasons before it."""
+    """Return two numbers for each reason: the offers declined for it, and those that passed all earlier reasons."""
     summary = {}
     for reason in Reason:
         summary[reason.value] = (declined[reason], processed)

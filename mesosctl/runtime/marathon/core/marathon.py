@@ -1,7 +1,11 @@
-"""Marathon without I/O: the requests of its API, the master's events, and the decisions that follow from them.
+"""The entry point of Marathon's core, where API requests and the master's events come in.
 
-`Marathon` connects the parts of this package. Each change adds the apps that it concerns to the reconcile queue, and
-the reconciler decides what to launch and to kill.
+Marathon is the scheduler that keeps apps and pods running on Mesos. The class `Marathon` holds the tree of groups with
+all definitions, connects the other parts of this package, and passes each request, offer, status update and probe
+result to the right one. It does no I/O, but acts through `MarathonEffects`.
+
+Every change adds the apps that it concerns to the reconcile queue. For each queued app, the reconciler then compares
+the desired state with the app's instances, and decides what to launch and what to kill.
 """
 
 from __future__ import annotations
@@ -92,26 +96,32 @@ from mesosctl.shared.marathon_model.field_table import INSTANCES, TOTAL_INSTANCE
 from mesosctl.shared.marathon_model.volume_changes import VolumeSizes
 
 _OVERDUE_SECONDS = 30.0
-"""Interval of the search for launches that take too long, and of the questions about unreachable tasks."""
+"""How often Marathon looks for launches that take too long, and asks the master about unreachable tasks."""
 _AT_ONCE = 100
-"""Instances of an app that are added or ended before other work gets its turn."""
+"""How many instances of an app are added or stopped in one batch, before other work gets its turn."""
 _BATCHES_PER_APP = 20
-"""A large app gets larger batches, because each one is preceded by a look at all of its instances."""
+"""A large app gets larger batches, about this many, because each batch needs a pass over all its instances."""
 _replace = msgspec.structs.replace
 
 
 class PlannedUpdate(NamedTuple):
+    """A validated change of the tree that has not been made yet. See `plan_update` and `commit_update`."""
+
     deployment: Deployment
     changes: list[StateChange]
     apps: dict[str, App]
-    """Those of the new tree."""
+    """The apps of the new tree, by id. `specs` has its pods too."""
     specs: dict[str, RunSpec]
     returned: Collection[str]
-    """The apps that go back to an earlier definition."""
+    """The ids of the apps that are rolled back to an earlier definition."""
 
 
 class Marathon:
-    """Everything happens within calls of these methods and of the clock's timers; none of them blocks."""
+    """The state and the decisions of the leading Marathon.
+
+    Everything happens within calls of these methods and of the clock's timers, and none of them blocks. Wherever a
+    method takes `by`, that is the user to whom the history attributes the change.
+    """
 
     def __init__(
         self,
@@ -121,18 +131,20 @@ class Marathon:
         random: Random | None = None,
         secrets: SecretStore | None = None,
     ) -> None:
-        """`random` chooses ports and ids."""
+        """Create and connect the parts of the core. `random` is used to choose ports and ids."""
         self._options = options
         self._clock = clock
         self._effects = effects
         self._random = random or Random()
         self.secrets = secrets or SecretStore()
+
         self._root = Group()
         self._apps: dict[str, App] = {}
         self._specs: dict[str, RunSpec] = {}
         self._version = ""
         self._connected = False
         self._began = self._connected_at = clock.monotonic()
+
         self._queue = ReconcileQueue(clock, self._reconcile_app)
         self._instances = Instances(clock, effects, self._queue.add)
         self._launcher = Launcher(
@@ -140,6 +152,7 @@ class Marathon:
         )
         self.jobs, self.matcher = self._launcher.jobs, self._launcher.matcher
         self.secrets.more_users = lambda: self.jobs.apps
+
         self._replaced = ReplacedTasks(clock, effects)
         self._sight = HostSight(clock, effects)
         self._health = HealthChecks(clock, effects, self._instances, self._sight, self._unhealthy, self._queue.add)
@@ -147,6 +160,7 @@ class Marathon:
         self.ports = PortChecks(clock, effects, self._instances, lambda: self.has_names)
         self.history = Histories(clock, effects, lambda app_id: app_id in self._specs)
         self.crashes = Crashes(clock, self._instances, self.history, apache_mesos=options.apache_mesos)
+
         self.routes = RouteTable(self)
         self.serving = Serving(clock, self, self.routes)
         self.agents = AgentWatch(clock, effects, self._instances, self._sight)
@@ -164,6 +178,7 @@ class Marathon:
             self._ready,
             self._may_serve,
         )
+
         self._lifecycle = InstanceLifecycle(
             options,
             clock,
@@ -189,6 +204,7 @@ class Marathon:
             self.reconcile_soon,
             self._readiness.ready,
         )
+
         self._view = HealthView(
             healthy=self._health_for_kills,
             ready=self._ready,
@@ -200,7 +216,10 @@ class Marathon:
         self._deployments = Deployments(clock, effects, self._queue.add, self._stopped, self._finished)
 
     def start(self, snapshot: Snapshot) -> None:
-        """Begin to lead, with the content of the store: deployments continue, tasks are reconciled once `connected`."""
+        """Begin to lead, with the state from the store.
+
+        Deployments continue, and the periodic work is scheduled. Tasks are reconciled later, in `on_connected`.
+        """
         self._set_root(snapshot.root)
         self._version = snapshot.root.version or version_text(self._clock.now())
         self.history.load(snapshot.histories)
@@ -208,6 +227,7 @@ class Marathon:
         self._instances.load(instances)
         self._replaced.load(filter(is_record, snapshot.instances))
         self.jobs.start(snapshot.jobs)
+
         for deployment in snapshot.deployments:
             self._deployments.add(deployment)
         for instance in instances:
@@ -216,6 +236,7 @@ class Marathon:
                 self.residents.resume(instance)
         for deployment in snapshot.deployments:
             self._deployments.begin(deployment.id)
+
         self._queue_all()
         self._every(self._options.scale_first, self._options.scale_interval, self._queue_all)
         self._every(_OVERDUE_SECONDS, _OVERDUE_SECONDS, self._check_overdue)
@@ -243,7 +264,7 @@ class Marathon:
 
     @property
     def specs(self) -> Mapping[str, RunSpec]:
-        """All apps and pods."""
+        """All apps and pods, by id."""
         return self._specs
 
     @property
@@ -251,11 +272,11 @@ class Marathon:
         return self._connected
 
     def instances(self, app_id: str | None = None) -> list[Instance]:
-        """The instances of an app, or all, including those that wait to be launched (condition Scheduled)."""
+        """Return the instances of one app or of all, including those that wait to be launched."""
         return self._instances.all() if app_id is None else self._instances.of_app(app_id)
 
     def instance_of(self, task_id: str) -> Instance | None:
-        """The instance with this id, or whose present or next task has this id."""
+        """Return the instance that has this id, or whose current or next task has it."""
         instances = self._instances
         return instances.of_task(task_id) or instances.get(task_id) or instances.of_next_task(task_id)
 
@@ -263,11 +284,11 @@ class Marathon:
         return existing_sizes(self._instances.of_app(app.id))
 
     def health(self, instance: Instance) -> tuple[HealthResult | None, ...]:
-        """The latest result of each of the app's checks; None before the first."""
+        """Return the latest result of each of the instance's health checks, or None for a check without one."""
         return self._health.shown(instance)
 
     def healthy(self, instance: Instance) -> bool | None:
-        """None while it is unknown, or without checks."""
+        """Return whether the instance is healthy, or None if that is unknown or it has no health checks."""
         return self._health.healthy(instance)
 
     @property
@@ -275,20 +296,20 @@ class Marathon:
         return self._deployments.all(self._readiness.results)
 
     def deploying(self, app_id: str) -> tuple[str, ...]:
-        """The ids of the deployments that change the app."""
+        """Return the ids of the running deployments that change the app."""
         return self._deployments.locking((app_id,))
 
     def readiness(self, app_id: str) -> tuple[ReadinessResult, ...]:
         return self._readiness.results(app_id)
 
     def passes_readiness(self, instance: Instance) -> bool:
-        """False while a deployment waits for the readiness checks of this instance."""
+        """Return False while a deployment waits for the readiness checks of this instance, otherwise True."""
         spec = self._specs.get(instance.app_id)
         is_new = spec is not None and spec.version == instance.app.version and bool(self.deploying(spec.id))
         return not is_new or self._readiness.passed(instance)
 
     def is_leaving(self, instance: Instance) -> bool:
-        """Whether the instance's task is being killed, or is about to be."""
+        """Return whether the instance's task is being killed, or is about to be."""
         return instance.goal is not Goal.RUNNING or self._lifecycle.kills.pending(instance.task_id)
 
     def upstream_state(self, instance: Instance) -> UpstreamState | None:
@@ -316,7 +337,7 @@ class Marathon:
         return running
 
     def note_ingress(self) -> None:
-        """An ingress follows this Marathon: tasks leave it before they are killed."""
+        """Note that an ingress follows this Marathon, so that tasks are taken out of it before they are killed."""
         self._lifecycle.kills.note_ingress()
 
     @property
@@ -324,7 +345,7 @@ class Marathon:
         return self._lifecycle.kills.has_ingress
 
     def note_names(self) -> None:
-        """A host follows the names: tasks leave their VIPs before they are killed."""
+        """Note that a host serves this Marathon's DNS names and VIPs, so that tasks leave VIPs before a kill."""
         self._lifecycle.kills.note_names()
 
     @property
@@ -332,16 +353,16 @@ class Marathon:
         return self._lifecycle.kills.has_names
 
     def diagnosis(self, app: RunSpec) -> Diagnosis:
-        """The status of an app or a pod, and its cause."""
+        """Return the status of an app or a pod, and its cause."""
         turn, urls = self._deployments.turn(app.id), self.serving.urls(app)
         return self._diagnoser.of(app, turn=turn, connected=self._connected, urls=urls)
 
     def diagnoses(self) -> list[Diagnosis]:
-        """Those of all apps and pods, sorted by id."""
+        """Return the diagnoses of all apps and pods, sorted by id."""
         return [self.diagnosis(self._specs[app_id]) for app_id in sorted(self._specs)]
 
     def set_aside(self) -> list[SetAside]:
-        """The apps, pods and jobs that Marathon cannot act on."""
+        """Return the apps, pods and jobs that Marathon cannot act on, each with the reason."""
         items = [
             SetAside("pod" if isinstance(spec, Pod) else "app", spec.id, reason)
             for spec in self._specs.values()
@@ -353,7 +374,7 @@ class Marathon:
         return f"{safe_id(app.id)}.instance-{self._uuid()}"
 
     def reconcile_soon(self) -> None:
-        """Act on what has been changed through `residents`."""
+        """Schedule a run of the reconcile queue, to act on what was changed through `residents`."""
         self._queue.run_soon()
 
     def queue(self) -> list[QueueItem]:
@@ -373,30 +394,34 @@ class Marathon:
         kills: Mapping[str, Iterable[str]] | None = None,
         by: str | None = None,
     ) -> Deployment:
-        """Deploy the tree that `change` makes of the present one.
+        """Apply `change` to the current tree of groups, and start and return the deployment of the result.
 
-        Apps that differ get the deployment's version, and so does the root. `restart`: apps to restart even if they are
-        unchanged. `kills`: instances to kill first if an app is scaled down. A deployment without steps is done when
-        this returns. `by`, here and below, is the login for the history.
+        The root and all changed apps get the deployment's version. The apps in `restart` are restarted even if they are
+        unchanged. `kills` maps app ids to the instances to kill first if that app is scaled down. A deployment without
+        steps is done when this returns.
 
-        Raises LockedError, TooManyDeploymentsError, ValidationError, and what `change` raises.
+        Raise LockedError, TooManyDeploymentsError or ValidationError if the change is refused. Exceptions from `change`
+        pass through.
         """
         return self._update(change, force=force, version=version, restart=set(restart), kills=kills, by=by)
 
     def cancel(self, deployment_id: str, *, force: bool = False, by: str | None = None) -> Deployment | None:
-        """Cancel a deployment, and return the deployment that reverts it. Instances from before it are used again.
+        """Cancel a deployment, and return the new deployment that reverts it.
 
-        With `force`, leave things as they are and return None. Raises UnknownDeploymentError.
+        Instances from before the cancelled deployment are used again. With `force`, nothing is reverted and the result
+        is None. Raise UnknownDeploymentError if there is no such deployment.
         """
         deployment = self._deployments.get(deployment_id)
         if deployment is None:
             raise UnknownDeploymentError(deployment_id)
+
         if force:
             now = self._clock.now()
             self._record(history_changes.cancelled(deployment, "deployment cancelled", now, by, self._trouble))
             self._deployments.cancel(deployment_id, "cancelled")
             self._queue.run()
             return None
+
         return self._update(
             lambda root: reverted(root, deployment, self.volume_sizes),
             force=True,
@@ -407,14 +432,15 @@ class Marathon:
     def kill(
         self, ids: Iterable[str], *, scale: bool = False, wipe: bool = False, force: bool = False, by: str | None = None
     ) -> Deployment | None:
-        """Kill tasks or instances, by id. Others replace them.
+        """Kill the tasks or instances with these ids. By default, they are replaced and the result is None.
 
-        With `scale` their apps are scaled down instead, by a deployment. With `wipe` the instances are removed, along
-        with their reservations. Raises as `update_root` does.
+        With `scale`, their apps are scaled down instead, and that deployment is returned; this can raise as
+        `update_root` does. With `wipe`, the instances are removed along with their reservations.
         """
         instances = {i.id: i for i in map(self.instance_of, ids) if i is not None}
         if scale:
             return self._scale_down(instances, force, by)
+
         for instance in instances.values():
             if instance.agent:
                 message = f"instance on {instance.agent.host} {'wiped' if wipe else 'killed'} on request"
@@ -429,9 +455,9 @@ class Marathon:
     # The master.
 
     def connected(self, region: str | None = None, framework_id: str = "") -> None:
-        """Marathon has subscribed, for the first time or again.
+        """Reconcile all tasks and resume launches and kills, now that Marathon has subscribed to a master.
 
-        `region` is the master's; apps run there unless they ask for another one.
+        `region` is the master's region. Apps run there unless they ask for another one.
         """
         self._connected, self._connected_at = True, self._clock.monotonic()
         self._lifecycle.connected()
@@ -446,7 +472,7 @@ class Marathon:
         self.agents.disconnected()
 
     def offers(self, offers: Sequence[Offer]) -> None:
-        """Accept or decline each of these offers, at once unless there is much to launch."""
+        """Accept or decline each of these offers. That happens at once, unless there is much to launch."""
         for instance in self._launcher.stranded_on(offers):
             self._lifecycle.kill(instance)
         self._review_lost_tasks(offers)
@@ -464,7 +490,7 @@ class Marathon:
     # Probes.
 
     def probed(self, probe: Probe, result: ProbeResult) -> None:
-        """The result of a probe that one of the checks has sent."""
+        """Pass the result of a probe to the check that sent it."""
         match probe.purpose:
             case Purpose.HEALTH:
                 self._health.probed(probe, result)
@@ -488,29 +514,39 @@ class Marathon:
         returned: Collection[str] = (),
         kills: Mapping[str, Iterable[str]] | None = None,
     ) -> PlannedUpdate:
-        """What replacing one tree with another would do. Raises ValidationError.
+        """Validate a change from the tree `old` to the tree `new`, and return the plan for it.
 
-        This takes time in proportion to the tree. It changes nothing, so it may run in another thread. Every reason to
-        refuse an update belongs here or in `overridden_by`, because a dry run stops after these.
+        This assigns service ports and versions, and raises ValidationError if the change is invalid. `returned` has the
+        ids of the apps that are rolled back; for the other options, see `update_root`.
+
+        It takes time in proportion to the tree, but changes nothing, so it may run in another thread. Every reason to
+        refuse an update belongs here or in `find_overridden`, because a dry run stops after these two.
         """
         version = version or next_version(self._clock.now(), self._version)
         new = assign_service_ports(old, new, self._options.local_port_min, self._options.local_port_max)
         target = versioned(old, new, version, restart=restart, returned=returned)
+
         violations = validate_group(target, old, self.volume_sizes)
         violations += reservation_violations(old, target, self._options)
         if violations:
             raise ValidationError(*violations)
+
         chosen = {app_id: tuple(ids) for app_id, ids in (kills or {}).items()}
         deployment = plan(self._uuid(), old, target, version, self._stale, chosen)
         changes: list[StateChange] = [RootChanged(old, target)] if target is not old else []
         if deployment.steps:
             changes.append(DeploymentAdded(deployment))
         self._effects.check(changes)
+
         new_apps = apps(target)
         return PlannedUpdate(deployment, changes, apps=new_apps, specs={**new_apps, **pods(target)}, returned=returned)
 
     def overridden_by(self, deployment: Deployment, *, force: bool) -> tuple[str, ...]:
-        """The running deployments that a new one would replace. Raises LockedError and TooManyDeploymentsError."""
+        """Return the ids of the running deployments that a new one would replace.
+
+        Raise LockedError if there are any and `force` is not set, and TooManyDeploymentsError if there is no room for
+        another deployment.
+        """
         locking = self._deployments.locking(deployment.affected)
         if locking and not force:
             raise LockedError(locking)
@@ -519,7 +555,10 @@ class Marathon:
         return locking
 
     def commit_update(self, planned: PlannedUpdate, *, force: bool, by: str | None = None) -> Deployment:
-        """Make an update that was planned from the present tree. Raises as `overridden_by` does."""
+        """Carry out an update that was planned from the current tree, and return its deployment.
+
+        Deployments that it overrides are cancelled, and it begins once it is stored. Raise as `find_overridden` does.
+        """
         deployment, old_specs, now = planned.deployment, self._specs, self._clock.now()
         assert deployment.original is self._root
         history: list[tuple[str, HistoryEvent]] = []
@@ -549,12 +588,13 @@ class Marathon:
         kills: Mapping[str, Iterable[str]] | None = None,
         by: str | None = None,
     ) -> Deployment:
+        """Plan and commit a change of the tree in one step."""
         old = self._root
         planned = self.plan_update(old, change(old), version=version, restart=restart, returned=returned, kills=kills)
         return self.commit_update(planned, force=force, by=by)
 
     def _begin(self, deployment: Deployment) -> None:
-        """Start a deployment that is stored."""
+        """Publish the events of a deployment that has been stored, and start its first step."""
         self._publish(events.group_change_success("/", deployment.version))
         for event in events.changed_checks(deployment):
             self._publish(event)
@@ -569,7 +609,7 @@ class Marathon:
         self._record((app_id, event) for app_id, event in events if app_id in self._specs)
 
     def _trouble(self, app_id: str) -> str:
-        """What is wrong with an app's present configuration, or "" if nothing is."""
+        """Return what is wrong with an app's current configuration, or "" if nothing is."""
         symptoms = self.diagnosis(self._specs[app_id]).symptoms if app_id in self._specs else ()
         return symptoms[0].reason if symptoms else ""
 
@@ -582,6 +622,7 @@ class Marathon:
         self._specs = {**self._apps, **pods(root)}
 
     def _scale_down(self, instances: Mapping[str, Instance], force: bool, by: str | None) -> Deployment:
+        """Start a deployment that scales the apps down by exactly these instances."""
         by_app: dict[str, list[str]] = {}
         for instance in instances.values():
             if instance.goal is Goal.RUNNING:
@@ -596,12 +637,12 @@ class Marathon:
         return self._update(change, force=force, kills=by_app, by=by)
 
     def _stale(self, app: RunSpec) -> bool:
-        """Whether the app has instances of another configuration."""
+        """Return whether the app has instances of another configuration."""
         present = config_version(app)
         return any(config_version(instance.app) != present for instance in self._instances.of_app(app.id))
 
     def _stopped(self, app_id: str) -> None:
-        """The app was removed, and its last instance is gone."""
+        """Clean up after an app that was removed, now that its last instance is gone."""
         self._launcher.forget(app_id)
         for record in self._replaced.of_app(app_id):
             self._replaced.drop(record)
@@ -611,6 +652,7 @@ class Marathon:
     # Desired state.
 
     def _queue_all(self) -> None:
+        """Add every app that has a definition or instances to the reconcile queue."""
         for app_id in (*self._specs, *self._instances.apps()):
             self._queue.add(app_id)
 
@@ -624,7 +666,11 @@ class Marathon:
             self.ports.follow(app_id, self._specs.get(app_id))
 
     def _launch_and_kill(self, app_id: str) -> None:
-        """Launch and kill what the reconciler decides for an app."""
+        """Work out an app's desired state, and launch and kill what the reconciler decides.
+
+        The desired state comes from the deployment that locks the app, or else from the tree. Large changes are made in
+        batches, and the app is queued again for the rest.
+        """
         instances = self._instances.of_app(app_id)
         desired = self._deployments.desired_state(app_id)
         if desired is None:
@@ -634,9 +680,11 @@ class Marathon:
             desired = DesiredState(app, app.instances) if app else DesiredState(instances[0].app, 0, remove=True)
         if desired.app.resident:
             desired = _replace(desired, lacks_room=self._lacks_room(desired, instances))
+
         result = reconcile(desired, instances, self._view)
         if not (result.kill or result.launch):
             self._make_way(desired)
+
         batch = max(_AT_ONCE, len(instances) // _BATCHES_PER_APP)
         launches = min(result.launch, self._room_in_queue(app_id))
         for instance in result.kill[:batch]:
@@ -645,12 +693,14 @@ class Marathon:
             else:
                 self._lifecycle.suspend(instance)
         self._add_instances(desired, min(launches, batch))
+
         if max(len(result.kill), launches) > batch:
             self._queue.add(app_id)
         if result.done:
             self._deployments.done(app_id)
 
     def _make_way(self, desired: DesiredState) -> None:
+        """Stop one old instance if it keeps a new one from fitting (see `giving_way.py`)."""
         seconds_connected = self._clock.monotonic() - self._connected_at if self._connected else 0.0
         if (instance := self._giving_way.choose(desired, seconds_connected)) and instance.agent:
             message = f"instance on {instance.agent.host} stopped to make room for its successor"
@@ -658,42 +708,52 @@ class Marathon:
             self._lifecycle.stop(instance)
 
     def _lacks_room(self, desired: DesiredState, instances: Sequence[Instance]) -> bool:
-        """Whether an instance that is to be replaced waits for a larger reservation."""
+        """Return whether an instance that is to be replaced is waiting for its reservation to grow."""
         resizer, present = self._launcher.resizer, config_version(desired.app)
         resizer.review(desired.app.id, is_deploying=bool(self.deploying(desired.app.id)))
         old = (instance for instance in instances if instance.task and config_version(instance.app) != present)
         return desired.count > 0 and any(resizer.is_lacking(instance) for instance in old)
 
     def _room_in_queue(self, app_id: str) -> int:
-        """How many more instances may wait. A stored app that is over the limits gets its others as these launch."""
+        """Return how many more of the app's instances may be added to the launch queue.
+
+        A stored app may be over the limits. It can still fill a small queue, and gets its other instances as these
+        launch.
+        """
         limits, waiting = self._options.limits, self._instances.count_waiting(app_id)
         room = min(limits.of(INSTANCES) - waiting, limits.of(TOTAL_INSTANCES) - self._instances.count_without_task())
         return max(0, room, _AT_ONCE - waiting)
 
     def _add_instances(self, desired: DesiredState, count: int) -> None:
-        """Enqueue more instances: suspended ones first, then new ones."""
+        """Add `count` instances to the launch queue, reusing suspended ones before creating new ones."""
         if not count:
             return
+
         app, now = desired.app, self._clock.now()
-        created = max(now, seconds(self._version))  # versions may run ahead of the clock
+        # Versions may run ahead of the clock.
+        created = max(now, seconds(self._version))
+
         stopped = [instance for instance in self._instances.of_app(app.id) if instance.goal is Goal.STOPPED]
-        if desired.replace:  # those that it has just stopped, and not others with older data
+        # In an upgrade, reuse the instances that it has just stopped rather than others with older data.
+        if desired.replace:
             stopped.sort(key=lambda instance: instance.since, reverse=True)
         resumed = sorted(stopped, key=lambda instance: instance.task is not None)[:count]
         for instance in resumed:
             self._lifecycle.run_again(_replace(instance, created=created), app)
+
         for _ in range(count - len(resumed)):
             self._instances.put(Instance(id=self.new_instance_id(app), app=app, since=now, created=created))
             self._launcher.enqueue(app)
 
     def _definition(self, instance: Instance) -> RunSpec:
-        """The definition for a waiting instance: the newest that its app's deployment allows."""
+        """Return the definition that a waiting instance should run: the newest that its app's deployment allows."""
         desired = self._deployments.desired_state(instance.app_id)
         if desired:
             return desired.app
         return self._specs.get(instance.app_id, instance.app)
 
     def _ready(self, instance: Instance) -> bool:
+        """Return whether the instance runs and has passed its checks. This starts readiness checks if necessary."""
         if instance.condition is not Condition.RUNNING or instance.goal is not Goal.RUNNING:
             return False
         if instance.app.checked and not self._health.healthy(instance):
@@ -703,10 +763,10 @@ class Marathon:
     def _unhealthy(self, instance: Instance, reason: str) -> None:
         self._lifecycle.unhealthy(instance, reason)
 
-    # Tasks that are out of sight.
+    # Tasks that Marathon cannot reach.
 
     def _may_serve(self, instance: Instance) -> bool:
-        """Whether an instance served when Marathon last knew about it, so that clients may still reach it."""
+        """Return whether the instance was serving when Marathon last knew about it, so clients may still use it."""
         if instance.task is None or instance.task.started_at is None:
             return False
         is_inherited = self._instances.age(instance.task) > self.seconds_led
@@ -715,15 +775,20 @@ class Marathon:
         return self._health.may_serve(instance, is_inherited=is_inherited)
 
     def _health_for_kills(self, instance: Instance) -> bool | None:
-        """Return an instance's health, but None instead of a failure that the network may have caused."""
+        """Return the instance's health for choosing what to kill: None if the network may have caused its failure."""
         healthy = self._health.healthy(instance)
         return None if healthy is False and self._may_serve(instance) else healthy
 
     def _review_lost_tasks(self, offers: Sequence[Offer]) -> None:
-        """Stop remembering tasks whose hosts are back without them, before other tasks get their ports."""
+        """Use offers to find out which unreachable tasks have ended.
+
+        If a task's host makes an offer as a new agent, the task is forgotten before another task can get its ports. If
+        its own agent makes an offer, the master is asked about the task.
+        """
         lost = self._list_lost_instances()
         if not lost:
             return
+
         by_host = {(offer.hostname, offer.url.address.port): offer for offer in offers if offer.url}
         for instance in lost:
             assert instance.agent
@@ -741,10 +806,11 @@ class Marathon:
         self._ask_about(instance for instance in lost if instance.agent and instance.agent.id in offering)
 
     def _list_lost_instances(self) -> list[Instance]:
+        """Return the unreachable instances that were replaced, but whose tasks may still be running."""
         return [*self._instances.fallbacks.values(), *self._replaced.all()]
 
     def _ask_about(self, lost: Iterable[Instance]) -> None:
-        """Reconcile unreachable tasks. A master that was elected after their loss does not report their end unasked."""
+        """Ask the master about unreachable tasks. A master elected after their loss reports their end only if asked."""
         tasks = [
             (task.id, instance.agent.id if instance.agent else None)
             for instance in lost
@@ -757,23 +823,29 @@ class Marathon:
     # Regular work.
 
     def _check_overdue(self) -> None:
+        """Handle overdue launches, drop expired records of replaced tasks, and ask about unreachable tasks."""
         self._lifecycle.check_overdue(self.agents.seconds_in_sight)
         self._replaced.drop_expired()
         self._ask_about(self._list_lost_instances())
 
     def _reconcile_tasks(self, least_age: float = 0.0) -> None:
-        """Ask the master for the status of all tasks."""
+        """Ask the master for the status of all tasks, except unconfirmed ones younger than `least_age` seconds."""
         if self._connected:
             if tasks := self._instances.tasks(least_age):
                 self._effects.reconcile(tasks)
             self._effects.reconcile(None)
 
     def _reconcile_old_tasks(self) -> None:
-        """The same without tasks whose launch may still be on its way: the master would report them as gone."""
+        """Reconcile the tasks of apps and jobs, except those whose launch may still be on its way.
+
+        The master would report those as gone.
+        """
         self._reconcile_tasks(_OVERDUE_SECONDS)
         self.jobs.reconcile(_OVERDUE_SECONDS)
 
     def _every(self, first: float, interval: float, act: Callable[[], None]) -> None:
+        """Call `act` after `first` seconds and then every `interval`, each time followed by the reconcile queue."""
+
         def again() -> None:
             self._clock.after(interval, again)
             act()

@@ -1,4 +1,9 @@
-"""Why an instance cannot be placed, from the last offer of each agent: the constraint, or the shortage."""
+"""Explains why an instance of an app cannot be placed on any agent.
+
+The evidence is the last offer of each agent, with the reasons for which Marathon declined it. From these, this module
+builds an `Obstacle`: a message for people, such as an unmet constraint or a shortage of memory, and the details behind
+it. It appears in the diagnosis of a waiting app or job.
+"""
 
 from __future__ import annotations
 
@@ -29,31 +34,44 @@ _EXCLUDED = (
     (Reason.ROLE, "role", "the agents offer nothing for its resource roles"),
     (Reason.SCARCE, "gpus-reserved", "only agents with GPUs are left, which are kept for apps that need one"),
 )
-"""Reasons that rule out an agent whatever it has free, with their cause and its words."""
+"""The reasons that rule out an agent whatever it has free, each with the obstacle's cause and message."""
 _RIGHTS = {
     Offer.Operation.Type.RESERVE: "reserve_resources",
     Offer.Operation.Type.CREATE: "create_volumes",
     Offer.Operation.Type.GROW_VOLUME: "resize_volumes",
 }
+"""The ACL action that Marathon needs for each kind of operation."""
 
 
 class DeclinedOffer(NamedTuple):
+    """An offer that did not fit an app, with the reasons why."""
+
     offer: RemainingOffer
     reasons: tuple[Reason, ...]
 
 
 class Obstacle(NamedTuple):
+    """Why an instance cannot be launched.
+
+    `cause` is a keyword for programs, `message` the explanation for people, and `fix` an optional suggestion.
+    """
+
     cause: str
     message: str
     constraints: tuple[ConstraintMatch, ...] = ()
     shortages: tuple[Shortage, ...] = ()
     fix: str = ""
     hosts: tuple[str, ...] = ()
-    """The agents that are at fault, if any."""
+    """The hosts of the agents that are at fault, if any."""
 
 
 def obstacle(app: RunSpec, declined: Sequence[DeclinedOffer], placed: PlacedAgents, roles: Collection[str]) -> Obstacle:
-    """What rules out the agents that come closest. `placed`: the agents of the app's other instances."""
+    """Return what rules out the agents that come closest to fitting the app.
+
+    The agents are narrowed down step by step: by constraints, then maintenance, roles and reserved GPUs, then
+    resources, and last ports. The step that leaves no agent is the obstacle. `placed` are the agents of the app's other
+    instances.
+    """
     matches = tuple(_matches(app, [refusal.offer.agent for refusal in declined], placed))
     candidates = [refusal for refusal in declined if Reason.CONSTRAINT not in refusal.reasons]
     if not candidates:
@@ -85,7 +103,10 @@ def stopped_docker(declined: Sequence[DeclinedOffer]) -> Obstacle | None:
 
 
 def _describe_shortages(shortages: Sequence[Shortage], *, is_constrained: bool) -> str:
-    """`is_constrained`: whether the app's constraints have ruled out other agents."""
+    """Return a message about missing resources, such as "needs 4 CPUs; the largest offer has 2".
+
+    `is_constrained` tells whether the app's constraints have ruled out other agents.
+    """
     offer = "offer that meets its constraints" if is_constrained else "offer"
     lacking = [shortage for shortage in shortages if shortage.largest_offer < shortage.needed]
     needs = " and ".join(map(_amount, lacking or shortages))
@@ -101,7 +122,10 @@ def _describe_missing_ports(app: RunSpec) -> str:
 
 
 def no_room(host: str, shortages: Sequence[Shortage] = (), ports: Sequence[int] = ()) -> Obstacle:
-    """The obstacle for a reservation that cannot grow by these amounts and ports. Without any, there was no offer."""
+    """Return the obstacle for a reservation on `host` that cannot grow by these amounts and ports.
+
+    If neither is given, the agent has made no offer at all.
+    """
     reasons = [f"it needs another {_amount(short)}, with {short.largest_offer:.10g} free" for short in shortages]
     reasons += (f"port {port} is not on offer" if port else "no port is free" for port in dict.fromkeys(ports))
     message = f"no room on {host}, which has its volume: {'; '.join(reasons) or 'that agent is full, drained or down'}"
@@ -112,6 +136,7 @@ def no_room(host: str, shortages: Sequence[Shortage] = (), ports: Sequence[int] 
 
 
 def refused_operation(host: str, operation: Offer.Operation.Type) -> Obstacle:
+    """Return the obstacle for an operation on a reservation that the master does not carry out."""
     fix = f"the masters' access control lists must allow {_RIGHTS[operation]} for Marathon's principal and role"
     return Obstacle("not-resized", f"the master does not carry out {operation.value} on {host}", fix=fix)
 
@@ -122,6 +147,7 @@ def _amount(shortage: Shortage) -> str:
 
 
 def _matches(app: RunSpec, agents: Sequence[TaskAgent], placed: PlacedAgents) -> Iterator[ConstraintMatch]:
+    """Yield each of the app's constraints with the number of these agents that meet it."""
     for constraint in app.constraints:
         field = constraint.fieldName
         taken = taken_values(constraint, placed)  # counted once, not for each agent
@@ -130,7 +156,7 @@ def _matches(app: RunSpec, agents: Sequence[TaskAgent], placed: PlacedAgents) ->
 
 
 def _too_slow(app: RunSpec, declined: Sequence[DeclinedOffer]) -> str | None:
-    """A message about the first regular expression that has run out of time, if any."""
+    """Return a message about the first constraint whose regular expression has timed out, or None."""
     agents = [declined_offer.offer.agent for declined_offer in declined]
     for constraint in app.constraints:
         field = constraint.fieldName
@@ -143,6 +169,7 @@ def _too_slow(app: RunSpec, declined: Sequence[DeclinedOffer]) -> str | None:
 
 
 def _unmet(matches: Sequence[ConstraintMatch], agents: int) -> str:
+    """Return a message about the constraints that together rule out all agents. `agents` is their number."""
     met_by_none = [match for match in matches if not match.agents]
     unmet = met_by_none or [match for match in matches if match.agents < agents]
     if not unmet:
@@ -153,6 +180,7 @@ def _unmet(matches: Sequence[ConstraintMatch], agents: int) -> str:
 
 
 def _shortages(app: RunSpec, declined: Sequence[DeclinedOffer], roles: Collection[str]) -> Iterator[Shortage]:
+    """Yield each resource of which some offer had too little, with the amount needed and the largest on offer."""
     for reason, name in _SCALARS.items():
         if any(reason in refusal.reasons for refusal in declined):
             needed = sum(getattr(demand, name) for demand in demands(app))

@@ -1,4 +1,8 @@
-"""Offer matching: whether the rest of an offer suffices for an instance, and what the instance takes of it.
+"""Decides whether an instance of an app or a pod fits into a Mesos offer, and which resources it takes.
+
+`Matcher.match` checks the app's placement constraints, the agent's state, and the resources that earlier launches have
+left of the offer. It returns either a `Match` or the reasons why there is none. Marathon's launch queue and its job
+runner call it for each offer.
 
 Constraints compare an agent's attributes as text, in Mesos' notation.
 """
@@ -30,9 +34,9 @@ from mesosctl.shared.marathon_model import Constraint, Pod, PodContainer, RunSpe
 from mesosctl.shared.marathon_model.volume_changes import persistent_volumes
 
 PlacedAgents = Placement | Sequence[TaskAgent]
-"""The agents of an app's other instances: counted, or one for each instance."""
+"""The agents of an app's other instances, either already counted or listed once for each instance."""
 _COMPARING = ("UNIQUE", "CLUSTER", "GROUP_BY", "MAX_PER")
-"""The operators that look at other instances."""
+"""The constraint operators that depend on where the app's other instances are."""
 
 
 class Reason(StrEnum):
@@ -52,7 +56,10 @@ class Reason(StrEnum):
 
 
 class Demand(NamedTuple):
-    """The resources that one container, or a pod's executor, needs. `ports`: host ports, 0 for any, None for none."""
+    """The resources that one container, or a pod's executor, needs.
+
+    `ports` has an entry for each of its ports: a fixed host port, 0 for any host port, or None if it needs none.
+    """
 
     cpus: float
     mem: float
@@ -62,7 +69,7 @@ class Demand(NamedTuple):
 
 
 class MatchedResources(NamedTuple):
-    """The resources that meet a `Demand`. `ports` has the host port for each of its ports, None for one without."""
+    """The resources that meet a `Demand`. `ports` has the host port of each of its ports, or None."""
 
     resources: tuple[Resource, ...]
     ports: tuple[int | None, ...]
@@ -71,8 +78,9 @@ class MatchedResources(NamedTuple):
 class Match(NamedTuple):
     """The resources that an instance takes from an offer.
 
-    `allocations` are in the order of `demands`. `volumes` are the disks for persistent volumes, in the definition's
-    order; if they are reserved already, the volumes themselves.
+    `allocations` has one entry for each of the instance's demands, in the order of `list_demands`. `volumes` has the
+    disk for each persistent volume in the definition's order or, if they are reserved already, the volumes themselves.
+    `left` is what remains of the offer.
     """
 
     agent: TaskAgent
@@ -105,7 +113,10 @@ class RemainingOffer(NamedTuple):
 
 
 class Matcher:
-    """Matches instances with offers. `region` is the master's: only apps that ask for another region run elsewhere."""
+    """Matches instances with offers.
+
+    `region` is the master's region. Apps run in another region only if a constraint asks for it.
+    """
 
     def __init__(self, options: Options, random: Random) -> None:
         self._options = options
@@ -121,12 +132,14 @@ class Matcher:
         now: float,
         reservation: Reservation | None = None,
     ) -> Match | tuple[Reason, ...]:
-        """A match, or the reasons why there is none. `remaining` is not changed.
+        """Return what an instance of the app would take from the offer, or all reasons why it does not fit.
 
-        An instance with a `reservation` runs on the resources reserved for it, regardless of constraints.
+        `remaining` is not changed. An instance with a `reservation` runs on the resources that are reserved for it,
+        regardless of constraints.
         """
         if reservation:
             return self._match_reserved(app, remaining, now, reservation)
+
         reasons = set()
         pool = remaining.pool.copy()
         roles = self.roles(app)
@@ -140,23 +153,27 @@ class Matcher:
             reasons.add(Reason.DOCKER)
         if self._wastes_gpus(app, pool):
             reasons.add(Reason.SCARCE)
+
         volumes = [pool.disk(volume, roles) for _, volume in persistent_volumes(app)]
         if None in volumes:
             reasons.add(Reason.DISK)
         allocations = self._allocate(app, pool, roles, reasons)
+
         if reasons:
             return _ordered(reasons)
         return Match(remaining.agent, allocations, tuple(filter(None, volumes)), pool)
 
     def roles(self, app: RunSpec) -> Collection[str]:
-        """The roles whose resources a new instance may take."""
+        """Return the roles whose resources a new instance of the app may take."""
         return (UNRESERVED,) if app.resident else app.acceptedResourceRoles or self._roles
 
     def _match_reserved(
         self, app: RunSpec, remaining: RemainingOffer, now: float, reservation: Reservation
     ) -> Match | tuple[Reason, ...]:
+        """Match an instance against the resources and volumes of its own reservation, if they are in the offer."""
         resources = remaining.reserved.get(reservation.id, ())
         volumes = find_volumes(resources, reservation)
+
         reasons = set()
         if volumes is None or not resources or not _are_as_defined(app, reservation, volumes):
             reasons.add(Reason.RESERVATION)
@@ -164,6 +181,7 @@ class Matcher:
             reasons.add(Reason.MAINTENANCE)
         if _lacks_docker(app, remaining.offer):
             reasons.add(Reason.DOCKER)
+
         allocations = self._allocate(app, ResourcePool(resources, reserved=True), (self._options.role,), reasons)
         if reasons or volumes is None:
             return _ordered(reasons)
@@ -172,13 +190,18 @@ class Matcher:
     def _allocate(
         self, app: RunSpec, pool: ResourcePool, roles: Collection[str], reasons: set[Reason]
     ) -> tuple[MatchedResources, ...]:
-        """Take what each demand needs from the pool; add to `reasons` what is missing."""
+        """Take the resources for each of the app's demands from the pool, and return them.
+
+        For every resource that is lacking, a reason is added to `reasons`.
+        """
+        # Take the host ports of all demands together. The loop below then hands each demand its share.
         needed = demands(app)
         ports = pool.ports([port for need in needed for port in need.ports if port is not None], roles, self._random)
         if ports is None:
             reasons.add(Reason.PORTS)
         numbers = iter(ports[0] if ports else ())
         parts = ResourcePool(ports[1] if ports else (), reserved=pool.reserved)
+
         allocations = []
         for demand in needed:
             taken: list[Resource] = []
@@ -192,13 +215,17 @@ class Matcher:
                 if portions is None:
                     reasons.add(reason)
                 taken += portions or ()
+
             given = tuple(None if port is None else next(numbers, None) for port in demand.ports)
             own = parts.ports([port for port in given if port is not None], roles, self._random)
             allocations.append(MatchedResources((*taken, *(own[1] if own else ())), given))
         return tuple(allocations)
 
     def maintenance_left(self, offer: Offer, now: float) -> float:
-        """Seconds until the agent's maintenance window closes; 0 unless it is open, or opens in `draining_seconds`."""
+        """Return the seconds until the agent's maintenance window closes.
+
+        The result is 0 unless the window is open, or opens within `draining_seconds`.
+        """
         if offer.unavailability is None or not self._options.maintenance:
             return 0.0
         start, duration = offer.unavailability.start.nanoseconds / 1e9, offer.unavailability.duration
@@ -206,18 +233,19 @@ class Matcher:
         return max(0.0, end - now) if start - self._options.draining_seconds <= now else 0.0
 
     def _in_region(self, app: RunSpec, agent: TaskAgent) -> bool:
+        """Return whether the agent is in the master's region, or the app has a constraint on `@region`."""
         if self.region is None or agent.region in (None, self.region):
             return True
         return any(constraint.fieldName == "@region" for constraint in app.constraints)
 
     def _wastes_gpus(self, app: RunSpec, pool: ResourcePool) -> bool:
-        """Whether the agent has GPUs that should be kept for apps that need some."""
+        """Return whether the agent has GPUs that should be kept for apps that need some."""
         behaviour = app.labels.get("GPU_SCHEDULING_BEHAVIOR", self._options.gpu_policy)
         return behaviour == "restricted" and not app.gpus and pool.has("gpus")
 
 
 def _lacks_docker(spec: RunSpec, offer: Offer) -> bool:
-    """Whether the definition has an image, and the agent's Docker engine is down."""
+    """Return whether the definition needs a Docker image, and the agent's Docker engine is down."""
     if not docker_down.marks_offer(offer):
         return False
     if isinstance(spec, Pod):
@@ -226,13 +254,13 @@ def _lacks_docker(spec: RunSpec, offer: Offer) -> bool:
 
 
 def _are_as_defined(spec: RunSpec, reservation: Reservation, volumes: Sequence[Resource]) -> bool:
-    """Whether none of the definition's volumes has yet to be created or enlarged."""
+    """Return whether every volume in the definition exists and is at least as large as defined."""
     sizes = {record.path: size_of(volume) for record, volume in zip(reservation.volumes, volumes, strict=True)}
     return all(sizes.get(name, 0) >= volume.size for name, volume in persistent_volumes(spec))
 
 
 def demands(spec: RunSpec) -> tuple[Demand, ...]:
-    """The demands of an instance: one for an app; for a pod, its executor's and one for each container."""
+    """Return the demands of an instance: one for an app; for a pod, its executor's and one per container."""
     if not isinstance(spec, Pod):
         return (Demand(spec.cpus, spec.mem, spec.disk, spec.gpus, spec.host_ports),)
     own = spec.executorResources
@@ -261,7 +289,7 @@ def _ordered(reasons: Collection[Reason]) -> tuple[Reason, ...]:
 
 
 def agent_of(offer: Offer) -> TaskAgent:
-    """The agent that made an offer."""
+    """Return Marathon's description of the agent that made an offer."""
     domain = offer.domain.fault_domain if offer.domain else None
     return TaskAgent(
         id=offer.agent_id.value,
@@ -274,13 +302,16 @@ def agent_of(offer: Offer) -> TaskAgent:
 
 
 def _address(offer: Offer) -> str | None:
-    """The IP address with which the agent has registered. Loopback is what a host without a proper name reports."""
+    """Return the IP address with which the agent has registered, or None if it has no usable one.
+
+    A host without a proper name reports a loopback address.
+    """
     ip = offer.url.address.ip if offer.url else None
     return None if not ip or ip.startswith("127.") or ip in ("::1", "::", "0.0.0.0") else ip
 
 
 def fits(constraints: Iterable[Constraint], agent: TaskAgent, placed: PlacedAgents) -> bool:
-    """Whether an agent may run one more instance."""
+    """Return whether the constraints allow one more instance on this agent."""
     return all(
         allows(constraint, field_value(agent, constraint.fieldName), taken_values(constraint, placed))
         for constraint in constraints
@@ -288,7 +319,7 @@ def fits(constraints: Iterable[Constraint], agent: TaskAgent, placed: PlacedAgen
 
 
 def joins_occupied_group(constraints: Iterable[Constraint], agent: TaskAgent, placed: PlacedAgents) -> bool:
-    """Whether a `GROUP_BY` already has an instance in the group of this agent."""
+    """Return whether a `GROUP_BY` constraint already has an instance in this agent's group."""
     return any(
         taken_values(constraint, placed)[field_value(agent, constraint.fieldName)]
         for constraint in constraints
@@ -297,7 +328,10 @@ def joins_occupied_group(constraints: Iterable[Constraint], agent: TaskAgent, pl
 
 
 def taken_values(constraint: Constraint, placed: PlacedAgents) -> Counter[str | None]:
-    """How many instances have each value of the constraint's field, if its operator asks."""
+    """Return how many instances have each value of the constraint's field.
+
+    The result is empty for an operator that does not depend on other instances.
+    """
     taken: Counter[str | None] = Counter()
     if constraint.operator in _COMPARING:
         counted = placed.counted_by(constraint.operator) if isinstance(placed, Placement) else Counter(placed)
@@ -307,7 +341,7 @@ def taken_values(constraint: Constraint, placed: PlacedAgents) -> Counter[str | 
 
 
 def field_value(agent: TaskAgent, field: str) -> str | None:
-    """The value that a constraint's field has on an agent; None if the agent has no such attribute."""
+    """Return the value of a constraint's field on an agent, or None if the agent has no such attribute."""
     match field:
         case "hostname" | "@hostname":
             return agent.host
@@ -319,6 +353,7 @@ def field_value(agent: TaskAgent, field: str) -> str | None:
 
 
 def _text(attribute: Attribute) -> str:
+    """Return an attribute's value in Mesos' text notation, such as `[1-5]` or `{a,b}`."""
     if attribute.text is not None:
         return attribute.text.value
     if attribute.scalar is not None:
