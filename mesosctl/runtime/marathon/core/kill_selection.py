@@ -46,28 +46,28 @@ def select(
     5. those in the largest groups of the app's GROUP_BY constraints;
     6. the youngest or the oldest, as the app's `killSelection` specifies.
     """
-    present = config_version(app)
-    left = sorted(instances, key=lambda i: i.created, reverse=app.killSelection == "YOUNGEST_FIRST")
+    current_configuration = config_version(app)
+    candidates = sorted(instances, key=lambda i: i.created, reverse=app.killSelection == "YOUNGEST_FIRST")
     fields = [constraint.fieldName for constraint in app.constraints if constraint.operator == "GROUP_BY"]
-    groups = {field: Counter(field_value(i.agent, field) for i in left if i.agent) for field in fields}
+    group_sizes = {field: Counter(field_value(i.agent, field) for i in candidates if i.agent) for field in fields}
 
     def rank(instance: Instance) -> tuple[bool, int, int, bool, list[int]]:
-        crowds = [-groups[field][field_value(instance.agent, field)] if instance.agent else 0 for field in fields]
-        is_present = config_version(instance.app) == present
+        crowds = [-group_sizes[field][field_value(instance.agent, field)] if instance.agent else 0 for field in fields]
+        is_present = config_version(instance.app) == current_configuration
         return (instance.id not in preferred, _rank(instance), _BY_HEALTH.index(healthy(instance)), is_present, crowds)
 
     if not fields:
-        return tuple(sorted(left, key=rank)[:count])
+        return tuple(sorted(candidates, key=rank)[:count])
 
     # Each choice shrinks a group, which changes the ranks. So choose one instance at a time.
     chosen = []
-    for _ in range(min(count, len(left))):
-        victim = min(left, key=rank)
-        left.remove(victim)
+    for _ in range(min(count, len(candidates))):
+        victim = min(candidates, key=rank)
+        candidates.remove(victim)
         chosen.append(victim)
         for field in fields:
             if victim.agent:
-                groups[field][field_value(victim.agent, field)] -= 1
+                group_sizes[field][field_value(victim.agent, field)] -= 1
     return tuple(chosen)
 
 
@@ -78,12 +78,12 @@ def select_surplus(
 
     Constraints ignore a replaced instance, so it may violate one when it returns. Such conflicts are resolved first.
     """
-    left = list(instances)
+    candidates = list(instances)
     chosen: list[Instance] = []
-    while len(chosen) < count and (conflicting := _find_conflict(app, left, healthy)):
+    while len(chosen) < count and (conflicting := _find_conflict(app, candidates, healthy)):
         chosen += _select_least_proven(app, conflicting, 1, healthy)
-        left.remove(chosen[-1])
-    return (*chosen, *_select_least_proven(app, left, count - len(chosen), healthy))
+        candidates.remove(chosen[-1])
+    return (*chosen, *_select_least_proven(app, candidates, count - len(chosen), healthy))
 
 
 def _select_least_proven(
@@ -124,8 +124,8 @@ def _find_conflict(
             if len(groups) > 1 and not constraint.value:
                 return min(groups, key=lambda group: (_count_working(group, healthy), len(group)))
             continue
-        most = int(constraint.value or 1) if constraint.operator == "MAX_PER" else 1
-        if overfull := next((group for group in groups if len(group) > most), None):
+        max_per_group = int(constraint.value or 1) if constraint.operator == "MAX_PER" else 1
+        if overfull := next((group for group in groups if len(group) > max_per_group), None):
             return overfull
     return []
 

@@ -546,9 +546,9 @@ class Launcher:
         now, remaining = self._clock.now(), use.remaining
         attempt = self._attempts.of(app.id, instance.since)
         placed = self._instances.placement(app) if app.constraints else ()
-        may_be_choosy = use.is_first_round and not instance.reservation
+        may_prefer_other_group = use.is_first_round and not instance.reservation
         # Leave the first round to the offers of groups that have no instance yet.
-        if may_be_choosy and joins_occupied_group(app.constraints, remaining.agent, placed):
+        if may_prefer_other_group and joins_occupied_group(app.constraints, remaining.agent, placed):
             use.turns.append(app.id)
             return False
 
@@ -566,9 +566,9 @@ class Launcher:
             return False
 
         size = checked_launch_size(app, secrets)
-        reserving: list[Offer.Operation] = []
+        reserve_ops: list[Offer.Operation] = []
         if app.resident and not instance.reservation:
-            reservation, match, reserving = self._reserve(instance.task_id, app, match)
+            reservation, match, reserve_ops = self._reserve(instance.task_id, app, match)
             instance = _replace(instance, reservation=reservation)
         if instance.hostname is None and has_lasting_hostname(app):
             instance = named(instance, app, self._instances.of_app(app.id))
@@ -578,7 +578,7 @@ class Launcher:
         use.launched.append(self._provision(instance, app, match))
         attempt.used(remaining.agent.id, now)
         use.remaining = remaining._replace(pool=match.left)
-        use.operations += [*reserving, launch]
+        use.operations += [*reserve_ops, launch]
         use.launch_bytes += size
         use.is_exclusive = is_oversized
         use.turns.append(app.id)
@@ -623,8 +623,10 @@ class Launcher:
         """
         offers, operations = (use.remaining.offer,), use.operations
         # Store the current version of each instance, because a request may have changed it since it was placed.
-        present = [instance for launched in use.launched if (instance := self._instances.get(launched.id))]
-        self._instances.put_all(present, lambda: self._effects.accept(offers, operations, _USED_REFUSE_SECONDS))
+        current_instances = [instance for launched in use.launched if (instance := self._instances.get(launched.id))]
+        self._instances.put_all(
+            current_instances, lambda: self._effects.accept(offers, operations, _USED_REFUSE_SECONDS)
+        )
 
     def _release_unneeded(self, remaining: RemainingOffer) -> Iterator[Offer.Operation]:
         """Yield the operations that release the offered reservations which no instance needs.
@@ -705,8 +707,8 @@ def _may_go_to(instance: Instance, agent: TaskAgent) -> bool:
     """
     if instance.move is None:
         return instance.hold is None or instance.hold.host in ("", agent.host)
-    is_its_own = instance.agent is not None and instance.agent.host == agent.host
-    return not is_its_own and instance.move.host in ("", agent.host)
+    is_current_host = instance.agent is not None and instance.agent.host == agent.host
+    return not is_current_host and instance.move.host in ("", agent.host)
 
 
 def _task_records(spec: RunSpec, instance: Instance, match: Match, now: float) -> tuple[InstanceTask, ...]:

@@ -531,8 +531,8 @@ class Marathon:
         if violations:
             raise ValidationError(*violations)
 
-        chosen = {app_id: tuple(ids) for app_id, ids in (kills or {}).items()}
-        deployment = plan(self._uuid(), old, target, version, self._stale, chosen)
+        kill_ids = {app_id: tuple(ids) for app_id, ids in (kills or {}).items()}
+        deployment = plan(self._uuid(), old, target, version, self._stale, kill_ids)
         changes: list[StateChange] = [RootChanged(old, target)] if target is not old else []
         if deployment.steps:
             changes.append(DeploymentAdded(deployment))
@@ -638,8 +638,8 @@ class Marathon:
 
     def _stale(self, app: RunSpec) -> bool:
         """Return whether the app has instances of another configuration."""
-        present = config_version(app)
-        return any(config_version(instance.app) != present for instance in self._instances.of_app(app.id))
+        configuration = config_version(app)
+        return any(config_version(instance.app) != configuration for instance in self._instances.of_app(app.id))
 
     def _stopped(self, app_id: str) -> None:
         """Clean up after an app that was removed, now that its last instance is gone."""
@@ -709,9 +709,9 @@ class Marathon:
 
     def _lacks_room(self, desired: DesiredState, instances: Sequence[Instance]) -> bool:
         """Return whether an instance that is to be replaced is waiting for its reservation to grow."""
-        resizer, present = self._launcher.resizer, config_version(desired.app)
+        resizer, configuration = self._launcher.resizer, config_version(desired.app)
         resizer.review(desired.app.id, is_deploying=bool(self.deploying(desired.app.id)))
-        old = (instance for instance in instances if instance.task and config_version(instance.app) != present)
+        old = (instance for instance in instances if instance.task and config_version(instance.app) != configuration)
         return desired.count > 0 and any(resizer.is_lacking(instance) for instance in old)
 
     def _room_in_queue(self, app_id: str) -> int:
@@ -789,11 +789,11 @@ class Marathon:
         if not lost:
             return
 
-        by_host = {(offer.hostname, offer.url.address.port): offer for offer in offers if offer.url}
+        offers_by_address = {(offer.hostname, offer.url.address.port): offer for offer in offers if offer.url}
         for instance in lost:
             assert instance.agent
             assert instance.task
-            offer = by_host.get((instance.agent.host, instance.task.agent_port or 0))
+            offer = offers_by_address.get((instance.agent.host, instance.task.agent_port or 0))
             if offer is None or offer.agent_id.value == instance.agent.id:
                 continue
             # Two agents cannot listen at one address, so the task's agent has ended.
@@ -802,8 +802,8 @@ class Marathon:
             else:
                 self._lifecycle.remove_ended(instance)
 
-        offering = {offer.agent_id.value for offer in offers}
-        self._ask_about(instance for instance in lost if instance.agent and instance.agent.id in offering)
+        offering_agent_ids = {offer.agent_id.value for offer in offers}
+        self._ask_about(instance for instance in lost if instance.agent and instance.agent.id in offering_agent_ids)
 
     def _list_lost_instances(self) -> list[Instance]:
         """Return the unreachable instances that were replaced, but whose tasks may still be running."""

@@ -195,15 +195,17 @@ class Matcher:
         For every resource that is lacking, a reason is added to `reasons`.
         """
         # Take the host ports of all demands together. The loop below then hands each demand its share.
-        needed = demands(app)
-        ports = pool.ports([port for need in needed for port in need.ports if port is not None], roles, self._random)
-        if ports is None:
+        app_demands = demands(app)
+        taken_ports = pool.ports(
+            [port for need in app_demands for port in need.ports if port is not None], roles, self._random
+        )
+        if taken_ports is None:
             reasons.add(Reason.PORTS)
-        numbers = iter(ports[0] if ports else ())
-        parts = ResourcePool(ports[1] if ports else (), reserved=pool.reserved)
+        port_numbers = iter(taken_ports[0] if taken_ports else ())
+        port_pool = ResourcePool(taken_ports[1] if taken_ports else (), reserved=pool.reserved)
 
         allocations = []
-        for demand in needed:
+        for demand in app_demands:
             taken: list[Resource] = []
             for name, amount, reason in (
                 ("cpus", demand.cpus, Reason.CPUS),
@@ -216,9 +218,9 @@ class Matcher:
                     reasons.add(reason)
                 taken += portions or ()
 
-            given = tuple(None if port is None else next(numbers, None) for port in demand.ports)
-            own = parts.ports([port for port in given if port is not None], roles, self._random)
-            allocations.append(MatchedResources((*taken, *(own[1] if own else ())), given))
+            host_ports = tuple(None if port is None else next(port_numbers, None) for port in demand.ports)
+            demand_ports = port_pool.ports([port for port in host_ports if port is not None], roles, self._random)
+            allocations.append(MatchedResources((*taken, *(demand_ports[1] if demand_ports else ())), host_ports))
         return tuple(allocations)
 
     def maintenance_left(self, offer: Offer, now: float) -> float:
@@ -263,7 +265,7 @@ def demands(spec: RunSpec) -> tuple[Demand, ...]:
     """Return the demands of an instance: one for an app; for a pod, its executor's and one per container."""
     if not isinstance(spec, Pod):
         return (Demand(spec.cpus, spec.mem, spec.disk, spec.gpus, spec.host_ports),)
-    own = spec.executorResources
+    executor = spec.executorResources
     containers = (
         Demand(
             container.resources.cpus,
@@ -274,7 +276,7 @@ def demands(spec: RunSpec) -> tuple[Demand, ...]:
         )
         for container in spec.containers
     )
-    return (Demand(own.cpus, own.mem, own.disk), *containers)
+    return (Demand(executor.cpus, executor.mem, executor.disk), *containers)
 
 
 def _pod_ports(container: PodContainer) -> tuple[int | None, ...]:
