@@ -226,7 +226,7 @@ def _announce_new_members(context: Context) -> None:
     if not (cluster.record and cluster.record.revision):
         return
 
-    known = {*cluster.record.roles, *members.moved(cluster, context.facts).values()}
+    known = {*cluster.record.roles, *members.find_new_entries(cluster, context.facts).values()}
     if new := [host.name for host in context.limit.hosts if host.roles and host.entry not in known]:
         context.events.warn(f"{host_list(new, 60)} will join the cluster {cluster.name}")
 
@@ -254,12 +254,12 @@ def _once_recorded(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Hos
     """The hosts that the record knows from any time and the inventory lacks, without their roles."""
     changes = cluster.record.changes if cluster.record else ()
     dropped = (Member(name=change.name, address=change.address, roles=()) for change in changes if not change.after)
-    by_name = {member.name: member for member in (*dropped, *members.unlisted(cluster, facts))}
+    by_name = {member.name: member for member in (*dropped, *members.find_unlisted(cluster, facts))}
 
     listed = {alias for host in cluster.hosts for alias in host.aliases}
     for member in by_name.values():
         if listed.isdisjoint((member.name, member.address)):
-            yield replace(members.as_host(cluster, member), roles=frozenset())
+            yield replace(members.build_host(cluster, member), roles=frozenset())
 
 
 def _works_for(cluster_record: Record, facts: Facts) -> bool:

@@ -35,7 +35,7 @@ def catch_up(cluster: Cluster) -> Record | None:
     facts = _ask(cluster, identity.servers(cluster))
     if not facts:
         return None
-    cluster = resolve_cluster(cache.under_recorded_name(cluster, facts) or cluster, facts, refresh_only=True)
+    cluster = resolve_cluster(cache.adopt_recorded_name(cluster, facts) or cluster, facts, refresh_only=True)
     if identity_checks.refusals(cluster, facts):
         return None
     cache.refresh(cluster, facts)

@@ -1,7 +1,8 @@
-"""The edition of the defaults for an inventory with lists that names none.
+"""Chooses the edition of the defaults for an inventory that has lists of hosts and no `defaults` key.
 
-A new cluster gets the latest, which is then written into the file. An existing one keeps what its servers record, so
-neither a newer mesosctl nor an older checkout of the file changes it.
+An edition is a numbered set of default settings (see `editions`). A new cluster gets the latest one, which is then
+written into the inventory. An existing cluster keeps the one that its servers have recorded, so that neither a newer
+mesosctl nor an older checkout of the inventory changes its behaviour.
 """
 
 from __future__ import annotations
@@ -19,7 +20,10 @@ from mesosctl.tasks.record import edition
 
 
 def is_undecided(cluster: Cluster) -> bool:
-    """Whether this machine has never seen the cluster, so that every host has to say if it is new."""
+    """Return whether the edition depends on whether the cluster is new, which only all hosts together can tell.
+
+    That is so if the inventory names no edition, and this machine has never seen the cluster.
+    """
     return cluster.origins.omits_edition and not ClusterState(cluster.state_dir).record.exists()
 
 
@@ -34,11 +38,12 @@ def describe_assumption(cluster: Cluster) -> str:
 
 
 def choose_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """The cluster in the edition that these facts decide on."""
+    """Return the cluster with the latest edition if it is new, and otherwise with the one that it has had."""
     if not cluster.origins.omits_edition:
         return cluster
-    # The safety checks refuse a cluster with an edition that only a later release knows.
-    number = LATEST if edition.is_new(cluster, facts) else min(edition.recorded(cluster, facts), LATEST)
+
+    # The record may have an edition that only a later release knows. A safety check refuses that cluster.
+    number = LATEST if edition.is_new(cluster, facts) else min(edition.read_recorded(cluster, facts), LATEST)
     return cluster if number == cluster.defaults else in_edition(cluster, number)
 
 
@@ -49,9 +54,12 @@ def write_to_inventory(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
     cluster's state cannot be written.
     """
     number = cluster.defaults or FIRST
-    # A run that was killed has written neither line. A checkout that is merely old stays clean, and can be updated.
+
+    # An inventory that still lacks its name is that of a first run which was killed. Any other inventory of an
+    # existing cluster may be an old checkout, which stays unchanged so that it can be updated without a conflict.
     is_first_run = cluster.origins.is_unnamed or all(map(edition.is_blank, facts.values()))
-    if not (cluster.origins.omits_edition and is_first_run) or number == FIRST:
+    lacks_edition = cluster.origins.omits_edition and number != FIRST
+    if not (is_first_run and lacks_edition):
         return ""
 
     has_edition = f"the cluster has edition {number} of the defaults"

@@ -1,7 +1,7 @@
-"""Completes a cluster with what only its hosts can tell: their addresses, ZooKeeper's ids, and unsupported roles.
+"""Stores and applies what only a cluster's hosts can tell: addresses, SSH ports, ZooKeeper ids and unsupported roles.
 
-`resolve_cluster` reads that from the hosts' facts. The control machine keeps a copy for commands that collect no
-facts, such as `status` and `render`.
+`resolve_cluster` learns these from the hosts' facts. The control machine keeps a copy, which is applied when the
+inventory is loaded, for commands that gather no facts, such as `status` and `render`.
 """
 
 from __future__ import annotations
@@ -17,14 +17,15 @@ from mesosctl.model.state import ClusterState
 
 
 def applied(cluster: Cluster, learned: Learned) -> Cluster:
-    """The cluster with these findings in place of earlier ones. A new ZooKeeper server gets an id that none has had."""
+    """Return the cluster with these findings in place of earlier ones. A new ZooKeeper server gets an unused id."""
     if learned == cluster.origins.learned == Learned():
         return cluster
 
     cluster = replace(cluster, hosts=at_places(cluster.hosts, learned.places))
-    ids = _ids_by_address(cluster, learned.zookeeper) if cluster.origins.has_lists else {}
+    ids = _assign_ids_by_address(cluster, learned.zookeeper) if cluster.origins.has_lists else {}
     reasons = {(item.address, item.role): item.reason for item in learned.unsupported}
     ssh_ports = dict(learned.ssh_ports)
+
     hosts = []
     left_out: dict[tuple[Role, str], list[str]] = {}
     for host in cluster.hosts:
@@ -33,7 +34,8 @@ def applied(cluster: Cluster, learned: Learned) -> Cluster:
         roles = [role for role in optional_roles(cluster, host) if (host.entry, role) in reasons]
         for role in roles:
             left_out.setdefault((role, reasons[host.entry, role]), []).append(host.name)
-        hosts.append(_completed(host, frozenset(roles), ids.get(host.address, host.zookeeper_id)))
+        hosts.append(_set_roles_and_id(host, frozenset(roles), ids.get(host.address, host.zookeeper_id)))
+
     everywhere = (default for default in cluster.origins.left_out if not default.hosts)
     on_hosts = (LeftOut(key=key_of(role), reason=why, hosts=tuple(names)) for (role, why), names in left_out.items())
     origins = replace(cluster.origins, learned=learned, left_out=(*everywhere, *on_hosts))
@@ -41,7 +43,7 @@ def applied(cluster: Cluster, learned: Learned) -> Cluster:
 
 
 def at_places(hosts: Sequence[Host], places: Sequence[Place]) -> tuple[Host, ...]:
-    """The hosts with these places instead of earlier ones. An address that the inventory gives stays."""
+    """Return the hosts with these addresses instead of earlier ones. An address that the inventory gives stays."""
     by_entry = {place.entry: place for place in places}
 
     def at_place(host: Host) -> Host:
@@ -58,7 +60,7 @@ def at_places(hosts: Sequence[Host], places: Sequence[Place]) -> tuple[Host, ...
 
 
 def optional_roles(cluster: Cluster, host: Host) -> Iterator[Role]:
-    """The roles that a host has only by default. Its only role is never one of them."""
+    """Yield the roles that a host loses if its system cannot run them. Its only role is never one of them."""
     if host.with_names and host.has(Role.AGENT) and key_of(Role.NAMES) in cluster.origins.edition:
         yield Role.NAMES
     declared = _declared_roles(host)
@@ -66,12 +68,12 @@ def optional_roles(cluster: Cluster, host: Host) -> Iterator[Role]:
 
 
 def key_of(role: Role) -> str:
-    """What a note calls the setting that gives hosts this role."""
+    """Return what a note calls the setting that gives hosts this role."""
     return "names.enabled" if role is Role.NAMES else f"the role {role}"
 
 
 def next_zookeeper_id(cluster: Cluster) -> int:
-    """An id above all that the ensemble has, or has had."""
+    """Return an id above all that the ensemble has, or has had."""
     present = (host.zookeeper_id or 0 for host in cluster.hosts)
     return max((0, *present, *cluster.origins.learned.zookeeper.retired)) + 1
 
@@ -80,14 +82,17 @@ def _declared_roles(host: Host) -> frozenset[Role]:
     return host.roles | (host.left_out - {Role.NAMES})
 
 
-def _completed(host: Host, left_out: frozenset[Role], zookeeper_id: int | None) -> Host:
+def _set_roles_and_id(host: Host, left_out: frozenset[Role], zookeeper_id: int | None) -> Host:
     if (left_out, zookeeper_id) == (host.left_out, host.zookeeper_id):
         return host
     return replace(host, roles=_declared_roles(host) - left_out, left_out=left_out, zookeeper_id=zookeeper_id)
 
 
-def _ids_by_address(cluster: Cluster, known: ZooKeeperIds) -> Mapping[str, int]:
-    """ZooKeeper 3.4 lets a server join only with an id above all others, so gaps are not filled either."""
+def _assign_ids_by_address(cluster: Cluster, known: ZooKeeperIds) -> Mapping[str, int]:
+    """Return the id of each ZooKeeper server, by its address. A new server gets one above all others.
+
+    Gaps are not filled, because ZooKeeper 3.4 lets a server join only with the highest id.
+    """
     recorded = {address: number for number, address in known.servers}
     highest = max((0, *recorded.values(), *known.retired))
     ids = {}
@@ -99,7 +104,7 @@ def _ids_by_address(cluster: Cluster, known: ZooKeeperIds) -> Mapping[str, int]:
 
 
 def read(state: ClusterState) -> Learned:
-    """The control machine's copy. A damaged one counts as missing, because the next run writes it again."""
+    """Return the control machine's copy. A damaged one counts as missing, because the next run writes it again."""
     try:
         text = state.learned.read_bytes()
     except OSError:
@@ -112,14 +117,14 @@ def read(state: ClusterState) -> Learned:
         return Learned(
             zookeeper=ZooKeeperIds(servers=servers, retired=tuple(map(int, stored["retired_ids"]))),
             unsupported=tuple(Unsupported(*map(str, item)) for item in stored["unsupported"]),
-            places=tuple(map(_place, stored.get("places", ()))),
+            places=tuple(map(_parse_address, stored.get("places", ()))),
             ssh_ports=tuple((str(name), int(port)) for name, port in stored.get("ssh_ports", ())),
         )
     except (ValueError, KeyError, TypeError, AttributeError):
         return Learned()
 
 
-def _place(stored: Mapping[str, Any]) -> Place:
+def _parse_address(stored: Mapping[str, Any]) -> Place:
     return Place(
         entry=str(stored["entry"]),
         ip=str(stored["ip"]),
@@ -130,7 +135,7 @@ def _place(stored: Mapping[str, Any]) -> Place:
 
 
 def as_text(learned: Learned) -> str:
-    """The content of the file that `read` reads."""
+    """Return the content of the file that `read` reads."""
     import json
 
     ids = learned.zookeeper

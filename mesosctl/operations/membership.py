@@ -27,10 +27,10 @@ def refusals(context: Context, leaving: Collection[str], *, configures: bool) ->
     if configures and (mistaken := _mistaken_machines(context)):
         return mistaken  # the advice for a missing member would be wrong
 
-    unlisted = members.unlisted(cluster, context.facts)
+    unlisted = members.find_unlisted(cluster, context.facts)
     leaving = {*leaving, *(member.name for member in unlisted if _is_half_removed(cluster, member))}
     unlisted = [member for member in unlisted if member.name not in leaving]
-    facts = _facts_of(context, [members.as_host(cluster, member) for member in unlisted])
+    facts = _facts_of(context, [members.build_host(cluster, member) for member in unlisted])
     problems = list(membership.refusals(cluster, context.facts, facts, leaving))
     judged = {*facts, *(host for problem in problems for host in problem.hosts)}
     silent = [member for member in unlisted if Role.AGENT in member.roles and member.name not in judged]
@@ -43,7 +43,7 @@ def refusals(context: Context, leaving: Collection[str], *, configures: bool) ->
 def announce(context: Context, leaving: Collection[str]) -> None:
     """Say which members a run drops, and which addresses it has found."""
     _announce_addresses(context)
-    unlisted = members.unlisted(context.cluster, context.facts)
+    unlisted = members.find_unlisted(context.cluster, context.facts)
     if dropped := [member.name for member in unlisted if member.name not in leaving]:
         effect = "the cluster will refuse it" if context.cluster.vault else "it will no longer be managed"
         context.events.say(f"The inventory no longer has {host_list(dropped, 60)}; {effect}.")
@@ -76,14 +76,14 @@ def relisted(cluster: Cluster, record: Record, name: str) -> tuple[bytes, list[M
     """The text of the inventory with the members that were deleted from it, and those members; None unless this host
     is one of them. All of them come back, because hosts leave one at a time. Raises RefusedError."""
     cluster = replace(cluster, record=record)
-    unlisted = [member for member in members.unlisted(cluster, {}) if not _is_half_removed(cluster, member)]
+    unlisted = [member for member in members.find_unlisted(cluster, {}) if not _is_half_removed(cluster, member)]
     if all(member.name != name for member in unlisted):
         return None
     text = edit.read(cluster.path)
     if any(Role.ZOOKEEPER in member.roles for member in unlisted):
         edit.require_zookeeper_ids(cluster, text, record.members)
     for member in unlisted:
-        text = edit.with_member(cluster.path, text, member, members.with_same_login(cluster, member))
+        text = edit.with_member(cluster.path, text, member, members.find_host_with_same_login(cluster, member))
     return text, unlisted
 
 
@@ -95,7 +95,9 @@ def _mistaken_machines(context: Context) -> list[Problem]:
         return twice
 
     former = [
-        members.as_host(cluster, member) for member, host in members.successors(cluster, facts) if host.name in facts
+        members.build_host(cluster, member)
+        for member, host in members.find_successors(cluster, facts)
+        if host.name in facts
     ]
     answers = _facts_of(context, former)
     at_former = {host.entry: answers[host.name] for host in former if host.name in answers}
@@ -114,7 +116,7 @@ def _possible_doubles(context: Context) -> list[Host]:
     marks = {address for host in new if host.name in facts for address in own_addresses(facts[host.name])}
 
     doubles = [host for host in cluster.hosts if host.entry in marks]
-    if members.unlisted(cluster, facts):
+    if members.find_unlisted(cluster, facts):
         doubles += new
     return [host for host in doubles if host.name not in facts and host.name not in context.ledger.unreachable]
 
@@ -144,7 +146,7 @@ def _with_tasks(context: Context, silent: Sequence[Member]) -> Iterator[Problem]
     except MesosctlError:
         return  # this run may be what repairs the masters
     for member in silent:
-        agent = agent_of(members.as_host(context.cluster, member), agents)
+        agent = agent_of(members.build_host(context.cluster, member), agents)
         if not agent or not (agent.connected or agent.deactivated):  # a draining agent is reported as inactive
             continue
         if running := [task.id for task in tasks if task.agent_id == agent.id]:

@@ -35,7 +35,7 @@ def next_revision(
         return None
     now = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime())
     author = Author(user=lock.owner(), machine=cache.machine(cluster, create=write), time=now)
-    return revision.revised(cluster, facts, author, configures=configures(components))
+    return revision.plan_next_revision(cluster, facts, author, configures=configures(components))
 
 
 def configures(components: Collection[str]) -> bool:

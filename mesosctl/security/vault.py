@@ -150,8 +150,11 @@ def needed(cluster: Cluster, domains: tuple[str, ...]) -> Iterator[Needed]:
 
 
 def add_missing_secrets(vault: Vault | None, cluster: Cluster, domains: tuple[str, ...] = ()) -> Vault:
-    """The secrets with all that is missing: a first generation, and certificates for hosts that have none or whose
-    certificate ends soon, as far as this machine can issue them. Hosts that have left are revoked."""
+    """Return the vault with a certificate for each host that has none, or one that no longer fits or expires soon.
+
+    Without a `vault`, a CA and passwords are generated first. Certificates are issued only if this machine has the CA's
+    key. Those of hosts that have left are revoked. `domains` are those of the ingress.
+    """
     now = datetime.now(UTC)
     vault = vault or Vault((generation(cluster.name, now),), {}, password())
     needs = {need.holder: need for need in needed(cluster, domains)}
@@ -168,7 +171,7 @@ def add_missing_secrets(vault: Vault | None, cluster: Cluster, domains: tuple[st
 
 
 def rename_holders(vault: Vault, names: Mapping[str, str]) -> Vault:
-    """The vault in which hosts hold their certificates under new names, given by the former ones.
+    """Return the vault in which renamed hosts keep their certificates. `names` has the new names by the former ones.
 
     Otherwise the former name would count as a host that has left, and the certificate in use would be revoked.
     """

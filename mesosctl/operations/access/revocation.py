@@ -77,7 +77,7 @@ def _add_other_hosts(context: Context, report: Report) -> None:
         context.events.warn(f"warning: --limit left out {host_list(left_out, 60)}, where the revoked keys still work")
         return
 
-    for member in members.unlisted(context.cluster, context.facts):
+    for member in members.find_unlisted(context.cluster, context.facts):
         failure = HostFailure(
             cause=KEY_UNCHECKED,
             message="belongs to the cluster but is not in this inventory, so it was not contacted",

@@ -1,4 +1,7 @@
-"""The control machine's copy of what the cluster remembers. All functions raise MesosctlError."""
+"""Keeps the control machine's copy of the cluster record, for commands that ask no server.
+
+All functions raise MesosctlError if the state folder cannot be read or written.
+"""
 
 from __future__ import annotations
 
@@ -29,13 +32,16 @@ from mesosctl.tasks.record import certificates, recall
 
 
 def refresh(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
-    """Keep what the servers of a resolved cluster have now, and nothing that a run only plans."""
+    """Store the record, users and passwords that the servers have now. Nothing that a run only plans is stored."""
     if not recall.list_server_records(cluster, facts):
         return
+
     state, copies = ClusterState(cluster.state_dir), recall.list_known_records(cluster, facts)
     if not diverged(copies):  # the cached copy may be the only evidence of that
         keep(cluster, max(copies, key=lambda copy: (len(copy.changes), copy.revision)))
     users.keep(cluster)
+
+    # The vault is updated only if the hosts trust this machine's CA, or none yet. It may be another cluster's.
     trusted = {authority for host in facts.values() for authority in host.identity.authorities}
     if cluster.vault and (not trusted or trusted & set(cluster.vault.authorities)):
         with state_folder(state):
@@ -46,26 +52,30 @@ def refresh(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
 
 
 def keep(cluster: Cluster, record: Record) -> None:
-    """Keep a revision that a server has, and trust the hosts that it vouches for."""
+    """Store a revision that a server has, and add its members' SSH host keys to this machine's known_hosts."""
     state = ClusterState(cluster.state_dir)
     with state_folder(state):
         if read_cached(state) != record:
             write_private(state.learned, learned.as_text(record.learned))
             write_private(state.record, f"{format_record(record)}\n")
-        _add_lines(state.known_hosts, _unknown_keys(cluster, record, KnownHosts(state.known_hosts)))
+        _add_lines(state.known_hosts, _list_missing_host_keys(cluster, record, KnownHosts(state.known_hosts)))
         _add_lines(state.inventories, [os.path.realpath(cluster.path)])
         state.imported.unlink(missing_ok=True)
 
 
-def under_recorded_name(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster | None:
-    """For an inventory without a name that lists exactly the servers of a cluster: the same with that one's name and
-    folder. Once the record is kept there, reading the inventory finds the name."""
+def adopt_recorded_name(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster | None:
+    """Return the cluster with the name that its servers record and that name's folder, or None if it keeps its own.
+
+    This applies to an inventory without a name that lists exactly the servers of an existing cluster. Once the record
+    is stored in that folder, loading the inventory finds the name.
+    """
     found = recall.list_server_records(cluster, facts) if cluster.origins.is_unnamed else []
     record = merge_records(found) if found else None
     if not record or record.name == cluster.name or record.routes != folders.server_routes(cluster):
         return None
     if not re.fullmatch(r"\w[\w.-]*", record.name):
         return None
+
     candidates = chain(namesakes(record.name)[:1], folders.further(record.name))
     unused = (state for state in candidates if not (known_routes(state) or state.secrets.exists()))
     state = folder_with_id(record.name, [record.id]) or next(unused)
@@ -73,7 +83,7 @@ def under_recorded_name(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster
 
 
 def remember(cluster: Cluster) -> None:
-    """Keep what a resolved cluster has learned for later commands. Raises MesosctlError."""
+    """Store the addresses, ZooKeeper ids and other findings of `resolve_cluster`, for commands that ask no host."""
     state = ClusterState(cluster.state_dir)
     if learned.read(state) != cluster.origins.learned:
         with state_folder(state):
@@ -81,14 +91,14 @@ def remember(cluster: Cluster) -> None:
 
 
 def forget(cluster: Cluster) -> None:
-    """After a reset of all hosts the name is free for another cluster."""
+    """Delete the cached record after a reset of all hosts, so that another cluster can have the name."""
     state = ClusterState(cluster.state_dir)
     with state_folder(state):
         state.record.unlink(missing_ok=True)
 
 
 def machine(cluster: Cluster, *, create: bool = False) -> str:
-    """This machine's token for `Author.machine`; "" if it has never changed the record."""
+    """Return this machine's token for `Author.machine`, or "" if it has never changed the record."""
     state = ClusterState(cluster.state_dir)
     if create and not lines_of(state.machine):
         with state_folder(state):
@@ -96,8 +106,8 @@ def machine(cluster: Cluster, *, create: bool = False) -> str:
     return "".join(lines_of(state.machine))
 
 
-def _unknown_keys(cluster: Cluster, record: Record, known: KnownHosts) -> list[str]:
-    """Lines for known_hosts. A key that this machine already has for a host is never replaced."""
+def _list_missing_host_keys(cluster: Cluster, record: Record, known: KnownHosts) -> list[str]:
+    """Return the lines to add to known_hosts. A key that this machine already has for a host is never replaced."""
     # A copy of a pinned key would outlive a correction of the inventory, and messages would name the wrong place.
     pinned = {host.entry for host in cluster.hosts if host.has_pinned_keys}
     lines = []

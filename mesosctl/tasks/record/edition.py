@@ -1,4 +1,4 @@
-"""Which edition of the defaults a cluster has according to its hosts, and whether it is new."""
+"""Finds out from the hosts which edition of the defaults a cluster has, and whether the cluster is new."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ _UNRECORDED = 1
 """Earlier releases recorded no edition, and knew no other."""
 
 
-def declared(cluster: Cluster) -> int:
-    """The edition to record for this inventory."""
+def choose_for_record(cluster: Cluster) -> int:
+    """Return the edition that a run with this inventory writes into the record."""
     return cluster.defaults or _UNRECORDED
 
 
-def recorded(cluster: Cluster, facts: Mapping[str, Facts]) -> int:
-    """The edition that the cluster has had so far. Agents are only believed if no server was asked."""
+def read_recorded(cluster: Cluster, facts: Mapping[str, Facts]) -> int:
+    """Return the edition that the cluster has had so far. Agents are believed only if no server has answered."""
     copies = recall.list_known_records(cluster, facts)
     in_record = merge_records(copies).edition if copies else _UNRECORDED
     marks = (host.identity.record for host in recall.select_server_facts(cluster, facts) or facts.values())
@@ -29,23 +29,24 @@ def recorded(cluster: Cluster, facts: Mapping[str, Facts]) -> int:
 
 
 def is_raised(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
-    """Whether the inventory takes an existing cluster to an edition that its previous version may not know."""
-    return declared(cluster) > recorded(cluster, facts) and not all(map(is_blank, facts.values()))
+    """Return whether the inventory moves an existing cluster to a later edition than it has had."""
+    return choose_for_record(cluster) > read_recorded(cluster, facts) and not all(map(is_blank, facts.values()))
 
 
 def is_new(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
-    """Whether no host has our mark or data, and no state was imported.
+    """Return whether the cluster is new: all hosts that answered are blank, and no state was imported for it.
 
     All servers must have answered. Other hosts may be silent, unless this machine remembers the cluster.
     """
     if ClusterState(cluster.state_dir).imported.exists() or not facts or not all(map(is_blank, facts.values())):
         return False
+
     witnesses = cluster.hosts if recall.list_known_records(cluster, facts) else identity.servers(cluster)
     return all(host.name in facts for host in witnesses)
 
 
 def is_blank(facts: Facts) -> bool:
-    """Whether a host has never been part of a cluster. Installed packages do not count."""
+    """Return whether a host has never been part of a cluster. Installed packages do not count."""
     mesos, zookeeper = facts.mesos, facts.zookeeper
     has_mark = facts.identity.record or facts.record.copy or mesos.installed or zookeeper.ours
     has_run = mesos.strangers or any(program and program.started for program in (mesos.master, mesos.agent))

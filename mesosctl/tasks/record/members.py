@@ -1,4 +1,8 @@
-"""Compares the hosts of an inventory with the recorded members."""
+"""Compares the hosts of an inventory with the members in the cluster record.
+
+The record knows a member by its *entry*, the name or address under which the inventory lists it. `Member.address` holds
+that entry. A member that the inventory no longer has is called *unlisted*.
+"""
 
 from __future__ import annotations
 
@@ -14,46 +18,48 @@ from mesosctl.tasks.earlier_releases.named_hosts import configured_peers
 from mesosctl.tasks.identity import own_addresses
 
 
-def declared(
+def plan_members(
     cluster: Cluster, record: Record, facts: Mapping[str, Facts], reached: Collection[str]
 ) -> tuple[Member, ...]:
-    """The members once the inventory is applied. Recorded host keys only give way to those that a login has proved.
+    """Return the members that the record will have once the inventory is applied.
 
-    A new host becomes one only once it was `reached`: until then its entry may be a typing error.
+    A new host becomes a member only once it was `reached`, because until then its entry may be a typing error. Recorded
+    SSH host keys are replaced only by keys that a login to the host has just confirmed.
     """
     keys = {member.address: member.host_keys for member in record.members}
-    known = {*record.roles, *moved(cluster, facts).values()}
+    known = {*record.roles, *find_new_entries(cluster, facts).values()}
     if not record.revision:  # the hosts may be older than the record
         known.update(address for of_host in facts.values() for address in configured_peers(of_host))
 
-    def member(host: Host) -> Member:
+    def build_member(host: Host) -> Member:
         proved = host.host_keys if host.name in facts else ()
         return Member(
             name=host.name,
             address=host.entry,
-            roles=_roles(host),
+            roles=_list_recorded_roles(host),
             host_keys=proved or keys.get(host.entry) or host.host_keys,
-            settings=_settings(host),
+            settings=_export_settings(host),
         )
 
     hosts = (host for host in cluster.hosts if host.name in reached or host.entry in known)
-    return by_address(member(host) for host in hosts if host.roles)
+    return by_address(build_member(host) for host in hosts if host.roles)
 
 
-def unlisted(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Member]:
-    """The recorded members that the inventory has neither as hosts nor as lost hosts."""
+def find_unlisted(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Member]:
+    """Return the recorded members that the inventory has neither as hosts nor as lost hosts."""
     members = cluster.record.members if cluster.record else ()
-    listed = {*_lost(cluster), *(host.entry for host in cluster.hosts), *moved(cluster, facts)}
+    listed = {*_list_lost_entries(cluster), *(host.entry for host in cluster.hosts), *find_new_entries(cluster, facts)}
     return [member for member in members if member.address not in listed]
 
 
-def as_host(cluster: Cluster, member: Member) -> Host:
-    """Enough of an unlisted member to ask it for its facts. It is opened like the inventory's hosts."""
+def build_host(cluster: Cluster, member: Member) -> Host:
+    """Return enough of a host to ask an unlisted member for its facts, with the login of a listed host."""
     way = member.settings.get("ssh", {})
-    peer = with_same_login(cluster, member)
+    peer = find_host_with_same_login(cluster, member)
     ssh = peer.ssh if peer else replace(cluster.hosts[0].ssh, user=way.get("user", cluster.hosts[0].ssh.user))
     port = int(way.get("port", Ssh().port))
-    place = _places(cluster).get(member.address)
+    place = _map_known_addresses(cluster).get(member.address)
+
     return Host(
         name=member.name,
         address=place.address if place else member.address,
@@ -65,10 +71,11 @@ def as_host(cluster: Cluster, member: Member) -> Host:
     )
 
 
-def with_same_login(cluster: Cluster, member: Member) -> Host | None:
-    """A host of the inventory at which this operator logs in as at the unlisted member.
+def find_host_with_same_login(cluster: Cluster, member: Member) -> Host | None:
+    """Return a host of the inventory whose login should also work for an unlisted member, or None.
 
-    The record may have a colleague's account. Then it is a host that was recorded with the same one.
+    The record may have a colleague's account for the member. This operator's own account is then taken from a host that
+    was recorded with the same one.
     """
     recorded = cluster.record.members if cluster.record else ()
     alike = {other.address for other in recorded if other.user == member.user}
@@ -77,10 +84,11 @@ def with_same_login(cluster: Cluster, member: Member) -> Host | None:
     return next(iter(with_that_user or peers), None)
 
 
-def with_recorded_accounts(present: Sequence[Member], recorded: Sequence[Member]) -> tuple[Member, ...]:
-    """The `present` members with the recorded users, where `with_same_login` finds the present ones from those.
+def keep_recorded_accounts(present: Sequence[Member], recorded: Sequence[Member]) -> tuple[Member, ...]:
+    """Return the `present` members with their recorded SSH accounts, wherever that loses no information.
 
-    That holds if all hosts of one account now have the same other one, as they do for a colleague.
+    Colleagues log in under their own accounts, which should not cause a new revision each time. If all hosts of one
+    recorded account now have the same other one, `find_host_with_same_login` can still find the present account.
     """
     before = {member.address: member for member in recorded}
     users_now: dict[str, list[str]] = {}
@@ -98,10 +106,11 @@ def with_recorded_accounts(present: Sequence[Member], recorded: Sequence[Member]
     return tuple(map(as_recorded, present))
 
 
-def successors(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[Member, Host]]:
-    """The members whose entry has left the inventory, each with the host that has its mark, or else its name.
+def find_successors(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[Member, Host]]:
+    """Yield each member whose entry has left the inventory, with the host that has taken its place.
 
-    That host is the same machine, or a clone of it.
+    That host is the same machine, or a clone of it. It is recognized by the addresses that mesosctl has stored on it,
+    or by its name if it has not answered.
     """
     members = cluster.record.members if cluster.record else ()
     present = {host.entry for host in cluster.hosts}
@@ -118,32 +127,36 @@ def successors(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[M
             yield from ((member, host) for member in missing.values() if member.name == host.name)
 
 
-def moved(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
-    """The present entries of members, by their former ones."""
-    return {member.address: host.entry for member, host in successors(cluster, facts)}
+def find_new_entries(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
+    """Return the present entry of each member that has moved, by its former entry."""
+    return {member.address: host.entry for member, host in find_successors(cluster, facts)}
 
 
 def find_new_names(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
-    """The present names of members, by their former ones."""
+    """Return the present name of each member that was renamed, by its former name."""
     members = cluster.record.members if cluster.record else ()
     # A host that was reinstalled has nothing of its predecessor's.
     by_entry = {host.entry: host for host in cluster.hosts if host.name not in facts or facts[host.name].enabled}
     pairs = [(member, by_entry[member.address]) for member in members if member.address in by_entry]
-    pairs += successors(cluster, facts)
+    pairs += find_successors(cluster, facts)
     return {member.name: host.name for member, host in pairs if not cluster.has_host(member.name)}
 
 
 def find_former_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:
-    """Everything by which the servers may still know the inventory's hosts."""
+    """Return every name and address by which the servers may still know the inventory's hosts."""
     marked = (own_addresses(facts[host.name]) for host in cluster.hosts if host.name in facts)
-    return set(moved(cluster, facts)).union(*marked)
+    return set(find_new_entries(cluster, facts)).union(*marked)
 
 
-def changes(cluster: Cluster, record: Record, author: Author) -> Iterator[RecordedChange]:
-    """How the inventory would change the recorded members and their roles. The first revision changes none."""
-    before, after = record.roles, {host.entry: _roles(host) for host in cluster.hosts}
+def plan_changes(cluster: Cluster, record: Record, author: Author) -> Iterator[RecordedChange]:
+    """Yield the changes that the inventory would make to the recorded members and their roles.
+
+    The first revision only describes what exists, so its hosts do not count as added.
+    """
+    before, after = record.roles, {host.entry: _list_recorded_roles(host) for host in cluster.hosts}
     names = {member.address: member.name for member in record.members}
     names |= {host.entry: host.name for host in cluster.hosts}
+
     for address, name in sorted(names.items()):
         old, new = before.get(address, ()), after.get(address, ())
         if old != new and (record.revision or not new):
@@ -151,36 +164,43 @@ def changes(cluster: Cluster, record: Record, author: Author) -> Iterator[Record
             yield RecordedChange(revision=revision, name=name, address=address, before=old, after=new, author=author)
 
 
-def undone(cluster: Cluster, record: Record, facts: Mapping[str, Facts], machine: str) -> Iterator[RecordedChange]:
-    """The changes of other control machines that the inventory would revert, as an old checkout does."""
-    explained = {*_lost(cluster), *moved(cluster, facts)}
-    for planned in changes(cluster, record, Author(user="")):
+def find_undone_changes(
+    cluster: Cluster, record: Record, facts: Mapping[str, Facts], machine: str
+) -> Iterator[RecordedChange]:
+    """Yield the changes of other control machines that the inventory would revert, as an old checkout does.
+
+    `machine` is this control machine's token, whose own changes may be reverted. With "", every change counts.
+    """
+    explained = {*_list_lost_entries(cluster), *find_new_entries(cluster, facts)}
+    for planned in plan_changes(cluster, record, Author(user="")):
         if planned.address in explained:
             continue
+
         past = [change for change in record.changes if change.address == planned.address]
+
         # A host that was removed must not return unnoticed with other roles either.
         starts = [index for index, change in enumerate(past) if change.before == planned.after or not planned.before]
         since = past[starts[-1] :] if starts else []
         yield from [change for change in since if not machine or change.author.machine != machine][:1]
 
 
-def _places(cluster: Cluster) -> dict[str, Place]:
+def _map_known_addresses(cluster: Cluster) -> dict[str, Place]:
     recorded = cluster.record.learned.places if cluster.record else ()
     return {place.entry: place for place in (*recorded, *cluster.origins.learned.places)}
 
 
-def _lost(cluster: Cluster) -> set[str]:
-    """The entries of the hosts in `lost_hosts`, which has their IP addresses."""
-    behind = (entry for entry, place in _places(cluster).items() if place.ip in cluster.lost_hosts)
+def _list_lost_entries(cluster: Cluster) -> set[str]:
+    """Return the entries of the hosts in `lost_hosts`, which lists them by IP address."""
+    behind = (entry for entry, place in _map_known_addresses(cluster).items() if place.ip in cluster.lost_hosts)
     return {*cluster.lost_hosts, *behind}
 
 
-def _roles(host: Host) -> tuple[str, ...]:
+def _list_recorded_roles(host: Host) -> tuple[str, ...]:
     return tuple(sorted(map(str, (host.roles | host.left_out) - {Role.NAMES})))
 
 
-def _settings(host: Host) -> dict[str, Any]:
-    """As the inventory writes them. Keys and passwords are each operator's own."""
+def _export_settings(host: Host) -> dict[str, Any]:
+    """Return a host's settings as an inventory writes them, without the operator's own keys and passwords."""
     usual = Ssh()
     ssh = {key: getattr(host.ssh, key) for key in ("address", "user", "port", "jump")}
     settings = {

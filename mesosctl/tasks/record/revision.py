@@ -1,4 +1,4 @@
-"""The record as a run leaves it, and the resources that store it on the servers.
+"""Plans the revision of the cluster record that a run leaves behind, and the resources that store it on the servers.
 
 The files are not in a host's manifest, so neither a rollback nor an earlier release brings back an older state.
 """
@@ -27,67 +27,74 @@ NAMES = {RECORD: "record of members and certificates", PASSWORDS: "passwords for
 _OVERTAKEN = "another run has changed the cluster since this one began; run it again"
 
 
-def revised(cluster: Cluster, facts: Mapping[str, Facts], author: Author, *, configures: bool) -> Record:
-    """The next revision of a recalled cluster's record, or the present one if nothing changes.
+def plan_next_revision(cluster: Cluster, facts: Mapping[str, Facts], author: Author, *, configures: bool) -> Record:
+    """Return the next revision of a resolved cluster's record, or the present one if nothing changes.
 
-    Members and certificates only change in a run that `configures` hosts from the inventory.
+    Members and certificates change only in a run that `configures` hosts from the inventory.
     """
     record = cluster.record
     assert record
+
     revoked_keys = {*record.revoked_keys, *map(key_of, lines_of(ClusterState(cluster.state_dir).replaced_keys))}
     record = replace(record, revoked_keys=tuple(sorted(revoked_keys)))
+
     if configures:
-        record = _with_members(cluster, record, facts, author)
+        record = _update_members(cluster, record, facts, author)
     if configures and cluster.vault:
-        issued = _issued(cluster.vault, facts, {member.name for member in record.members})
+        issued = _list_issued_certificates(cluster.vault, facts, {member.name for member in record.members})
         record = replace(record, issued=tuple(sorted(issued)), revoked=cluster.vault.revoked)
 
     latest = [copy for copy in recall.list_known_records(cluster, facts) if copy.revision == record.revision]
-    essential = _without_incidentals(record, latest[0]) if latest else record
+    essential = _ignore_incidental_changes(record, latest[0]) if latest else record
     is_stored = latest and all(copy == essential for copy in latest)
     return essential if is_stored else replace(record, revision=record.revision + 1)
 
 
 def resources(cluster: Cluster, record: Record, host: Host, facts: Facts, *, configures: bool) -> list[Resource]:
-    """The resources that bring a host up to this revision, or remove the record from a former server."""
+    """Return the resources that bring a host up to this revision, or remove the record from a former server."""
     is_server, present = bool(host.roles & identity.SERVERS), facts.record
-    desired: list[Resource] = []
     # ZooKeeper's servers have no use for the operators' password, so they only keep it if there is no master.
     keeps_passwords = host.has(Role.MASTER) or (is_server and not cluster.with_role(Role.MASTER))
     passwords = vault.for_masters(cluster.vault) if cluster.vault and keeps_passwords else ""
+
+    desired: list[Resource] = []
     if is_server and present.copy != record:
-        desired.append(_stored(RECORD, format_record(record), _unless_overtaken(present.copy, record)))
+        desired.append(_store_file(RECORD, format_record(record), _guard_against_newer_revision(present.copy, record)))
     elif configures and present.copy and not is_server:
-        desired.append(_deleted(RECORD))
+        desired.append(_delete_file(RECORD))
     if configures and present.passwords != passwords:
-        desired.append(_stored(PASSWORDS, passwords) if passwords else _deleted(PASSWORDS))
+        desired.append(_store_file(PASSWORDS, passwords) if passwords else _delete_file(PASSWORDS))
     return desired
 
 
 def removed_file(path: str) -> Resource:
-    """For `reset`."""
+    """Return the resource with which `reset` deletes one of the record's files."""
     return Command(name=NAMES[path], check=f"[ -e {path} ]", apply="false", revert=f"rm -f {path}")
 
 
-def _without_incidentals(record: Record, stored: Record) -> Record:
-    """Ignore two differences that do not justify a new revision: the first host keys of members that a playbook has
-    recorded, and an operator's own SSH account."""
+def _ignore_incidental_changes(record: Record, stored: Record) -> Record:
+    """Return the record without the differences that do not justify a new revision.
+
+    These are an operator's own SSH account, and the first host keys of members that a playbook has recorded.
+    """
     without_keys = {member.address for member in stored.members if not member.host_keys}
     as_stored = (
         replace(member, host_keys=()) if member.address in without_keys else member for member in record.members
     )
-    return replace(record, members=members.with_recorded_accounts(tuple(as_stored), stored.members))
+    return replace(record, members=members.keep_recorded_accounts(tuple(as_stored), stored.members))
 
 
-def _with_members(cluster: Cluster, record: Record, facts: Mapping[str, Facts], author: Author) -> Record:
-    declared = members.declared(cluster, record, facts, facts.keys())
+def _update_members(cluster: Cluster, record: Record, facts: Mapping[str, Facts], author: Author) -> Record:
+    declared = members.plan_members(cluster, record, facts, facts.keys())
     entries = {member.address for member in declared}
     changes = (
-        change for change in members.changes(cluster, record, author) if change.address in entries or not change.after
+        change
+        for change in members.plan_changes(cluster, record, author)
+        if change.address in entries or not change.after
     )
     configured = {address for host in cluster.hosts if host.roles for address in (host.entry, host.address)}
 
-    # A deleted member's place was kept only for its departure. The next run would drop it, and so find a change.
+    # A deleted member's address was kept only for its departure. The next run would drop it, and so find a change.
     listed = {host.entry for host in cluster.hosts}
     places = tuple(place for place in cluster.origins.learned.places if place.entry in listed)
 
@@ -97,13 +104,19 @@ def _with_members(cluster: Cluster, record: Record, facts: Mapping[str, Facts], 
         members=declared,
         changes=(*record.changes, *changes),
         learned=replace(cluster.origins.learned, places=places),
-        edition=edition.declared(cluster),
+        edition=edition.choose_for_record(cluster),
         other_addresses=tuple(sorted({*record.other_addresses, *configured} - entries)),
     )
 
 
-def _issued(secrets: Vault, facts: Mapping[str, Facts], member_names: Collection[str]) -> Iterator[Issued]:
-    """Every run prepares a certificate for a member that it has not asked, and installs none. Only one is noted."""
+def _list_issued_certificates(
+    secrets: Vault, facts: Mapping[str, Facts], member_names: Collection[str]
+) -> Iterator[Issued]:
+    """Yield the certificates that the record lists.
+
+    Every run prepares a certificate for a member that it has not reached, and cannot install it. Only the first one
+    is listed, or the record would grow with each run.
+    """
     valid = [authority.fingerprint for authority in secrets.authorities]
     kept = {entry.fingerprint: entry for entry in secrets.issued if entry.authority in valid}
     served = {entry.holder for entry in kept.values() if entry.authority == valid[0]}
@@ -114,7 +127,7 @@ def _issued(secrets: Vault, facts: Mapping[str, Facts], member_names: Collection
             yield Issued(holder, own, valid[0])
 
 
-def _stored(path: str, line: str, guard: str = "") -> Command:
+def _store_file(path: str, line: str, guard: str = "") -> Command:
     digest = hashlib.sha256(f"{line}\n".encode()).hexdigest()
     return Command(
         name=NAMES[path],
@@ -123,12 +136,15 @@ def _stored(path: str, line: str, guard: str = "") -> Command:
     )
 
 
-def _deleted(path: str) -> Command:
+def _delete_file(path: str) -> Command:
     return Command(name=NAMES[path], check=f"[ ! -e {path} ]", apply=f"rm -f {path}")
 
 
-def _unless_overtaken(seen: Record | None, new: Record) -> str:
-    """Servers outside --limit are only locked for the writing, so another run may have come in between."""
+def _guard_against_newer_revision(seen: Record | None, new: Record) -> str:
+    """Return shell code that fails if the server already has the `new` revision or a later one.
+
+    Servers outside --limit are locked only while the record is written, so another run may have come in between.
+    """
     if not seen or seen.id != new.id:
         return ""
     highest = f"""$(grep -o '"revision":[0-9]*' {RECORD} | cut -d: -f2 | sort -n | tail -n 1)"""

@@ -11,8 +11,8 @@ from mesosctl.tasks.record import edition
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    recorded = edition.recorded(cluster, facts)
-    if edition.declared(cluster) < recorded and not all(map(edition.is_blank, facts.values())):
+    recorded = edition.read_recorded(cluster, facts)
+    if edition.choose_for_record(cluster) < recorded and not all(map(edition.is_blank, facts.values())):
         yield _older(cluster, recorded)
 
     upgraded = tuple(name for name, of_host in facts.items() if of_host.can_roll_back)

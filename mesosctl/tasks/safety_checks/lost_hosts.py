@@ -31,7 +31,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 def _why_outdated(cluster: Cluster, facts: Mapping[str, Facts], lifted: list[str]) -> str:
     """Return the sign that the inventory is older than the cluster, or "" if there is none."""
     record = cluster.record
-    if record and (change := next(members.undone(cluster, record, facts, machine=""), None)):
+    if record and (change := next(members.find_undone_changes(cluster, record, facts, machine=""), None)):
         return f"{change}, and it would undo that"
 
     # A host that has joined again since is no such sign: a host that was down at the time may still block it.

@@ -43,7 +43,7 @@ def under_other_entries(cluster: Cluster, facts: Mapping[str, Facts], at_former:
     """`at_former` has the facts of whatever still answers at the members' recorded entries, by entry."""
     clones: list[Problem] = []
     respelled: dict[str, str] = {}
-    for member, host in members.successors(cluster, facts):
+    for member, host in members.find_successors(cluster, facts):
         if host.name in facts and _is_clone(facts[host.name], at_former.get(member.address)):
             clones.append(_cloned(member, host))
         elif _is_respelled(cluster, member, host):

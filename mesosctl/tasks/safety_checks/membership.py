@@ -31,9 +31,9 @@ def refusals(
     heads = diverged(recall.list_known_records(cluster, facts))
     if heads:
         yield _diverged(heads)
-    undone = [] if heads else members.undone(cluster, cluster.record, facts, cache.machine(cluster))
+    undone = [] if heads else members.find_undone_changes(cluster, cluster.record, facts, cache.machine(cluster))
     by_others = {change.address: change for change in undone if change.name not in leaving}
-    for member in members.unlisted(cluster, facts):
+    for member in members.find_unlisted(cluster, facts):
         if member.name in leaving:
             continue
         change = by_others.pop(member.address, None)

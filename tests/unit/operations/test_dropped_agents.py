@@ -36,7 +36,7 @@ def master(hosts, monkeypatch):
     leader.agents.return_value = [agent("a1"), agent("a9")]
     leader.tasks.return_value = [Mock(id="web.1", agent_id="a1"), Mock(id="db.1", agent_id="a9")]
     monkeypatch.setattr(ClusterApis, "master", lambda apis: leader)
-    monkeypatch.setattr(members, "unlisted", lambda *_: [Member(name="a9", address=ADDRESS, roles=("agent",))])
+    monkeypatch.setattr(members, "find_unlisted", lambda *_: [Member(name="a9", address=ADDRESS, roles=("agent",))])
     hosts["a9"].is_up = False
     return leader
 

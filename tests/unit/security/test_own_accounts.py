@@ -47,7 +47,7 @@ def logins_at_a2(team, text):
     path.write_text(text)
     cluster = replace(read_bytes(text.encode(), path).cluster, record=record)
     relisted, [member] = membership.relisted(cluster, record, "a2")
-    return members.as_host(cluster, member).ssh, read_bytes(relisted, path).cluster.host("a2").ssh
+    return members.build_host(cluster, member).ssh, read_bytes(relisted, path).cluster.host("a2").ssh
 
 
 @pytest.mark.parametrize(("hers", "his"), [("anna", "ben"), ("root", "ben"), ("anna", "root")])

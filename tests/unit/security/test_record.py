@@ -91,7 +91,7 @@ def test_a_server_keeps_the_revision_of_a_run_that_came_in_between(tmp_path):
 def test_a_deleted_host_is_listed_again_with_its_settings(text, tmp_path):
     def declared(data):
         cluster = read_bytes(data, path).cluster
-        return members.declared(cluster, Record(id="3f9c", name="shop"), {}, [host.name for host in cluster.hosts])
+        return members.plan_members(cluster, Record(id="3f9c", name="shop"), {}, [host.name for host in cluster.hosts])
 
     path = tmp_path / "inventory.yaml"
     before, deleted = declared(text.encode()), edit.without_host(path, "a2", text.encode())
