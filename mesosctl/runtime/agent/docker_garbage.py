@@ -1,4 +1,8 @@
-"""What an agent can do without on the Docker engine's disks: its own finished containers, and its unused images."""
+"""Tells the agent's garbage collector what it can delete on the disks of the Docker engine.
+
+That is the finished containers that this agent created, and the images that it pulled and no longer needs. The
+collector (`collector.py`) decides whether to delete them, and `garbage.py` defines the interface.
+"""
 
 from __future__ import annotations
 
@@ -26,15 +30,21 @@ log = logging.getLogger(__name__)
 _DEFAULT_ROOT = Path("/var/lib/docker")
 _CONTAINERD_ROOT, _CONTAINERD_CONFIGURATION = Path("/var/lib/containerd"), Path("/etc/containerd/config.toml")
 _ANONYMOUS = re.compile("[0-9a-f]{64}")
-"""The name that the engine gives a volume that has none."""
+"""Matches the name that Docker generates for an anonymous volume."""
 _SMALLEST_FILE = 4096
+"""The least space that a file takes up, in bytes. It is used to estimate the inodes of an image."""
 _INFO_SECONDS, _ANSWER_SECONDS, _REMOVAL_SECONDS = 5.0, 20.0, 120.0
-"""An engine on a full disk often hangs, and must not keep the collector from the other things."""
+"""Timeouts for calls to the engine. It often hangs on a full disk, and must not hold up the collector."""
 _ASK_AGAIN_SECONDS, _RETRY_SECONDS = 3600.0, 60.0
+"""When to ask the engine for its directories again: after it has answered, and after it has not."""
 
 
 class DockerGarbage:
-    """The collector must watch it only once the agent has recovered, and knows which containers it still has."""
+    """The `Owner` of finished containers and unused images.
+
+    Register it with the collector only after the agent has recovered, because only then is it known which containers
+    are still needed.
+    """
 
     def __init__(
         self,
@@ -51,10 +61,11 @@ class DockerGarbage:
         self._work_dir = work_dir
         self._monotonic = monotonic
         self._root = self.image_store = _DEFAULT_ROOT
-        """Of volumes and logs; of images and the containers' own layers."""
+        """`_root` holds volumes and logs. `image_store` holds images, and the writable layers of containers."""
         self._known_until = -math.inf
 
     async def places(self) -> tuple[Path, ...]:
+        """Return the engine's data directories. They are cached, and are Docker's defaults until the engine answers."""
         if self._monotonic() >= self._known_until:
             self._known_until = self._monotonic() + _RETRY_SECONDS
             with suppress(OSError):
@@ -64,6 +75,11 @@ class DockerGarbage:
         return self._root, self.image_store
 
     async def garbage(self, kind: Kind) -> list[Garbage]:
+        """Return the containers or images of this kind that could be deleted.
+
+        If the engine does not answer, return one placeholder that cannot be removed. It makes the collector wait
+        instead of deleting more valuable data.
+        """
         if kind not in (Kind.CONTAINER, Kind.IMAGE, Kind.CONTAINER_WITH_DATA):
             return []
         try:
@@ -85,6 +101,10 @@ class DockerGarbage:
             await self._images.remove_early(id, lambda: set(self._live().values()))
 
     async def _finished_containers(self, kind: Kind) -> list[Garbage]:
+        """Return this agent's exited containers of the given kind, oldest first.
+
+        A container is of the kind CONTAINER_WITH_DATA if one of its anonymous volumes is not empty.
+        """
         containers = await self._engine.labelled(f"{LABEL_AGENT}={self._work_dir}")
         live = self._live()
 
@@ -101,7 +121,10 @@ class DockerGarbage:
         return found
 
     def _anonymous_volumes(self, container: ContainerSummary) -> list[Path]:
-        """The engine's list of containers leaves out where their volumes are."""
+        """Return the directories of a container's anonymous volumes.
+
+        They are derived from the names, because the engine's list of containers does not include their paths.
+        """
         names = (mount.name for mount in container.mounts if mount.type == "volume")
         return [self._root / "volumes" / name / "_data" for name in names if _ANONYMOUS.fullmatch(name)]
 
@@ -112,7 +135,7 @@ class DockerGarbage:
 
 @asynccontextmanager
 async def _answering(seconds: float) -> AsyncIterator[None]:
-    """Raises OSError if the engine fails, or takes too long."""
+    """Limit the time for the calls to the engine in this block. A timeout or an EngineError becomes an OSError."""
     try:
         async with asyncio.timeout(seconds):
             yield
@@ -123,12 +146,16 @@ async def _answering(seconds: float) -> AsyncIterator[None]:
 
 
 def _directories(info: EngineInfo) -> tuple[Path, Path]:
-    """Return the engine's root, and where it keeps images. New installations of Docker 29 leave those to containerd."""
+    """Return the engine's root directory, and the directory in which its images are stored.
+
+    They differ if the host's containerd stores the images, as in new installations of Docker 29.
+    """
     root = Path(info.docker_root_dir or _DEFAULT_ROOT)
     uses_containerd = any("io.containerd.snapshotter" in value for row in info.driver_status for value in row)
     runs_own_containerd = os.path.isdir(root / "containerd" / "daemon")
     if not uses_containerd or runs_own_containerd:
         return root, root
+
     try:
         return root, Path(tomllib.loads(_CONTAINERD_CONFIGURATION.read_text())["root"])
     except (OSError, ValueError, KeyError):
@@ -144,7 +171,10 @@ def _holds_data(volume: Path) -> bool:
 
 
 def _size(volumes: list[Path], image_bytes: int) -> Amount:
-    """At most this much is freed: a container also keeps its image, which may have other users."""
+    """Return the most that deleting a container can free: its anonymous volumes, and its image.
+
+    This is an upper bound, because other containers may use the image too.
+    """
     sizes = [Amount(image_bytes, image_bytes // _SMALLEST_FILE)]
     for volume in volumes:
         with suppress(OSError):

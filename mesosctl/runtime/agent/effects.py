@@ -1,4 +1,8 @@
-"""The interface through which `core` acts: it sends, launches and kills only through this."""
+"""The interface through which the agent's state machine acts on the outside world.
+
+The `Agent` in `core.py` does no I/O itself. It sends messages, launches and kills containers, and changes volumes only
+through `AgentEffects`, so tests can replace all of that with a fake.
+"""
 
 from __future__ import annotations
 
@@ -13,41 +17,49 @@ from mesosctl.runtime.protocol.resources import Resource
 
 
 class AgentEffects(Protocol):
-    """Implemented by `Containers`. The outcomes of `launch`, `destroy` and `adopt` come back as calls of `Agent`."""
+    """The actions of an agent. `Containers` implements them.
+
+    `launch`, `destroy` and `adopt` only start their work. The outcome is reported later by a call to a method of
+    `Agent`. In the methods for volumes, `before` and `now` are the agent's reservations and persistent volumes before
+    and after a change.
+    """
 
     def to_master(self, message: agent_protocol.FromAgent) -> None: ...
 
     def to_executor(self, container_id: str, event: api.Event) -> None: ...
 
     def launch(self, framework: FrameworkInfo, executor: ExecutorRecord) -> None:
-        """Start the executor's container: `container_launched` or `container_failed` follows."""
+        """Start the executor's container. `Agent.container_launched` or `Agent.container_failed` is called later."""
 
     def hold(self, executor: ExecutorRecord) -> None:
-        """Set the limits of the container to the resources of the tasks that it has now."""
+        """Set the limits of the executor's container to the resources of its current tasks."""
 
     def limitation(self, executor: ExecutorRecord) -> Ending | None:
-        """Return the limit that the container exceeded, if it did."""
+        """Return the resource limit that the container has exceeded, or None."""
 
     def destroy(self, executor: ExecutorRecord) -> None:
-        """Kill all processes of the container: `container_exited` follows, unless it came before."""
+        """Kill all processes of the container. `Agent.container_exited` is then called, unless it already was."""
 
     def adopt(self, executor: ExecutorRecord) -> None:
-        """Watch a container that the previous agent launched, by its `pid` and `started`.
+        """Watch a container that the previous agent process launched, using the executor's `pid` and `started`.
 
-        `container_exited` follows once it has ended, which may be now.
+        `Agent.container_exited` is called once it has exited, which may be at once.
         """
 
     def release_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
-        """Note durably which persistent volumes are gone, before the checkpoint forgets them. Raises OSError."""
+        """Record on disk which persistent volumes were destroyed, before the checkpoint forgets them.
+
+        Raises OSError.
+        """
 
     def prepare_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> list[UnusableVolume]:
-        """Create the persistent volumes that are missing. Returns those for which that fails."""
+        """Create the persistent volumes that are missing. Returns those that cannot be created."""
 
     def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
-        """Move the released volumes to the trash, and give new ones the data that wait for them."""
+        """Move the destroyed volumes to the trash, and fill new volumes with any data that is waiting for them."""
 
     def show_volumes(self, executor: ExecutorRecord) -> None:
-        """Link the persistent volumes of tasks that came later into the sandbox."""
+        """Link persistent volumes into the sandbox for tasks that were added after the executor was launched."""
 
     def sandbox(self, agent_id: AgentID, framework_id: str, executor_id: str, container_id: str) -> str:
         """Return the path that the sandbox of a container will have."""

@@ -1,4 +1,7 @@
-"""Lists the HTTP routes of an agent. Each is also available below `/slave(1)`."""
+"""Assembles the HTTP routes of an agent: the executor API, the operator API, the JSON endpoints and the web UI.
+
+As in Apache Mesos, each route is also served below `/slave(1)`.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +52,12 @@ def routes(
     counted: Callable[[], dict[str, float]] = dict,
     docker_sessions: DockerSessions | None = None,
 ) -> list[web.RouteDef]:
-    """`counted` returns further metrics, which are not of the agent itself."""
+    """Return all routes of the agent, and create the objects that their handlers share.
+
+    The handlers of `/state`, `/containers`, `/monitor/statistics` and `/monitor/usage` are defined here, and the others
+    come from their own modules. `counted` returns further metrics from outside the `Agent`, such as those of the
+    containerizers.
+    """
     started, running_since = clock.now(), clock.monotonic()
     shown = flags.shown()
 
@@ -89,6 +97,7 @@ def routes(
         usage=used,
         docker_sessions=docker_sessions,
     )
+
     return [
         web.post("/api/v1/executor", api.handle),
         *AgentOperatorApi(context).routes(),

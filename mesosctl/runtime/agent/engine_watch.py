@@ -1,8 +1,8 @@
-"""Keeps track of whether the Docker engine is down, so that the agent gets no containers that it cannot start.
+"""Keeps track of whether the Docker engine is down, so that the agent is not sent containers that it cannot start.
 
-An engine that is up is not asked regularly. If an operator has stopped `docker.service` but not `docker.socket`, every
-connection makes systemd start it again. So the watch only looks whether something listens on the socket, and the engine
-is asked before each launch, and for as long as it is down.
+The engine is pinged before each launch, and regularly while it is down. While it is up, the watch only checks that
+something listens on its socket, without connecting. The reason is socket activation: if an operator has stopped
+`docker.service` but not `docker.socket`, every connection makes systemd start Docker again.
 """
 
 from __future__ import annotations
@@ -20,13 +20,15 @@ log = logging.getLogger(__name__)
 
 _WATCH_SECONDS = 2.0
 _ANSWER_SECONDS = 20.0
-"""An engine on an overloaded host is slow, but not down."""
+"""The timeout of a ping. It is generous, because an engine on an overloaded host is slow, but not down."""
 _SOCKETS = Path("/proc/net/unix")
 _LISTENING = "00010000"
 """The flags of a listening socket in that table."""
 
 
 class EngineWatch:
+    """Maintains `is_down`, and calls `on_change` whenever that changes."""
+
     def __init__(self, engine: Engine, socket: str) -> None:
         self._engine = engine
         self._socket = socket.removeprefix("unix://")
@@ -41,7 +43,7 @@ class EngineWatch:
             await asyncio.sleep(_WATCH_SECONDS)
 
     async def require_engine(self) -> None:
-        """Raise EngineDown unless the engine answers now. `on_change` has been called by then."""
+        """Ping the engine, and raise EngineDown if it does not answer. `is_down` is updated before that."""
         if problem := await self._ask_engine():
             raise EngineDown(f"Docker is down on this agent: {problem}")
 
@@ -67,7 +69,7 @@ class EngineWatch:
 
 
 def _has_listener(socket: str) -> bool:
-    """Whether the kernel lists a listening socket at this path. It omits those of other network namespaces."""
+    """Check whether a Unix socket is listening at this path. Those of other network namespaces are not found."""
     try:
         rows = [line.split(maxsplit=7) for line in _SOCKETS.read_text(errors="replace").splitlines()]
     except OSError:

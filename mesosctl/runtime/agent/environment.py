@@ -1,4 +1,8 @@
-"""Makes the environment of executors (docs/executor-http-api.md of Apache Mesos, "Executor Environment Variables")."""
+"""Builds the environment variables with which the agent starts an executor.
+
+They tell the executor who it is and how to reach the agent, including the settings for TLS. The `MESOS_*` variables are
+those of Apache Mesos (docs/executor-http-api.md there, "Executor Environment Variables").
+"""
 
 from __future__ import annotations
 
@@ -31,28 +35,33 @@ _INHERITED = re.compile(
     r"|(?i:(http|https|ftp|all|no)_proxy)"
     r"|SSL_CERT_(FILE|DIR)|(CURL|REQUESTS)_CA_BUNDLE|NODE_EXTRA_CA_CERTS|GIT_SSL_CAINFO|PIP_CERT"
 )
-"""The variables of the agent that describe the host: search paths, locale, installed software, the proxy and its
-certificate authority. Any other variable may be a credential, and stays with the agent."""
+"""Matches the agent's variables that executors inherit.
+
+These describe the host: search paths, locale, installed software, and the proxy and its CA. Any other variable may be a
+credential, and is not passed on.
+"""
 
 TLS_FILE = "executor-tls.json"
-"""The file in the agent's work directory that `write_tls` writes."""
+"""The file in the agent's work directory from which running executors read the current TLS variables."""
 AUTHORITIES = ".mesos-ca.pem"
-"""The file in a sandbox to which `share_authorities` copies the certificate authorities."""
+"""The file in a sandbox to which `copy_cas_into_sandbox` copies the CA certificates."""
 
 
 class AgentAddress(msgspec.Struct, frozen=True):
+    """What an executor needs in order to reach its agent, and to authenticate to it."""
+
     ip: str
     port: int
     agent_id: str
     hostname: str = ""
     tokens: Tokens | None = None
-    """Makes the tokens of executors. None: they need none."""
+    """Issues the authentication tokens of executors. None if executors need not authenticate."""
     tls_file: str = ""
-    """See `write_tls`."""
+    """The path of `TLS_FILE`."""
 
 
 def configured_variables(flag: str | None) -> dict[str, str]:
-    """Parse `--executor_environment_variables`. An invalid value does not keep the agent from starting."""
+    """Parse `--executor_environment_variables`. An invalid value is logged and ignored, so the agent still starts."""
     try:
         return msgspec.json.decode(flag or "{}", type=dict[str, str])
     except msgspec.MsgspecError as error:
@@ -61,7 +70,10 @@ def configured_variables(flag: str | None) -> dict[str, str]:
 
 
 def host_variables(inherited: Mapping[str, str], configured: Mapping[str, str]) -> dict[str, str]:
-    """Return the variables that all executors and tasks on the host start with."""
+    """Return the variables that all executors and tasks on the host start with.
+
+    These are the harmless ones of the agent's own environment `inherited`, overridden by those in `configured`.
+    """
     passed = {name: value for name, value in inherited.items() if _INHERITED.fullmatch(name)}
     return {"PATH": os.defpath, **passed, **configured}
 
@@ -76,10 +88,14 @@ def executor_environment(
     subscription_backoff_max: float,
     shared: Mapping[str, str] | None = None,
 ) -> dict[str, str]:
-    """Return all variables of an executor's process. `inherited`: the agent's environment. `shared`: see
-    `host_variables`. Times are in seconds. Raises LookupError and ValueError."""
-    # With tokens, the name of the agent's process is a secret that lets a driver register as this executor. The command
-    # executor uses the HTTP API instead, and its task must not learn that name.
+    """Return all environment variables of an executor's process. Raises LookupError and ValueError.
+
+    In rising order of precedence, they are: the variables of its user, `shared` (from `make_host_variables`), those in
+    its CommandInfo, and the agent's own such as `MESOS_*`. `inherited` is the agent's environment, from which only the
+    TLS settings are taken here. Times are in seconds.
+    """
+    # If executors authenticate, the agent's libprocess name in MESOS_SLAVE_PID is a secret that lets a libmesos driver
+    # register as this executor. The command executor uses the HTTP API instead, and its task must not learn that name.
     process = agent_process(None if executor.is_command else agent.tokens, executor.container_id)
     grace = executor.info.shutdown_grace_period
     grace_seconds = grace.nanoseconds / 1e9 if grace else shutdown_grace_period
@@ -98,6 +114,7 @@ def executor_environment(
         "LIBPROCESS_IP": agent.ip,
         "LIBPROCESS_PORT": "0",
     }
+
     if framework.checkpoint:
         from_agent |= {
             "MESOS_RECOVERY_TIMEOUT": format_duration(recovery_timeout),
@@ -105,10 +122,13 @@ def executor_environment(
         }
     if agent.tokens:
         from_agent[TOKEN] = agent.tokens.token(from_agent["MESOS_FRAMEWORK_ID"], executor.id, executor.container_id)
-    # A framework's own program on the host may run as a user who cannot read the agent's key, without which libmesos'
-    # driver does not start. It needs no TLS: the agent recognizes its connections (see `own_executors`).
+
+    # A custom executor on the host gets no TLS variables. It may run as a user who cannot read the agent's key, and
+    # libmesos' driver would then refuse to start. It needs no TLS either, because the agent recognizes its connections
+    # (see `own_executors`).
     if (executor.is_built_in or in_docker(executor.info.container)) and (variables := executor_variables(inherited)):
         from_agent |= {**variables, HOSTNAME: agent.hostname, TLS_NOW: agent.tls_file}
+
     environment = {**user_variables(executor.user, executor.directory), **(shared or {})}
     if not executor.is_command:  # the command executor passes the command's variables to its task only
         environment = with_environment(
@@ -122,8 +142,10 @@ def tls_file(work_dir: str) -> str:
 
 
 def write_tls(work_dir: str, inherited: Mapping[str, str]) -> None:
-    """Tell the executors that are running how to connect to this agent: TLS may have been turned off, or its
-    authorities replaced. Raises OSError.
+    """Write the agent's current TLS variables to `TLS_FILE`. Raises OSError.
+
+    Executors that are already running learn from it how to reconnect. Since they were started, TLS may have been turned
+    off, or the CAs replaced.
     """
     path, variables = Path(tls_file(work_dir)), executor_variables(inherited)
     if not variables and not path.exists():
@@ -132,8 +154,10 @@ def write_tls(work_dir: str, inherited: Mapping[str, str]) -> None:
 
 
 def share_authorities(environment: dict[str, str], executor: ExecutorRecord, sandbox: str) -> None:
-    """Copy the authorities that verify the agent into the sandbox of a framework's own executor in a Docker container,
-    which does not see the agent's file. `sandbox`: the sandbox's path inside the container. Raises OSError.
+    """Copy the agent's CA file into the sandbox of a custom executor in Docker, and point `environment` at the copy.
+
+    The executor needs the file to verify the agent, but cannot see the original from its container. Other executors are
+    left alone. `sandbox` is the sandbox's path inside the container. Raises OSError.
     """
     ca_file = environment.get(CA_FILE)
     if ca_file and in_docker(executor.info.container) and not executor.is_built_in:

@@ -1,4 +1,8 @@
-"""Remembers the entries of the trash that were deleted early to free a disk, so that operators learn of the loss."""
+"""Records which volumes were deleted from the trash ahead of time, so that operators learn of the loss.
+
+The agent keeps the data of a destroyed persistent volume in a trash for a while. If a disk fills up, the garbage
+collector deletes entries of the trash before they expire. That is an "eviction".
+"""
 
 from __future__ import annotations
 
@@ -22,17 +26,20 @@ _MOST_KEPT = 100
 
 
 class Eviction(msgspec.Struct, frozen=True):
-    """Times are in seconds since the epoch."""
+    """One entry of the trash that was deleted early. Times are in seconds since the epoch."""
 
     entry: str = field(name="entry")
     volume: Resource = field(name="volume")
     deleted: float = field(name="deleted")
     expires: float = field(name="expires")
-    """Until then the trash should have kept it, and somebody may look for it."""
+    """When the entry would have expired. Until then, somebody may come looking for it."""
 
 
 class Evictions:
-    """Its methods raise nothing: a note that cannot be written must not keep a disk full."""
+    """The agent's list of recent evictions, which is stored in a file.
+
+    The methods do not raise exceptions, because failing to write the list must not stop a full disk from being freed.
+    """
 
     def __init__(self, work_dir: str, now: Callable[[], float]) -> None:
         self._file = Path(work_dir, EVICTED)
@@ -42,7 +49,7 @@ class Evictions:
             self._evictions = msgspec.json.decode(self._file.read_bytes(), type=list[Eviction])
 
     def current(self) -> list[Eviction]:
-        """Return those that would still be in the trash, oldest first."""
+        """Return the evictions whose entries would otherwise still be in the trash, oldest first."""
         return [eviction for eviction in self._evictions if eviction.expires > self._now()]
 
     def note(self, entry: Entry) -> None:

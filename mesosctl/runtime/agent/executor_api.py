@@ -1,6 +1,8 @@
-"""Serves `/api/v1/executor`: the calls and event streams of executors.
+"""Serves the agent's `/api/v1/executor`, the Mesos HTTP API for executors.
 
-Status codes and messages are those of Apache Mesos (src/slave/http.cpp, src/slave/validation.cpp).
+An executor POSTs calls, which are validated here and passed to the `Agent`. The response to its SUBSCRIBE call stays
+open, and carries the agent's events to it. Status codes and messages are those of Apache Mesos (src/slave/http.cpp,
+src/slave/validation.cpp).
 """
 
 from __future__ import annotations
@@ -26,7 +28,7 @@ from mesosctl.runtime.protocol.negotiation import request_media, response_media
 from mesosctl.runtime.protocol.tasks import CheckInfo, CheckStatusInfo, TaskState, TaskStatus
 
 HEARTBEAT_SECONDS = 1800.0
-"""Mesos' interval, for which no flag exists: it only keeps connections from being dropped on the way."""
+"""The same fixed interval as in Mesos. Heartbeats only keep the network from dropping an idle connection."""
 
 
 class ExecutorStream(Protocol):
@@ -36,7 +38,7 @@ class ExecutorStream(Protocol):
         """Send an event."""
 
     def close(self) -> None:
-        """End the stream after what was sent. May be repeated."""
+        """Close the stream once the events so far have been sent. Calling this twice is harmless."""
 
 
 class ExecutorStreams:
@@ -46,7 +48,7 @@ class ExecutorStreams:
         self._streams: dict[str, ExecutorStream] = {}
 
     def open(self, container_id: str, stream: ExecutorStream) -> None:
-        """Use this stream, in place of one that the executor may have."""
+        """Use this stream for the container's executor from now on, and close its previous one."""
         self.close(container_id)
         self._streams[container_id] = stream
 
@@ -61,34 +63,42 @@ class ExecutorStreams:
             self._streams[container_id].close()
 
     def ended(self, container_id: str, stream: ExecutorStream) -> None:
-        """The executor does not read this stream any more."""
+        """Forget a stream that the executor no longer reads, unless a newer one has already replaced it."""
         if self._streams.get(container_id) is stream:
             del self._streams[container_id]
 
 
 class ExecutorApi:
+    """The HTTP handler for the calls of executors."""
+
     def __init__(self, agent: Agent, streams: ExecutorStreams, heartbeat_seconds: float = HEARTBEAT_SECONDS) -> None:
         self._agent = agent
         self._streams = streams
         self._heartbeat_seconds = heartbeat_seconds
 
     async def handle(self, request: web.Request) -> web.StreamResponse:
+        """Validate and authorize a call, and carry it out. Raises Refusal (an HTTP error) if it is not accepted.
+
+        The response to SUBSCRIBE is the executor's event stream. Any other call is answered with 202.
+        """
         content = request_media(request.headers.get("Content-Type"))
         call = await read_message(request, Call, content)
         if problem := invalid(call):
             raise Refusal(400, f"Failed to validate executor::Call: {problem}")
         accepted = response_media(request.headers.get("Accept")) if call.type is Call.Type.SUBSCRIBE else content
+
         framework, executor = self.find(call)
         caller = principal_of(request)
         if caller and caller.container_id != executor.container_id:
             raise Refusal(403, f"The token of {caller.name} does not belong to this executor's container")
+
         if call.subscribe is not None and call.type is Call.Type.SUBSCRIBE:
             return await self._subscribe(request, framework, executor, call.subscribe, accepted)
         self.perform(framework, executor, call)
         return empty_response(202)
 
     def find(self, call: Call) -> tuple[FrameworkRecord, ExecutorRecord]:
-        """Return the executor that makes a call. Raises Refusal (400)."""
+        """Return the records of the framework and the executor that a call names. Raises Refusal (400)."""
         framework = self._agent.registry.frameworks.get(call.framework_id.value)
         if framework is None:
             raise Refusal(400, "Framework cannot be found")
@@ -114,9 +124,11 @@ class ExecutorApi:
         subscribe: Call.Subscribe,
         media_type: MediaType,
     ) -> web.StreamResponse:
+        """Subscribe an executor, and stream events to it until the connection ends."""
         stream = EventStream(media_type)
         self._streams.open(executor.container_id, stream)
         self._agent.subscribed(framework, executor, subscribe)
+
         heartbeat = keep_running(lambda: self._beat(stream))
         try:
             return await stream.records.run(request, {"Content-Type": media_type.value})
@@ -148,6 +160,7 @@ def invalid(call: Call) -> str | None:
 
 
 def _invalid_status(call: Call, status: TaskStatus) -> str | None:
+    """Return what is wrong with the task status in an UPDATE call, or None."""
     sender = f"executor {call.executor_id.value} of framework {call.framework_id.value}"
     if status.uuid is None:
         return "Expecting 'uuid' to be present"
@@ -155,6 +168,7 @@ def _invalid_status(call: Call, status: TaskStatus) -> str | None:
         uuid.UUID(bytes=status.uuid)
     except ValueError:
         return "Not a valid UUID"
+
     if status.executor_id and status.executor_id != call.executor_id:
         return (
             f"ExecutorID in Call: {call.executor_id.value} does not match "

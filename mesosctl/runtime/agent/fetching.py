@@ -1,8 +1,8 @@
-"""Fetches the URIs of commands into sandboxes, and caches files for tasks that share them.
+"""Downloads the URIs of a task's command into its sandbox, and caches those that are marked with `cache`.
 
-`mesosctl.runtime.fetcher` does the download, as the task's user. The cache holds whole files, separately for each user.
-It is emptied when an agent starts. When it is full, the least recently used file is deleted first. A file that somebody
-has deleted or changed is downloaded again.
+The download itself is done by `mesosctl.runtime.fetcher`, in a separate process that runs as the task's user. The cache
+holds whole files, separately for each user, and is emptied when the agent starts. When it is full, the least recently
+used file is deleted first. A cached file that somebody has deleted or changed is downloaded again.
 """
 
 from __future__ import annotations
@@ -39,14 +39,14 @@ log = logging.getLogger(__name__)
 
 _TAIL_BYTES = 2000
 _EARLIER_CACHE = "/tmp/mesos/fetch"
-"""The default up to 0.5."""
+"""The default cache directory up to release 0.5."""
 Key = tuple[str, str]
-"""A user ("" for the agent's own) and a URI."""
+"""Identifies a cached file: its user ("" for the agent's own) and its URI."""
 
 
 @dataclass(frozen=True)
 class Destination:
-    """The sandbox to fetch into. The fetcher writes to its files stdout and stderr."""
+    """The sandbox to download into. The fetcher process writes its output to the files stdout and stderr there."""
 
     container_id: str
     directory: str
@@ -55,12 +55,15 @@ class Destination:
 
 @dataclass
 class _Entry:
+    """A file in the cache, which may still be being downloaded."""
+
     path: Path
     ready: asyncio.Future[bool]
-    """Whether the download succeeded."""
+    """Completes when the download is over, with True if it succeeded."""
     size: int = 0
     modified_ns: int = 0
     users: int = 0
+    """The number of fetches that are using the file now. It is not deleted while there are any."""
 
     def is_damaged(self) -> bool:
         """Whether the file is no longer the one that was downloaded."""
@@ -74,11 +77,18 @@ class _Entry:
 
 
 class Fetcher:
+    """Runs the fetcher process for each sandbox, and manages the cache.
+
+    It is also an `Owner` (see `garbage.py`), so the agent's garbage collector can delete cached files from a disk that
+    fills up.
+    """
+
     def __init__(self, flags: AgentFlags, fork_server: ForkServer) -> None:
         self._flags = flags
         self._fork_server = fork_server
         self._directory = _cache_directory(flags)
         self._entries: OrderedDict[Key, _Entry] = OrderedDict()
+        """The cached files, least recently used first."""
         self._serial = 0
         self._failed = self._succeeded = 0
 
@@ -104,6 +114,7 @@ class Fetcher:
         """Fetch URIs into a sandbox. Raises LaunchError."""
         if not uris:
             return
+
         held: list[_Entry] = []
         try:
             items = [await self._item(uri, to, held) for uri in uris]
@@ -118,9 +129,14 @@ class Fetcher:
         self._succeeded += 1
 
     async def _item(self, uri: CommandInfo.URI, to: Destination, held: list[_Entry]) -> Item:
+        """Return the fetcher process's instructions for one URI, after downloading it to the cache if it asks for that.
+
+        A cache entry that is used is added to `entries_in_use`, and the caller must release it.
+        """
         item = Item(uri.value, uri.extract, bool(uri.executable), uri.output_file)
         if not uri.cache:
             return item
+
         entry = await self._cached(uri.value, to)
         if entry is None:
             return item
@@ -129,7 +145,11 @@ class Fetcher:
         return msgspec.structs.replace(item, cached=str(entry.path))
 
     async def _cached(self, uri: str, to: Destination) -> _Entry | None:
-        """Return the cached file, after downloading it if need be. None: it cannot be cached, so fetch it directly."""
+        """Return the cache entry for a URI, and download the file first if it is not cached yet.
+
+        If another task is already downloading it, wait for that. Returns None if the file cannot be cached, in which
+        case the caller fetches it straight into the sandbox.
+        """
         key = (to.user or "", uri)
         if key in self._entries and self._entries[key].is_damaged():
             damaged = self._entries.pop(key)
@@ -139,7 +159,9 @@ class Fetcher:
 
         if entry := self._entries.get(key):
             self._entries.move_to_end(key)
+            # The future is shielded, so that cancelling this launch does not affect the others that wait for the file.
             return entry if await asyncio.shield(entry.ready) else None
+
         try:
             entry = self._new_entry(uri, to.user)
         except (OSError, LookupError, FetchError) as error:
@@ -147,6 +169,7 @@ class Fetcher:
                 "Cannot keep '%s' in the fetcher's cache: %s", without_url_credentials(without_login(uri)), error
             )
             return None
+
         self._entries[key] = entry
         try:
             item = Item(uri, output_file=entry.path.name)
@@ -159,23 +182,28 @@ class Fetcher:
                 "Cannot keep '%s' in the fetcher's cache: %s", without_url_credentials(without_login(uri)), error
             )
         finally:
+            # The download has failed or was cancelled. Wake those who wait for it, and let the next task try again.
             if not entry.ready.done():
                 entry.ready.set_result(False)
                 del self._entries[key]
         return entry if entry.ready.result() else None
 
     def _new_entry(self, uri: str, user: str | None) -> _Entry:
+        """Return an entry with an unused path in the user's cache folder, which is created if it is missing."""
         folder = self._directory / (user or "agent")
         if self._directory.parent != Path(self._flags.work_dir):
-            _make_own_directory(self._directory)  # after a cleaner of /tmp, somebody else may have created it
+            # A cleaner of /tmp may have deleted the directory, and another user may have created it again.
+            _make_own_directory(self._directory)
         if not folder.exists():
             folder.mkdir(parents=True, mode=0o700)
             if user is not None:
                 shutil.chown(folder, user, pwd.getpwnam(user).pw_gid)
+
         self._serial += 1
         return _Entry(folder / f"c{self._serial:05}-{basename(uri)}", asyncio.get_running_loop().create_future())
 
     def _make_room(self) -> None:
+        """Delete the least recently used idle files until the cache is within its size limit."""
         excess = self._used_bytes() - self._flags.fetcher_cache_size
         for key, entry in list(self._entries.items()):
             if excess > 0 and self._is_idle(key, entry):
@@ -183,6 +211,7 @@ class Fetcher:
                 self._drop(key)
 
     def _is_idle(self, key: Key, entry: _Entry) -> bool:
+        """Check whether an entry is still in the cache, is completely downloaded, and is not in use."""
         return self._entries.get(key) is entry and not entry.users and entry.ready.done()
 
     def _drop(self, key: Key) -> None:
@@ -204,10 +233,12 @@ class Fetcher:
         ]
 
     async def _run(self, to: Destination, directory: str, items: Iterable[Item], name: str) -> None:
+        """Run a fetcher process that downloads the items into `directory`. Raises LaunchError if it fails."""
         flags = self._flags
         plan = Plan(directory, tuple(items), to.user, flags.fetcher_stall_timeout, flags.frameworks_home)
         environment = {name: value for name, value in os.environ.items() if not name.startswith("MESOS_")}
         environment[PLAN] = msgspec.json.encode(plan).decode()
+
         status = await self._fork_server.run(SpawnRequest(f"{name}.fetcher", to.directory, environment))
         if status != 0:
             reason = _last_line(to.directory)
@@ -215,7 +246,11 @@ class Fetcher:
 
 
 def _cache_directory(flags: AgentFlags) -> Path:
-    """Return the directory that the flags ask for, unless another user controls it. Several agents may share one."""
+    """Return the directory for the cache.
+
+    It is below `fetcher_cache_dir`, which several agents may share. If that flag is not set, or another user controls
+    that directory, it is in the agent's work directory.
+    """
     if flags.fetcher_cache_dir:
         try:
             _make_own_directory(chosen := Path(flags.fetcher_cache_dir, agent_key(flags.work_dir)))
@@ -227,7 +262,7 @@ def _cache_directory(flags: AgentFlags) -> Path:
 
 
 def _make_own_directory(path: Path) -> None:
-    """Create a directory. Raises OSError if another user could replace what is in it."""
+    """Create a directory and its parents. Raises OSError if another user could replace anything along the path."""
     for step in (*reversed(path.absolute().parents), path):
         with suppress(FileExistsError):
             step.mkdir(0o755)
@@ -238,7 +273,7 @@ def _make_own_directory(path: Path) -> None:
 
 
 def _last_line(sandbox: str) -> str:
-    """Return the last line that the fetcher wrote."""
+    """Return the last line of the sandbox's stderr, where the fetcher process reports why it has failed."""
     try:
         descriptor = open_in_sandbox(sandbox, "stderr", os.O_RDONLY)
     except OSError:

@@ -1,4 +1,8 @@
-"""Says which files operators can read: the log of the agent, and the sandboxes of the executors that it remembers."""
+"""Determines which files the agent's `/files` endpoints serve, and who may read them.
+
+These are the agent's log, and the sandboxes of the running and completed executors that it remembers. As in Apache
+Mesos, each is "attached" at a path that clients use in their requests.
+"""
 
 from __future__ import annotations
 
@@ -14,10 +18,10 @@ LOG = "/slave/log"
 
 
 def attached_files(agent: Agent, log: str | None) -> dict[str, str]:
-    """Map the paths that operators use to those of the host.
+    """Return the real path on the host for each path that clients can request.
 
-    A sandbox has three: its own, that of the latest run of its executor, and the latter below `/frameworks`. `log` is
-    None if there is no log file.
+    A sandbox is attached three times: at its real path, at its executor's `runs/latest`, and at the same `runs/latest`
+    below `/frameworks`. `log` is the agent's log file, or None if it has none.
     """
     attached = {} if log is None else {LOG: log}
     frameworks = (*agent.registry.completed_frameworks.values(), *agent.registry.frameworks.values())
@@ -29,13 +33,13 @@ def attached_files(agent: Agent, log: str | None) -> dict[str, str]:
 
 
 def needed_for(agent: Agent, path: str) -> Needed:
-    """Return what access control lists must allow a caller who reads one of these paths."""
+    """Return the ACL action, and its object, that a caller must be allowed in order to read an attached path."""
     owner = _owner(agent, path)
     return ("access_sandboxes", user_of(*owner)) if owner else ("access_mesos_logs", None)
 
 
 def app_at(agent: Agent, path: str) -> str | None:
-    """Return the app or pod of Marathon whose sandbox one of these paths is."""
+    """Return the id of the Marathon app or pod whose sandbox is attached at `path`, or None."""
     owner = _owner(agent, path)
     return app_of(owner[1]) if owner else None
 

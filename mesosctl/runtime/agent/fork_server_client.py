@@ -1,7 +1,10 @@
-"""The agent's side of the fork server (see `mesosctl.runtime.executor.fork_server`).
+"""The agent's client for the fork server, a helper process that starts executors quickly by forking itself.
 
-The fork server is started with the first executor and again after it was lost. Executors outlive it. After it was lost,
-they are watched by their process ids, and count as failed when they end.
+The server is in `mesosctl.runtime.executor.fork_server`. The agent sends it requests over a socket, and hears back when
+a process has started and when it has exited.
+
+The server is started when it is first needed, and again if it has died. Its executors survive its death. They are then
+watched by their pids, and count as failed when they exit, because their status is unknown.
 """
 
 from __future__ import annotations
@@ -26,35 +29,40 @@ log = logging.getLogger(__name__)
 
 MODULE = "mesosctl.runtime.executor.fork_server"
 OLD_MODULE = "mesosctl.runtime.executor.nursery"
-"""Its name in release 0.2.0, whose executors may still be running."""
+"""The name of `MODULE` in release 0.2.0, whose executors may still be running."""
 DOCKER_MODULE = "mesosctl.runtime.executor.docker"
 """The additional module that executors of docker containers need."""
 
 
 class ForkServer:
+    """Starts the fork server, asks it for processes, and tracks them by container id."""
+
     def __init__(
         self, spawned: Callable[[str, int], None], exited: adopted.Exited, preloaded: Sequence[str] = ()
     ) -> None:
-        """`spawned` is called with a container and the process id of its executor, `exited` as by the launcher.
+        """Prepare the client, without starting the server yet.
 
-        `preloaded` names additional modules that executors need.
+        `spawned` is called with a container id and the pid of its executor once that has started. `exited` is called
+        with the container id and the wait status once it has exited. `preloaded` names additional modules that the
+        server imports for its executors.
         """
         self._preloaded = preloaded
         self._spawned = spawned
         self._exited = exited
         self._socket: socket.socket | None = None
         self._pids: dict[str, int | None] = {}
-        """None: requested, not started yet."""
+        """The pid of each container's first process, or None if it was requested but has not started yet."""
         self._left = adopted.AdoptedProcesses(self._ended)
-        """The executors of a fork server that was lost."""
+        """The executors of a fork server that has died."""
         self._kill_after_spawn: set[str] = set()
-        """Destroyed before they were started."""
+        """Containers that were destroyed before their process had started."""
         self._runs: dict[str, asyncio.Future[int]] = {}
+        """For each process that `run` is waiting for, the future that gets its exit status."""
         self._requests: deque[bytes] = deque()
         self._decoder: msgspec.json.Decoder[Spawned | Exited] = msgspec.json.Decoder(Spawned | Exited)
 
     def start(self) -> None:
-        """Start the process, if it does not run. Raises OSError."""
+        """Start the fork server unless it is running. Raises OSError."""
         if self._socket is not None:
             return
         ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
@@ -66,7 +74,10 @@ class ForkServer:
         asyncio.get_running_loop().add_reader(ours, self._read, ours, process)
 
     def launch(self, request: SpawnRequest) -> None:
-        """Request an executor; the files stdout and stderr are in its directory. Raises LaunchError."""
+        """Ask the server to start an executor. Its output goes to the files stdout and stderr in its directory.
+
+        Raises LaunchError.
+        """
         if not os.path.exists(sys.executable):  # an executor would fail or hang at its next import
             raise LaunchError(
                 f"The agent's Python is gone ({os.path.realpath(sys.executable)}): run mesosctl bootstrap"
@@ -75,6 +86,7 @@ class ForkServer:
             self.start()
         except OSError as error:
             raise LaunchError(f"Cannot start the fork server: {error}") from None
+
         message = msgspec.json.encode(request)
         if len(message) > MAX_MESSAGE_BYTES:
             raise LaunchError("The environment and the command are too long")
@@ -83,7 +95,7 @@ class ForkServer:
         self._send()
 
     def _send(self) -> None:
-        """Send the requests, as many as the socket takes now."""
+        """Send as many queued requests as the socket accepts now, and the rest once it is writable again."""
         assert self._socket is not None
         loop = asyncio.get_running_loop()
         while self._requests:
@@ -100,9 +112,9 @@ class ForkServer:
         loop.remove_writer(self._socket)
 
     async def run(self, request: SpawnRequest) -> int:
-        """Run a process other than an executor, and return its status when it has ended; killed if cancelled.
+        """Run a process that is not an executor, such as the fetcher, and return its wait status.
 
-        Raises LaunchError.
+        The process is killed if this call is cancelled. Raises LaunchError.
         """
         name = request.container_id
         self.launch(request)
@@ -124,7 +136,7 @@ class ForkServer:
         return True
 
     def stop(self) -> None:
-        """End the process, not its executors."""
+        """Close the socket, which makes the fork server exit. Its executors keep running."""
         if self._socket is not None:
             asyncio.get_running_loop().remove_reader(self._socket)
             asyncio.get_running_loop().remove_writer(self._socket)
@@ -132,6 +144,10 @@ class ForkServer:
             self._socket = None
 
     def _read(self, ours: socket.socket, process: subprocess.Popen[bytes]) -> None:
+        """Handle the messages that the fork server has sent, or its death if the socket is closed.
+
+        After its death, the executors that it had started are watched by pid, and the others are reported as exited.
+        """
         while True:
             try:
                 message = ours.recv(MAX_MESSAGE_BYTES)
@@ -142,6 +158,8 @@ class ForkServer:
             if not message:
                 break
             self._heard(self._decoder.decode(message))
+
+        # The fork server has died.
         self.stop()
         log.error("The fork server exited with status %d", process.wait())
         for container_id, pid in list(self._pids.items()):
@@ -163,6 +181,7 @@ class ForkServer:
                 self._ended(container_id, status)
 
     def _ended(self, container_id: str, status: int) -> None:
+        """Forget a process, and pass its status to the waiting `run` or, for an executor, to the callback."""
         del self._pids[container_id]
         self._kill_after_spawn.discard(container_id)
         if run := self._runs.get(container_id):

@@ -1,4 +1,8 @@
-"""What the parts of an agent tell its collector about the things that they can do without."""
+"""The interface between the agent's garbage collector and the parts of the agent that keep files.
+
+Each such part is an `Owner`. It describes what it could do without as `Garbage`, and `collector.py` decides what to
+delete when a disk fills up.
+"""
 
 from __future__ import annotations
 
@@ -12,39 +16,46 @@ from mesosctl.shared.disk_space import Amount
 
 
 class Kind(IntEnum):
-    """The cheapest to lose comes first."""
+    """The kinds of garbage, ordered from the cheapest to lose to the most valuable."""
 
     CACHED_FILE = auto()
     CONTAINER = auto()
     IMAGE = auto()
     OLD_SANDBOX = auto()
     RECENT_SANDBOX = auto()
-    """Its logs say why a task has just failed."""
+    """A sandbox whose logs may explain why a task has just failed."""
     CONTAINER_WITH_DATA = auto()
-    """Its anonymous volumes are not empty."""
+    """A finished Docker container whose anonymous volumes are not empty."""
     TRASH = auto()
+    """The data of a destroyed persistent volume, which is kept for a while."""
     WAITING_DATA = auto()
     """An entry of the trash that is being restored, and waits for its app."""
 
 
 @dataclass(frozen=True)
 class Garbage:
+    """One item that the collector could delete."""
+
     kind: Kind
     name: str
     """Identifies it among those of its kind."""
     places: tuple[Path, ...]
     """A directory on each file system where it takes up space."""
     remove: Callable[[], Awaitable[None]] | None
-    """Does nothing if it is needed again by then. Raises OSError. None: nobody can say now whether it is needed."""
+    """Deletes the item, unless it is needed again by then. Raises OSError.
+
+    None means that the owner cannot tell yet whether the item is needed.
+    """
     measure: Callable[[], Amount] = Amount
-    """Needed from `RECENT_SANDBOX` on. It is called in a thread. Raises OSError."""
+    """Returns the item's size, in a thread. Raises OSError. Only `RECENT_SANDBOX` and later kinds need it."""
     needs_full_disk: bool = False
-    """It stays on a disk that is merely short. Only heeded from `RECENT_SANDBOX` on."""
+    """Delete the item only if the disk is full, not merely short of space. Ignored for kinds before `RECENT_SANDBOX`.
+    """
 
 
 class Owner(Protocol):
     async def places(self) -> Iterable[Path]:
-        """Return the directories whose file systems the collector must watch. It asks often."""
+        """Return the directories whose file systems the collector must watch. This is called often."""
 
     async def garbage(self, kind: Kind) -> list[Garbage]:
-        """Return what could be removed of a kind, in the order in which it should go. Raises OSError."""
+        """Return the items of one kind that could be deleted, in the order in which to delete them. Raises OSError."""

@@ -1,7 +1,8 @@
-"""Creates the accounts of Marathon's groups when their first task arrives (`--group_users`).
+"""Creates a Linux account for each Marathon group when the group's first task arrives on this host.
 
-Groups come and go through the API, so no inventory can list them. Tasks need real accounts: many programs, such as
-PostgreSQL, refuse to run under a number without a name.
+The flag `--group_users` names a shared account, called `shared` here. The accounts of groups are named `SHARED-GROUP`.
+They cannot be created in advance from the inventory, because groups come and go through Marathon's API. Tasks need real
+accounts, since many programs, such as PostgreSQL, refuse to run under a uid without a name.
 """
 
 from __future__ import annotations
@@ -21,15 +22,19 @@ from mesosctl.runtime.process.user import has_account, ids_of
 log = logging.getLogger(__name__)
 
 COMMENT = "mesosctl group account"
-"""`mesosctl reset` recognizes the accounts by it."""
+"""The comment (GECOS) field by which `mesosctl reset` recognizes these accounts."""
 _IDS = {"MIN": 60578, "MAX": 65519}
-"""Above the ids of people, and within those of a container. The few of system accounts are left to packages."""
+"""The range of uids and gids for the accounts.
+
+It lies above the ids of people, and within the ids that a container has. The small range for system accounts is left to
+packages.
+"""
 _SECONDS = 120.0
 _one_at_a_time = threading.Lock()
 
 
 def is_host_user(shared: str | None, user: str) -> bool:
-    """Check whether the host has this account, or gets it with its first task."""
+    """Check whether the host has this account, or will create it when a task needs it."""
     return has_account(user) or bool(shared and _is_group_account(shared, user))
 
 
@@ -38,21 +43,25 @@ def _is_group_account(shared: str, user: str) -> bool:
 
 
 async def prepare_accounts(shared: str, users: Collection[str | None], volumes: Sequence[Path]) -> None:
-    """Create the missing users of a container whose names begin with `SHARED-`, and close its volumes to others.
+    """Create those of a container's users that are group accounts and do not exist yet. Raises OSError.
 
-    Raises OSError.
+    If the container uses group accounts and not the shared one, also keep other groups out of its persistent volumes.
     """
     accounts = sorted(user for user in users if user and _is_group_account(shared, user))
     for user in accounts:
         if not has_account(user):
             await asyncio.to_thread(_create, user)
+
     if accounts and shared not in users:
         for volume in filter(Path.is_dir, volumes):
             _close_if_unclaimed(volume, shared)
 
 
 def _close_if_unclaimed(volume: Path, shared: str) -> None:
-    """Close a volume to other groups if it is new, or from before groups had accounts."""
+    """Close a volume to other users if it is new, or still belongs to the shared account.
+
+    The latter is a volume from before groups had their own accounts.
+    """
     owner = volume.stat().st_uid
     was_shared = has_account(shared) and owner == ids_of(shared).uid != 0
     if was_shared or (owner == 0 and not any(volume.iterdir())):
@@ -60,12 +69,14 @@ def _close_if_unclaimed(volume: Path, shared: str) -> None:
 
 
 def _create(user: str) -> None:
+    """Create a system account, without a home directory or a shell, unless it exists by now. Raises OSError."""
     command = [
         shutil.which("useradd") or "/usr/sbin/useradd",
         *("--system", "--user-group", "--no-create-home", "--home-dir=/nonexistent", "--shell=/usr/sbin/nologin"),
         *(f"--key=SYS_{kind}_{end}={number}" for kind in ("UID", "GID") for end, number in _IDS.items()),
         *(f"--comment={COMMENT}", "--", user),
     ]
+
     with _one_at_a_time:
         if has_account(user):
             return
@@ -73,6 +84,7 @@ def _create(user: str) -> None:
             ended = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=_SECONDS)
         except subprocess.TimeoutExpired:
             raise OSError(f"Cannot create the account '{user}': useradd timed out") from None
+
     if ended.returncode and not has_account(user):
         raise OSError(f"Cannot create the account '{user}': {ended.stderr.strip()}")
     log.info("Created the account %s", user)

@@ -1,7 +1,7 @@
-"""Detects the resources of the host that `--resources` does not name, and reads attributes.
+"""Determines an agent's resources and attributes from its flags and its host.
 
-The amounts are those of Apache Mesos: all processors, all memory except 1 GB, the disk of the work directory except
-5 GB, and the ports from 31000 to 32000.
+A resource that `--resources` does not name gets the same default as in Apache Mesos: all processors, all memory except
+1 GB, the disk of the work directory except 5 GB, and the ports from 31000 to 32000.
 """
 
 from __future__ import annotations
@@ -20,7 +20,10 @@ _PORTS = "[31000-32000]"
 
 
 def resources(given: str | None, work_dir: str) -> Resources:
-    """Return the resources of this agent. `given`: the flag. Raises ResourcesError, and OSError without `work_dir`."""
+    """Return the resources in `flag`, the value of `--resources`, plus the defaults for those that it leaves out.
+
+    Raises ResourcesError if the flag is invalid, and OSError if `work_dir` does not exist.
+    """
     named = Resources.parse(given or "")
     detected = {
         "cpus": str(os.cpu_count() or 1),
@@ -37,12 +40,15 @@ def _detected_memory() -> int:
 
 
 def _left(total: int, kept: int) -> int:
-    """Return what is offered of `total`: all but `kept`, which is for the system, or half of a small machine."""
+    """Return how much of `total` is offered: all but the system's share `kept`, or half on a small machine."""
     return total - kept if total >= 2 * kept else total // 2
 
 
 def attributes(given: str | None) -> tuple[Attribute, ...]:
-    """Parse `name:value;name:value`. Values are numbers, ranges `[1-5,8-9]` or texts. Raises ValueError."""
+    """Parse the flag `--attributes`: `name:value;name:value`. Raises ValueError.
+
+    A value is a number, a list of ranges such as `[1-5,8-9]`, or a text.
+    """
     parts = [part.strip() for part in (given or "").replace("\n", ";").split(";")]
     return tuple(_attribute(part) for part in parts if part)
 
@@ -68,5 +74,5 @@ def _range(text: str) -> Value.Range:
 
 
 def agent_key(work_dir: str) -> str:
-    """Return a short name for a work directory. It separates the agents of one host in directories that they share."""
+    """Return a short hash of a work directory, which keeps the agents of one host apart in shared directories."""
     return hashlib.sha256(os.path.abspath(work_dir).encode()).hexdigest()[:8]

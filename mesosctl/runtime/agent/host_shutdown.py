@@ -1,12 +1,12 @@
-"""Stops all tasks because the host shuts down. Synchronous and without I/O, like `core`.
+"""Stops all tasks of an agent gracefully when its host shuts down.
 
-    at once                  schedulers hear TASK_KILLING, so that load balancers stop sending requests
-    after NOTICE_SECONDS     each task gets the kill that a scheduler would send, with its own grace period
-    after LIMIT_SECONDS      of that grace period, SIGKILL
-    a little later           what has ignored even that, such as a framework's own executor, is destroyed
+    at once                  schedulers get TASK_KILLING, so that load balancers stop sending requests (the "notice")
+    after NOTICE_SECONDS     each task is killed as if by its scheduler, with its own grace period
+    after LIMIT_SECONDS      a task whose grace period is longer than this gets SIGKILL
+    after KILL_SECONDS more  any container that is left, such as that of a custom executor, is destroyed
 
-The agent keeps its id, its reservations and its volumes. Updates that no scheduler has acknowledged by the end are
-checkpointed, and sent after the boot.
+The agent keeps its id, its reservations and its volumes. Status updates that no scheduler has acknowledged by the end
+are checkpointed, and sent after the host has booted again. Like `core.py`, this module is synchronous and does no I/O.
 """
 
 from __future__ import annotations
@@ -28,11 +28,11 @@ from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 log = logging.getLogger(__name__)
 
 NOTICE_SECONDS = 2.0
-"""As long as Marathon gives the ingress and the VIPs before it kills a task."""
+"""The time for load balancers to drop a task. Marathon gives the ingress and the VIPs as long before a kill."""
 LIMIT_SECONDS = 300.0
-"""The longest grace period. The manual states it, and mesos-tasks.service waits a little longer."""
+"""The longest grace period. The manual states this value, and mesos-tasks.service waits a little longer."""
 KILL_SECONDS = 10.0
-"""How long executors get to report a SIGKILL at the limit, and then the kernel to end what the agent destroys."""
+"""The time for executors to report a SIGKILL, and again for the kernel to end the processes that the agent kills."""
 LONGEST_SECONDS = NOTICE_SECONDS + LIMIT_SECONDS + 2 * KILL_SECONDS
 
 _LIMITED = KillPolicy(DurationInfo(int(LIMIT_SECONDS * 1e9)))
@@ -45,7 +45,10 @@ NOT_STARTED = Ending(TaskStatus.Reason.REASON_AGENT_DRAINING, "the task was not 
 
 
 class HostShutdown:
-    """`shut_down` asks an executor to exit, and destroys it if it does not."""
+    """Runs the steps of the shutdown on timers, once `begin` has been called.
+
+    The callback `shut_down` asks an executor to exit, and destroys its container if it does not.
+    """
 
     def __init__(
         self,
@@ -72,10 +75,11 @@ class HostShutdown:
 
     @property
     def is_reported(self) -> bool:
-        """Whether the schedulers have acknowledged the end of every task."""
+        """Whether the schedulers have acknowledged the terminal status of every task."""
         return next(self._registry.executors(), None) is None
 
     def begin(self) -> None:
+        """Cancel the tasks that have not started, give notice of the others, and set the timers for the later steps."""
         if self.has_begun:
             return
         self._registry.is_host_stopping = True
@@ -89,12 +93,12 @@ class HostShutdown:
         self._clock.after(NOTICE_SECONDS + LIMIT_SECONDS + KILL_SECONDS, self._destroy_the_rest)
 
     def subscribed(self, executor: ExecutorRecord) -> None:
-        """An executor that was away, as after a restart of the agent, has missed its kills."""
+        """Kill the tasks of an executor that reconnects after the kills were sent, for example to a restarted agent."""
         if self._is_notice_over:
             self._stop(executor)
 
     def task_ended(self, executor: ExecutorRecord) -> None:
-        """A framework's own executor may stay without tasks."""
+        """Shut down a custom executor after its last task, because it might otherwise keep running without tasks."""
         if self._is_notice_over and not executor.launched and not executor.is_built_in:
             self._shut_down(executor)
 
@@ -108,6 +112,7 @@ class HostShutdown:
             self._shut_down(executor)
 
     def _announce(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
+        """Report TASK_KILLING for an executor's running tasks, if their framework understands that state."""
         if framework.knows_killing and not framework.terminating:
             for task in executor.launched.values():
                 if task.state is TaskState.TASK_RUNNING:
@@ -120,16 +125,19 @@ class HostShutdown:
                 self._stop(executor)
 
     def _stop(self, executor: ExecutorRecord) -> None:
+        """Tell an executor to kill its tasks, or shut it down if it has none."""
         for task in executor.launched.values():
             self._effects.to_executor(executor.container_id, events.kill(task.info.task_id, _kill_policy(task)))
         if not executor.launched:
             self._shut_down(executor)
         elif executor.is_built_in and self._is_certificate_out_of_date():
-            # It gets the kills over its old connection, but refuses the new one that it needs to report their result.
+            # The executor gets the kills over its existing connection, but needs a new one to report the result, and
+            # will refuse the certificate. So destroy it once its tasks have had time to stop.
             grace = max(grace_seconds(task.info.kill_policy) for task in executor.launched.values())
             self._clock.after(min(grace, LIMIT_SECONDS) + KILL_SECONDS, partial(self._destroy_unheard, executor))
 
     def _destroy_unheard(self, executor: ExecutorRecord) -> None:
+        """Destroy the container of an executor that could not report that its tasks have stopped."""
         if executor.state is not ExecutorState.TERMINATED:
             executor.ending = _UNREPORTED
             self._effects.destroy(executor)
@@ -149,6 +157,6 @@ class HostShutdown:
 
 
 def _kill_policy(task: TaskRecord) -> KillPolicy | None:
-    """None leaves the task its own."""
+    """Return a kill policy that caps a task's grace period at `LIMIT_SECONDS`, or None if its own is short enough."""
     grace = task.info.kill_policy.grace_period if task.info.kill_policy else None
     return _LIMITED if grace and grace.nanoseconds > LIMIT_SECONDS * 1e9 else None

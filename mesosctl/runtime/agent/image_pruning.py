@@ -1,13 +1,14 @@
 """Removes the Docker images that this agent pulled, once they have been unused for `--image_retention`.
 
-The collector removes them sooner from a disk that fills up. Without a retention they are never removed.
+The garbage collector (`collector.py`) removes them sooner from a disk that fills up. If the flag is not set, images are
+never removed.
 
-An image is the agent's only by its record, so whatever goes wrong with the record leaves images in place. A recorded
-image stays as long as
+The agent lists the images that it has pulled in a file, the "record", and removes no others. So if the record is lost
+or damaged, images are merely left in place. A recorded image is kept as long as
 
-- a container has it, running or not, and whoever created it;
-- it has a tag that the agent did not pull. The images of a bundle get one;
-- a framework needs it, or does not answer (see `mesosctl.runtime.needed_images`).
+- any container uses it, running or not, whoever created that container;
+- it has a tag that the agent did not pull, as the images from an offline bundle do; or
+- a framework says that it needs the image, or does not answer (see `mesosctl.runtime.needed_images`).
 """
 
 from __future__ import annotations
@@ -35,62 +36,77 @@ RECORD = f"{META}/images.pulled"
 _SHORTEST_INTERVAL, _LONGEST_INTERVAL = 1.0, 3600.0
 _ANSWER_SECONDS = 30.0
 _URGENT_ANSWER_SECONDS = 5.0
-"""While a disk is filling up."""
+"""How long to wait for the answer of a framework while a disk is filling up."""
 _KEPT_PER_NAME = 2
-"""A name such as `web:latest` means a new image after each forced pull. The current and the previous one are needed."""
+"""How many images to keep for a name that a framework needs: the current one and the previous one.
+
+A name such as `web:latest` can refer to a new image after each forced pull.
+"""
 
 
 class PulledImage(msgspec.Struct):
+    """What the record says about one image. Times are in seconds since the epoch."""
+
     pulled_at: float = field(name="pulled_at")
     used_at: float = field(name="used_at")
     tags: set[str] = field(name="tags", default_factory=set)
-    """Those that the agent pulled, as the engine writes them."""
+    """The tags that the agent has pulled, spelled as the engine lists them."""
     names: set[str] = field(name="names", default_factory=set)
-    """What tasks called it."""
+    """The names by which tasks have referred to the image."""
     frameworks: set[str] = field(name="frameworks", default_factory=set)
-    """The names of the frameworks to ask."""
+    """The names of the frameworks to ask before the image is removed."""
 
 
 class PullRecord(msgspec.Struct):
     images: dict[str, PulledImage] = field(name="images", default_factory=dict)
-    """By the engine's id."""
+    """The images that the agent has pulled, by the engine's image id."""
     frameworks: dict[str, str] = field(name="frameworks", default_factory=dict)
-    """The latest id of each framework that can be asked, by name: a Marathon that starts over has a new id."""
+    """The latest id of each framework that can be asked, by name. A Marathon that starts afresh gets a new id."""
 
 
 class ImagePruner:
-    """Must be created in a running event loop. Without a `retention`, in seconds, it does nothing."""
+    """Keeps the record of pulled images, and removes those that are no longer needed.
+
+    `retention` is in seconds, and without one the pruner does nothing. Must be created in a running event loop.
+    """
 
     def __init__(self, engine: Engine, work_dir: str, retention: float | None, now: Callable[[], float]) -> None:
         self._engine = engine
         self._path = Path(work_dir, RECORD)
         self._retention = retention or 0.0
         self._now = now
+
         self._record = PullRecord()
         with suppress(OSError, msgspec.MsgspecError):
             self._record = msgspec.json.decode(self._path.read_bytes(), type=PullRecord)
         self._saved = msgspec.json.encode(self._record)
+
         self._removing = asyncio.Lock()
         self._launches = 0
-        """Launches that are looking for their image, or pulling it."""
+        """The number of launches that are looking up or pulling their image now."""
         self._questions: dict[tuple[str, str], asyncio.Future[frozenset[str]]] = {}
+        """The futures for answers that are still awaited, by framework id and question id."""
         self.send: Callable[[agent_protocol.FromAgent], None] = lambda message: None
-        """Reaches the master, once the agent has a connection to it."""
+        """Sends a message to the master. It is set once the agent has a connection."""
 
     # Launches
 
     def note(self, framework: FrameworkInfo) -> None:
-        """A framework is about to launch a container."""
+        """Remember the id of a framework that is about to launch a container, if it can be asked about images."""
         if self._retention and framework.id and needed_images.answers(framework):
             self._record.frameworks[framework.name] = framework.id.value
 
     @asynccontextmanager
     async def using(self, name: str, framework_id: FrameworkID | None) -> AsyncIterator[None]:
-        """Keep all images while a launch gets this one, then count it as used. Raises EngineError."""
+        """Suspend regular pruning while the block looks up or pulls the image `name`, and then record it as used.
+
+        The record also notes the name, and the framework to ask about the image. Raises EngineError.
+        """
         async with self._removing:
             self._launches += 1
         try:
             yield
+
             image = await self._engine.image(name) if self._retention else None
             if image and (pulled := self._record.images.get(image.id)):
                 asked = {
@@ -106,16 +122,23 @@ class ImagePruner:
 
     @asynccontextmanager
     async def pulling(self, name: str) -> AsyncIterator[None]:
-        """Record the image that the block pulls, unless the engine had it, or its name. Raises EngineError."""
+        """Add the image that the block pulls to the record. Raises EngineError.
+
+        An image is not recorded if the engine already had it, or if its name referred to an image that the agent did
+        not pull. Such images belong to somebody else.
+        """
         if not self._retention:
             yield
             return
+
         before = {image.id: image.tags for image in await self._engine.images()}
         replaced = await self._engine.image(name)
         yield
+
         image, records = await self._engine.image(name), self._record.images
         if image is None or (replaced and replaced.id not in records):
             return
+
         id = image.id
         if id not in before:
             records[id] = records.get(id) or PulledImage(self._now(), self._now())
@@ -136,6 +159,7 @@ class ImagePruner:
                 log.warning("Cannot prune images: %s", error)
 
     def answered(self, message: agent_protocol.SchedulerMessage) -> None:
+        """Pass a framework's list of needed images to the `_ask_framework` that is waiting for it."""
         answer = needed_images.read(message.data)
         if answer and (waiting := self._questions.pop((message.framework_id.value, answer.question), None)):
             with suppress(asyncio.InvalidStateError):  # the time ran out a moment ago
@@ -158,15 +182,19 @@ class ImagePruner:
         self._save()
 
     async def dispensable(self) -> tuple[list[str], list[str]]:
-        """Like `_sort_out`, for all unused images, whatever their age. Raises EngineError."""
+        """Return the ids of the unused images that no framework needs, and of those about which one has not answered.
+
+        Unlike `prune`, this ignores how recently they were used. Raises EngineError.
+        """
         if not (self._retention and self._record.images):
             return [], []
         return await self._sort_out(await self._refresh(), _URGENT_ANSWER_SECONDS)
 
     async def remove_early(self, id: str, wanted: Callable[[], set[str]]) -> None:
-        """Remove a dispensable image, unless it has a name that a task is being started with. Raises EngineError.
+        """Remove an image from `find_dispensable` before it has expired. Raises EngineError.
 
-        Other launches do not protect it, as they would from `prune`: it is their pulls that need the space.
+        `wanted` returns the names of the images of the agent's current containers, and these are spared. Unlike
+        `prune`, this does not wait for launches in progress, because it is their pulls that need the space.
         """
         async with self._removing:
             images = [await self._engine.image(name) for name in wanted()]
@@ -175,14 +203,18 @@ class ImagePruner:
         self._save()
 
     async def bytes_of(self, id: str) -> int:
-        """Return the size of an image that may be removed one day, or 0. Raises EngineError."""
+        """Return the size of an image if it is one that this pruner may ever remove, or else 0. Raises EngineError."""
         image = await self._engine.image(id) if self._retention and id in self._record.images else None
         return image.size if image else 0
 
     async def _refresh(self) -> set[str]:
-        """Forget the images that are gone, and note which are in use. Returns the others that have only our tags."""
+        """Update the record from the engine: forget images that are gone, and note which are in use.
+
+        Returns the ids of the recorded images that no container uses, and that have only tags which the agent pulled.
+        """
         records = self._record.images
-        recorded = set(records)  # before the engine is asked: its answer lacks an image that is pulled meanwhile
+        # Taken before asking the engine, whose answer may lack an image that is pulled in the meantime.
+        recorded = set(records)
         tags = {image.id: image.tags for image in await self._engine.images()}
         for id in recorded - tags.keys():
             records.pop(id, None)
@@ -193,7 +225,11 @@ class ImagePruner:
         return {id for id in (records.keys() & tags.keys()) - in_use if tags[id] <= records[id].tags}
 
     async def _sort_out(self, ids: set[str], seconds: float) -> tuple[list[str], list[str]]:
-        """Return the images that no framework needs, least recently used first, and those without an answer."""
+        """Ask the frameworks about these images, waiting up to `seconds` for each answer.
+
+        Returns two lists of ids: the images that no framework needs, least recently used first, and those that stay
+        undecided because a framework has not answered.
+        """
         images = {id: self._record.images[id] for id in ids}
         needed, undecided = set[str](), set[str]()
         for framework in sorted({name for image in images.values() for name in image.frameworks}):
@@ -211,15 +247,17 @@ class ImagePruner:
         return self._now() - image.used_at >= self._retention
 
     def _latest(self, name: str) -> list[str]:
+        """Return the ids of the `_KEPT_PER_NAME` most recently pulled images that tasks have used under this name."""
         named = sorted((image.pulled_at, id) for id, image in self._record.images.items() if name in image.names)
         return [id for _, id in named[-_KEPT_PER_NAME:]]
 
     async def _ask(self, framework: str, names: frozenset[str], seconds: float) -> frozenset[str] | None:
-        """Return the names that a framework needs; None if it does not answer."""
+        """Return those of the image names that a framework still needs, or None if it does not answer in time."""
         framework_id, question = self._record.frameworks.get(framework, ""), uuid.uuid4().hex
         answer = self._questions[framework_id, question] = asyncio.Future[frozenset[str]]()
         data = msgspec.json.encode(needed_images.ImageList(question, names))
         self.send(agent_protocol.ExecutorMessage(FrameworkID(framework_id), needed_images.EXECUTOR_ID, data))
+
         try:
             return await asyncio.wait_for(answer, seconds)
         except TimeoutError:
@@ -229,18 +267,22 @@ class ImagePruner:
             self._questions.pop((framework_id, question), None)
 
     async def _remove(self, id: str) -> None:
-        """Remove an image unless it is needed after all. A failure is only logged, so that the next image can go."""
+        """Remove an image, unless it is in use or has gained a tag that the agent did not pull.
+
+        A failure is only logged, so that the next image can still be removed.
+        """
         pulled = self._record.images[id]
         try:
             image = await self._engine.image(id)
             if image is None or not image.tags <= pulled.tags or id in await self._engine.images_in_use():
                 return
-            # Without force the engine refuses an id that has several references, so these go first.
+            # Without `force`, the engine refuses to remove an image that has several references, so remove those first.
             for reference in (*sorted(image.tags), *image.repo_digests, id):
                 await self._engine.remove_image(reference)
         except EngineError as error:
             log.warning("Cannot remove the image %s: %s", ", ".join(sorted(pulled.names)), error)
             return
+
         log.info("Removed the unused image %s (%s)", ", ".join(sorted(pulled.names)), id)
         self._record.images.pop(id, None)
 

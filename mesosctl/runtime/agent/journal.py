@@ -1,9 +1,13 @@
-"""A write-ahead journal for checkpoints: nothing that the agent does is visible before its checkpoint is durable.
+"""A write-ahead journal for the agent's checkpoint, the files from which a restarted agent recovers.
 
-All changes of one turn of the event loop become one line of the file `journal`, made durable by one fdatasync in a
-thread (a group commit). Then the effects that waited for it happen. Another thread writes the files that the line names
-later. `replay` writes them again when an agent starts, as the last one may have been killed before it did. A long
-journal is replaced by a new one, and removed once all its files are on the disk.
+The agent must not send a message or launch a container (an "effect") before the state that led to it is safely on disk,
+but syncing each small file would be slow. So all changes from one iteration of the event loop become one line of the
+file `journal`, which a thread makes durable with a single fdatasync (a group commit). Then the effects that were
+waiting for it are carried out.
+
+A second thread applies the changes to the real files a little later. When an agent starts, `replay_journal` applies
+them again, in case its predecessor was killed before that. A journal that has grown long is replaced by a new one, and
+deleted once all the files that it changes are on disk.
 """
 
 from __future__ import annotations
@@ -38,33 +42,47 @@ _REMOVE = -1
 
 
 class FileChange(msgspec.Struct, frozen=True, array_like=True):
-    """A change of one file. `offset`: where `content` goes; None: it replaces the file; _REMOVE: delete the folder."""
+    """One change to the checkpoint. `path` is relative to the agent's folder."""
 
     path: str
     offset: int | None
+    """Where to write `content` in the file. None replaces the whole file, and `_REMOVE` deletes the folder `path`."""
     content: str
 
 
 class Journal:
+    """The real `Store` for the checkpoint. See that protocol in `checkpoint.py` for the methods that write."""
+
     def __init__(self, work_dir: str, failed: Callable[[Exception], None]) -> None:
-        """`failed` is called if a checkpoint cannot be made durable: then the agent must stop. Raises OSError."""
+        """Prepare the folder `meta` in `work_dir`. Raises OSError.
+
+        `failed` is called if a change cannot be written to disk, in which case the agent must stop.
+        """
         self._meta = Path(work_dir, META)
         self._meta.mkdir(parents=True, exist_ok=True)
         self._reserve = Reserve(work_dir)
         self._failed = failed
+
         self._folder: Path | None = None
+        """The agent's folder, which holds the journal. It is known once `register` has been called."""
         self._file = -1
         self._size = 0
+
         self._changes: list[FileChange] = []
+        """Changes that wait for the next commit."""
         self._waiting: list[Callable[[], None]] = []
+        """Effects that wait until the changes so far are durable."""
         self._busy = False
-        """A commit is under way or due, or its effects are happening."""
+        """Whether a commit is scheduled or in progress, or its effects are being carried out."""
+
         self._offsets: dict[str, int] = {}
+        """For each file that is being appended to, its length once all changes have been applied."""
         self._committed: list[FileChange] = []
         """Changes that are durable, but not yet in their files."""
         self._later: asyncio.TimerHandle | None = None
         self._renewing = False
         self._is_closed = False
+
         self._thread = ThreadPoolExecutor(1, "journal")
         self._writer = ThreadPoolExecutor(1, "checkpoints")
         self._encode = msgspec.json.Encoder().encode
@@ -73,18 +91,22 @@ class Journal:
         write_durably(self._meta / path, content)
 
     def register(self, agent_id: str, info: bytes) -> None:
+        """Write the agent's `slave.info`, point the link `latest` at its folder, and open the journal there."""
         folder = self._meta / agent_folder(agent_id)
         folder.mkdir(parents=True, exist_ok=True)
         if not folder.joinpath(AGENT_INFO).exists() or folder.joinpath(AGENT_INFO).read_bytes() != info:
             write_durably(folder / AGENT_INFO, info)
+
         latest = self._meta / LATEST
-        # Only once: `bootstrap` removes the link of a running agent that is to restart as a new one.
+        # The link is set only at the first registration. `bootstrap` removes the link of a running agent that should
+        # get a new id at its next start, and registering again must not bring it back.
         if self._folder != folder and not (latest.is_symlink() and os.readlink(latest) == agent_id):
             new = latest.with_name(".latest")
             new.unlink(missing_ok=True)
             new.symlink_to(agent_id)
             os.replace(new, latest)
             sync_folder(latest.parent)
+
         if self._folder != folder:
             self._folder = folder
             self._open()
@@ -113,16 +135,17 @@ class Journal:
             del self._offsets[path]
 
     def after(self, effect: Callable[[], None]) -> None:
-        """Call `effect` once all that was written is durable, which may be now."""
+        """Call `effect` once all changes so far are durable, which may be at once."""
         if self._busy or self._is_closed:
             self._waiting.append(effect)
         else:
             effect()
 
     def close(self) -> None:
-        """Make the rest durable. Effects that still wait never happen.
+        """Commit the remaining changes, and stop the threads. Effects that are still waiting are never carried out.
 
-        Containers may still end before the process exits. Those changes are dropped, and the next agent notices them.
+        Containers may still exit before this process does. Those changes are dropped, and the next agent process finds
+        out about them by itself.
         """
         self._is_closed = True
         changes, self._changes = self._changes, []
@@ -139,6 +162,7 @@ class Journal:
             asyncio.get_running_loop().call_soon(self._start)
 
     def _start(self) -> None:
+        """Hand the queued changes to the commit thread, and tie the waiting effects to that commit."""
         if self._is_closed:
             return
         changes, self._changes = self._changes, []
@@ -148,6 +172,7 @@ class Journal:
     def _durable(
         self, changes: list[FileChange], effects: list[Callable[[], None]], future: asyncio.Future[None]
     ) -> None:
+        """After a successful commit, schedule the writing of the files, and carry out the effects that waited."""
         if future.cancelled() or future.exception() or self._is_closed:
             return
         self._committed += changes
@@ -156,7 +181,10 @@ class Journal:
         self._release(effects)
 
     def _release(self, effects: list[Callable[[], None]]) -> None:
-        """Run effects. Those that they cause come after the ones that are due already."""
+        """Carry out effects in order, followed by any that they cause.
+
+        If there are new changes by then, start the next commit instead, for which the further effects must wait.
+        """
         while True:
             for effect in effects:
                 effect()
@@ -169,6 +197,7 @@ class Journal:
                 return
 
     def _write_files(self) -> None:
+        """Have the committed changes applied to their files, and rotate the journal if it has grown too long."""
         assert self._folder is not None
         self._later = None
         changes, self._committed = self._committed, []
@@ -178,7 +207,7 @@ class Journal:
             self._run(self._thread, self._renew).add_done_callback(self._renewed)
 
     def _renewed(self, future: asyncio.Future[None]) -> None:
-        """Write the last files that the old journal names, then delete it."""
+        """Apply the last changes of the old journal to their files, and then delete that journal."""
         assert self._folder is not None
         self._renewing = False
         if not future.cancelled() and future.exception() is None and not self._is_closed:
@@ -198,6 +227,7 @@ class Journal:
     # These run in threads.
 
     def _commit(self, changes: list[FileChange]) -> None:
+        """Append the changes to the journal as one durable line, using the reserved disk space if the disk is full."""
         if changes:
             line = self._encode(changes) + b"\n"
             self._reserve.spend(partial(self._append, line))
@@ -230,7 +260,10 @@ class Journal:
 
 
 class WriteAheadEffects:
-    """`AgentEffects` that happen, in their order, once the checkpoints written before them are durable."""
+    """Wraps `AgentEffects`, and delays messages and changes to containers until the checkpoint is durable.
+
+    The delayed effects keep their order. Queries, `adopt` and the changes to the set of volumes are passed on at once.
+    """
 
     def __init__(self, effects: AgentEffects, journal: Journal) -> None:
         self._effects = effects
@@ -278,15 +311,17 @@ class JournalError(Exception):
 
 
 def replay(folder: Path) -> None:
-    """Write the files that the journal of an agent's folder names, then delete it. Raises OSError, JournalError.
+    """Apply the journals in an agent's folder to the checkpoint files, and then delete the journals.
 
-    If the last line is cut off it was never durable, and no effect that waited for it happened.
+    An incomplete last line is ignored. It was never durable, so no effect that depended on it has happened. Raises
+    OSError, and JournalError if any other line is damaged.
     """
     decoder = msgspec.json.Decoder(list[FileChange])
     names = [name for name in (_OLD, JOURNAL) if folder.joinpath(name).exists()]
     for name in names:
         lines = folder.joinpath(name).read_bytes().split(b"\n")
         for number, line in enumerate(lines, 1):
+            # What follows the last newline is either empty or an incomplete line.
             if number == len(lines):
                 break
             try:
@@ -294,6 +329,7 @@ def replay(folder: Path) -> None:
             except (msgspec.MsgspecError, UnicodeDecodeError) as error:
                 raise JournalError(f"{folder / name}, line {number}: {error}") from None
             apply(folder, changes)
+
     if names:
         os.sync()
     for name in names:
@@ -301,13 +337,15 @@ def replay(folder: Path) -> None:
 
 
 def apply(folder: Path, changes: list[FileChange]) -> None:
-    """Change the files. Doing so again changes nothing more. Raises OSError."""
+    """Apply changes to the files below `folder`. Repeating them is harmless. Raises OSError."""
     for change in changes:
-        path = folder.joinpath(*map(storable, change.path.split("/")))  # earlier releases journaled any name
+        # Earlier releases also wrote names to the journal that no file can have.
+        path = folder.joinpath(*map(storable, change.path.split("/")))
         if change.offset == _REMOVE:
             with suppress(OSError):
                 delete_tree(path)
             continue
+
         content = change.content.encode()
         try:
             _apply(path, change.offset, content)
@@ -317,7 +355,7 @@ def apply(folder: Path, changes: list[FileChange]) -> None:
 
 
 def _apply(path: Path, offset: int | None, content: bytes) -> None:
-    """Without fsync: the journal has the change until all its files are on the disk."""
+    """Replace a file, or write to it at `offset`. No fsync is needed, because the journal still has the change."""
     if offset is None:
         write_atomically(path, content, mode=0o600, sync=False)
         return
@@ -330,6 +368,7 @@ def _apply(path: Path, offset: int | None, content: bytes) -> None:
 
 
 def _discard(folder: Path) -> None:
+    """Delete the old journal, after making sure that the files which it has changed are on disk."""
     os.sync()
     with suppress(FileNotFoundError):
         folder.joinpath(_OLD).unlink()

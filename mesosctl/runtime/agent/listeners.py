@@ -1,4 +1,7 @@
-"""Finds the programs that listen on TCP ports of this host, in the kernel's tables (proc_net(5))."""
+"""Finds the programs that listen on the TCP ports of this host, from the kernel's tables (proc_net(5)).
+
+The agent uses this to notice that a port which it offers to tasks is already taken by another program.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,10 @@ class Listener(NamedTuple):
 
 
 def any_is_bound(ports: Iterable[int]) -> bool:
-    """Check quickly whether one of these ports may have a listener. The tables of a busy host take long to read."""
+    """Check whether any of these ports may have a listener, by trying to bind them.
+
+    This is a quick first test, because the kernel's tables of a busy host take long to read.
+    """
     for port in ports:
         for family in (socket.AF_INET, socket.AF_INET6):
             try:
@@ -39,9 +45,9 @@ def any_is_bound(ports: Iterable[int]) -> bool:
 
 
 def listeners(ip: str) -> dict[int, Listener]:
-    """Return by port who would answer a health check on the agent's address `ip`, or on loopback.
+    """Return, by port, the listeners that a health check would reach on the agent's address `ip` or on loopback.
 
-    A listener on another address, such as that of a VIP, is in nobody's way.
+    A listener on any other address, such as a virtual IP, does not get in a task's way, and is left out.
     """
     by_port = {}
     for table in ("tcp", "tcp6"):
@@ -55,11 +61,15 @@ def listeners(ip: str) -> dict[int, Listener]:
 
 
 def describe(listener: Listener) -> str:
-    """Name the program of a listener. Its arguments are left out: they may be another group's secrets."""
+    """Return the name, pid and user of the program that owns a listener, or only its user if it cannot be found.
+
+    The program's arguments are left out, because they may contain the secrets of another Marathon group.
+    """
     try:
         user = pwd.getpwuid(listener.uid).pw_name
     except KeyError:
         user = str(listener.uid)
+
     for pid in filter(str.isdecimal, os.listdir("/proc")):
         with suppress(OSError):  # it has ended, or this agent is not root
             if any(_target(link) == f"socket:[{listener.inode}]" for link in Path("/proc", pid, "fd").iterdir()):
@@ -76,7 +86,10 @@ def _target(link: Path) -> str:
 
 
 def _readable(address: str) -> str:
-    """The tables show each 32 bits of an address as a number in the host's byte order."""
+    """Return the usual text form of an IP address from /proc/net/tcp or tcp6.
+
+    The tables show each 32 bits of an address as a hexadecimal number in the host's byte order.
+    """
     words = (int(address[start : start + 8], 16) for start in range(0, len(address), 8))
     parsed = ipaddress.ip_address(b"".join(struct.pack("=I", word) for word in words))
     return str(getattr(parsed, "ipv4_mapped", None) or parsed)
