@@ -108,17 +108,19 @@ class DockerGarbage:
         containers = await self._engine.labelled(f"{LABEL_AGENT}={self._work_dir}")
         live = self._live()
 
-        found = []
+        finished = []
         for container in sorted(containers, key=lambda container: container.created):
             name = container.name
             if container.state not in ("exited", "dead") or name.removeprefix(NAME_PREFIX) in live:
                 continue
+
             volumes = self._anonymous_volumes(container)
-            if kind is (Kind.CONTAINER_WITH_DATA if any(map(_holds_data, volumes)) else Kind.CONTAINER):
+            container_kind = Kind.CONTAINER_WITH_DATA if any(map(_holds_data, volumes)) else Kind.CONTAINER
+            if container_kind is kind:
                 image_bytes = await self._images.bytes_of(container.image_id) if volumes else 0
                 remove, measure = partial(self._remove_container, name), partial(_size, volumes, image_bytes)
-                found.append(Garbage(kind, name, (self._root, self.image_store), remove, measure))
-        return found
+                finished.append(Garbage(kind, name, (self._root, self.image_store), remove, measure))
+        return finished
 
     def _anonymous_volumes(self, container: ContainerSummary) -> list[Path]:
         """Return the directories of a container's anonymous volumes.
@@ -166,7 +168,8 @@ def _holds_data(volume: Path) -> bool:
     try:
         with os.scandir(volume) as entries:
             return any(entries)
-    except OSError:  # of another driver, or closed to this agent
+    except OSError:
+        # The volume belongs to another driver, or this agent may not read it. Assume that it has data.
         return True
 
 

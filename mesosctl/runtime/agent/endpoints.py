@@ -59,42 +59,42 @@ def routes(
     containerizers.
     """
     started, running_since = clock.now(), clock.monotonic()
-    shown = flags.shown()
+    shown_flags = flags.shown()
 
     async def metrics() -> dict[str, float]:
         return views.metrics(agent, clock.monotonic() - running_since) | counted() | system_metrics()
 
     def state(request: web.Request) -> object:
         permit = permit_of(request)
-        flags = shown if permit.allows("view_flags") else None
+        flags = shown_flags if permit.allows("view_flags") else None
         return answers.answer(
             ("state", permit.viewer),
             lambda: shown_to(permit, views.state(authorized_view(agent, permit), address, flags, started, Later)),
         )
 
     def statistics(request: web.Request) -> object:
-        return answers.answer("statistics", lambda: views.monitor(agent, used))
+        return answers.answer("statistics", lambda: views.monitor(agent, shared_usage))
 
     def containers(request: web.Request) -> object:
         permit = permit_of(request)
-        return answers.answer(("containers", permit.viewer), lambda: views.containers(agent, used, permit))
+        return answers.answer(("containers", permit.viewer), lambda: views.containers(agent, shared_usage, permit))
 
     def use(request: web.Request) -> object:
-        listed = request.query.get("containers") != "false"
-        return real_use(agent, nested, used, permit_of(request), flags.work_dir, containers=listed)
+        with_containers = request.query.get("containers") != "false"
+        return real_use(agent, nested, shared_usage, permit_of(request), flags.work_dir, containers=with_containers)
 
-    log = log_file("mesos-agent", flags.log_dir) if flags.log_dir else None
-    files = Files(lambda: attached_files(agent, log), partial(needed_for, agent), partial(app_at, agent))
-    used, answers = SharedUsage(usage, clock), Shared()
+    log_path = log_file("mesos-agent", flags.log_dir) if flags.log_dir else None
+    files = Files(lambda: attached_files(agent, log_path), partial(needed_for, agent), partial(app_at, agent))
+    shared_usage, answers = SharedUsage(usage, clock), Shared()
     context = AgentContext(
         agent=agent,
-        flags=shown,
+        flags=shown_flags,
         metrics=metrics,
         log_level=LogLevel(clock),
         files=files,
         clock=clock,
         nested=nested,
-        usage=used,
+        usage=shared_usage,
         docker_sessions=docker_sessions,
     )
 

@@ -76,6 +76,6 @@ def _has_listener(socket: str) -> bool:
         return False
 
     # /var/run is usually a link to /run.
-    wanted = os.path.realpath(socket)
+    target = os.path.realpath(socket)
     paths = (row[7] for row in rows if len(row) == 8 and row[3] == _LISTENING)
-    return any(os.path.realpath(path) == wanted for path in paths if os.path.basename(path) == os.path.basename(wanted))
+    return any(os.path.realpath(path) == target for path in paths if os.path.basename(path) == os.path.basename(target))

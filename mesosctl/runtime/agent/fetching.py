@@ -115,20 +115,20 @@ class Fetcher:
         if not uris:
             return
 
-        held: list[_Entry] = []
+        entries_in_use: list[_Entry] = []
         try:
-            items = [await self._item(uri, to, held) for uri in uris]
+            items = [await self._item(uri, to, entries_in_use) for uri in uris]
             await self._run(to, HERE, items, to.container_id)
         except BaseException:
             self._failed += 1
             raise
         finally:
-            for entry in held:
+            for entry in entries_in_use:
                 entry.users -= 1
             self._make_room()
         self._succeeded += 1
 
-    async def _item(self, uri: CommandInfo.URI, to: Destination, held: list[_Entry]) -> Item:
+    async def _item(self, uri: CommandInfo.URI, to: Destination, entries_in_use: list[_Entry]) -> Item:
         """Return the fetcher process's instructions for one URI, after downloading it to the cache if it asks for that.
 
         A cache entry that is used is added to `entries_in_use`, and the caller must release it.
@@ -141,7 +141,7 @@ class Fetcher:
         if entry is None:
             return item
         entry.users += 1
-        held.append(entry)
+        entries_in_use.append(entry)
         return msgspec.structs.replace(item, cached=str(entry.path))
 
     async def _cached(self, uri: str, to: Destination) -> _Entry | None:

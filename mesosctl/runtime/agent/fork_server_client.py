@@ -104,7 +104,7 @@ class ForkServer:
             except BlockingIOError:
                 loop.add_writer(self._socket, self._send)
                 return
-            except OSError as error:  # reading will tell that it is gone
+            except OSError as error:  # the server has died, which the reader of the socket will notice and handle
                 log.error("Cannot request an executor: %s", error)
                 break
             self._requests.popleft()

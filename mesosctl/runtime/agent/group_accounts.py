@@ -81,10 +81,10 @@ def _create(user: str) -> None:
         if has_account(user):
             return
         try:
-            ended = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=_SECONDS)
+            result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=_SECONDS)
         except subprocess.TimeoutExpired:
             raise OSError(f"Cannot create the account '{user}': useradd timed out") from None
 
-    if ended.returncode and not has_account(user):
-        raise OSError(f"Cannot create the account '{user}': {ended.stderr.strip()}")
+    if result.returncode and not has_account(user):
+        raise OSError(f"Cannot create the account '{user}': {result.stderr.strip()}")
     log.info("Created the account %s", user)

@@ -19,12 +19,12 @@ _KEPT_DISK_MB = 5 * 1024
 _PORTS = "[31000-32000]"
 
 
-def resources(given: str | None, work_dir: str) -> Resources:
+def resources(flag: str | None, work_dir: str) -> Resources:
     """Return the resources in `flag`, the value of `--resources`, plus the defaults for those that it leaves out.
 
     Raises ResourcesError if the flag is invalid, and OSError if `work_dir` does not exist.
     """
-    named = Resources.parse(given or "")
+    named = Resources.parse(flag or "")
     detected = {
         "cpus": str(os.cpu_count() or 1),
         "mem": str(_detected_memory()),
@@ -44,12 +44,12 @@ def _left(total: int, kept: int) -> int:
     return total - kept if total >= 2 * kept else total // 2
 
 
-def attributes(given: str | None) -> tuple[Attribute, ...]:
+def attributes(flag: str | None) -> tuple[Attribute, ...]:
     """Parse the flag `--attributes`: `name:value;name:value`. Raises ValueError.
 
     A value is a number, a list of ranges such as `[1-5,8-9]`, or a text.
     """
-    parts = [part.strip() for part in (given or "").replace("\n", ";").split(";")]
+    parts = [part.strip() for part in (flag or "").replace("\n", ";").split(";")]
     return tuple(_attribute(part) for part in parts if part)
 
 

@@ -109,13 +109,13 @@ class ImagePruner:
 
             image = await self._engine.image(name) if self._retention else None
             if image and (pulled := self._record.images.get(image.id)):
-                asked = {
+                frameworks_to_ask = {
                     framework for framework, id in self._record.frameworks.items() if FrameworkID(id) == framework_id
                 }
                 pulled.used_at = self._now()
-                if name not in pulled.names or not asked <= pulled.frameworks:
+                if name not in pulled.names or not frameworks_to_ask <= pulled.frameworks:
                     pulled.names.add(name)
-                    pulled.frameworks |= asked
+                    pulled.frameworks |= frameworks_to_ask
                     self._save()
         finally:
             self._launches -= 1
@@ -143,8 +143,10 @@ class ImagePruner:
         if id not in before:
             records[id] = records.get(id) or PulledImage(self._now(), self._now())
         if id in records:
-            others = {tag for image_id, tags in before.items() for tag in tags - _pulled_tags(records.get(image_id))}
-            records[id].tags |= image.tags - others
+            foreign_tags = {
+                tag for image_id, tags in before.items() for tag in tags - _pulled_tags(records.get(image_id))
+            }
+            records[id].tags |= image.tags - foreign_tags
             records[id].pulled_at = self._now()
 
     # Pruning
@@ -233,10 +235,12 @@ class ImagePruner:
         images = {id: self._record.images[id] for id in ids}
         needed, undecided = set[str](), set[str]()
         for framework in sorted({name for image in images.values() for name in image.frameworks}):
-            own = {id for id, image in images.items() if framework in image.frameworks}
-            answer = await self._ask(framework, frozenset(name for id in own for name in images[id].names), seconds)
+            framework_images = {id for id, image in images.items() if framework in image.frameworks}
+            answer = await self._ask(
+                framework, frozenset(name for id in framework_images for name in images[id].names), seconds
+            )
             if answer is None:  # it may need all of them
-                undecided |= own
+                undecided |= framework_images
             else:
                 needed |= {id for name in answer for id in self._latest(name)}
 

@@ -51,7 +51,8 @@ def listeners(ip: str) -> dict[int, Listener]:
     """
     by_port = {}
     for table in ("tcp", "tcp6"):
-        with suppress(FileNotFoundError), open(f"/proc/net/{table}", encoding="ascii") as lines:  # no IPv6
+        # The table tcp6 is missing on a host without IPv6.
+        with suppress(FileNotFoundError), open(f"/proc/net/{table}", encoding="ascii") as lines:
             for columns in map(str.split, lines):
                 if columns[_STATE] == _LISTENING:
                     address, _, port = columns[_ADDRESS].partition(":")
