@@ -1,7 +1,8 @@
-"""A listening port for plain HTTP, for TLS, or for both: then the first byte of each connection decides.
+"""A listening TCP port for the runtime's HTTP servers that can serve plain HTTP, TLS, or both at once.
 
-The byte stays in the socket, so that the protocol that serves the connection reads it again. The port accepts
-connections itself, because they must be counted before a handshake spends memory on them.
+On a TLS port, the first byte of each connection shows whether the client starts a handshake. That byte is only peeked
+at, so the protocol that serves the connection still reads it. The port accepts connections itself, instead of leaving
+that to asyncio, because they must be counted before a handshake spends memory on them.
 """
 
 from __future__ import annotations
@@ -24,23 +25,24 @@ from mesosctl.runtime.http.https_hint import send_https_hint
 log = logging.getLogger(__name__)
 
 BACKLOG = 4096
-"""All agents of a cluster connect to a new leader within a second. Connections that do not fit into the queue are
-retried late."""
+"""The length of the accept queue. All agents of a cluster connect to a new leader within a second, and a connection
+that does not fit into the queue is retried only much later.
+"""
 MayBePlain = Callable[[socket.socket], bool]
-"""Decides whether the client of a connection may use plain HTTP."""
+"""A function that decides whether the client of a connection to a TLS port may use plain HTTP."""
 _HANDSHAKE = b"\x16"
-"""The first byte of TLS. No method of HTTP begins with it."""
+"""The first byte of a TLS handshake. No HTTP method begins with it."""
 _EXHAUSTED = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM})
 _PAUSE_SECONDS = 1.0
-"""Before the next attempt to accept a connection, if the system has no resources for one."""
+"""The pause before accepting again when the system is out of file descriptors or memory."""
 _FULL_SECONDS = 0.05
-"""The same if too many clients are about to log in."""
+"""The pause before accepting again when there are too many unauthenticated connections."""
 _AT_ONCE = 256
-"""Connections that are accepted before other tasks get a turn."""
+"""How many connections are accepted before other tasks get a turn."""
 
 
 class ListeningPort(web.BaseSite):
-    """A site of an aiohttp runner, like `web.TCPSite`, at one address."""
+    """An aiohttp site that listens at one address, like `web.TCPSite`, but with limits and optional TLS."""
 
     def __init__(
         self,
@@ -51,7 +53,11 @@ class ListeningPort(web.BaseSite):
         tls: SSLContext | None = None,
         may_be_plain: MayBePlain | None = None,
     ) -> None:
-        """`protocol` serves a connection. With `tls`, only the clients that `may_be_plain` can do without it."""
+        """Prepare the port, which `start` then opens.
+
+        `protocol` creates the object that serves a connection. If `tls` is given, clients must use it, except those for
+        which `may_be_plain` returns True.
+        """
         super().__init__(runner, ssl_context=tls, backlog=BACKLOG)
         self._protocol = protocol
         self._address = address
@@ -59,7 +65,8 @@ class ListeningPort(web.BaseSite):
         self._may_be_plain = may_be_plain or (lambda connection: False)
         self._loop = asyncio.get_running_loop()
         self._tasks: set[asyncio.Task[None]] = set()
-        """One for each listening socket, and one for each connection that is not served yet."""
+        """One task for each listening socket, and one for each connection that has not been handed to the server yet.
+        """
 
     @property
     def name(self) -> str:
@@ -68,7 +75,7 @@ class ListeningPort(web.BaseSite):
     async def start(self) -> None:
         """Start listening. Raises OSError if the port is not available."""
         await super().start()
-        # It binds the port, but accepts no connections.
+        # This server only binds the port. Connections are accepted by `_accept_connections`.
         self._server = await self._loop.create_server(self._protocol, *self._address, start_serving=False)
         for bound in self._server.sockets:
             listener = bound.dup()
@@ -77,7 +84,7 @@ class ListeningPort(web.BaseSite):
             accepting.add_done_callback(partial(_close, listener))
 
     async def stop(self) -> None:
-        """Accept no more connections. Present ones are still served."""
+        """Stop accepting connections. Those that are already being served stay open."""
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
@@ -89,12 +96,14 @@ class ListeningPort(web.BaseSite):
         return task
 
     async def _accept(self, listener: socket.socket) -> None:
+        """Accept connections forever, pausing while there is no room for another unauthenticated one."""
         while True:
             await self._readable(listener)
             for _ in range(_AT_ONCE):
                 if not self._connections.make_room():
                     await asyncio.sleep(_FULL_SECONDS)
                     break
+
                 try:
                     connection, peer = listener.accept()
                 except OSError as error:
@@ -102,12 +111,17 @@ class ListeningPort(web.BaseSite):
                         log.error("Cannot accept connections: %s", error)
                         await asyncio.sleep(_PAUSE_SECONDS)
                     break
+
                 connection.setblocking(False)
                 self._connections.add(connection, peer[:2])
                 self._cancel_at_stop(start_one_off(self._begin(connection)))
 
     async def _begin(self, connection: socket.socket) -> None:
-        """Pass a connection to the server, with or without TLS."""
+        """Hand an accepted connection to the HTTP server, with or without TLS.
+
+        A client that speaks plain HTTP to a TLS port without permission may get a hint to use HTTPS, and is then
+        disconnected.
+        """
         tls = self._ssl_context
         try:
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -121,8 +135,10 @@ class ListeningPort(web.BaseSite):
         except (OSError, asyncio.CancelledError):
             connection.close()
             return
+
         patience = self._connections.limits.seconds if tls else None
-        with suppress(OSError):  # a failed handshake; the connection is closed then
+        # If the handshake fails, asyncio closes the connection.
+        with suppress(OSError):
             await self._loop.connect_accepted_socket(
                 self._protocol, connection, ssl=tls, ssl_handshake_timeout=patience
             )

@@ -1,7 +1,8 @@
-"""Metrics in Prometheus' text format, version 0.0.4 (its documentation, "Exposition formats").
+"""Writes metrics in Prometheus' text exposition format, version 0.0.4, for `/metrics/prometheus`.
 
-Metrics of Mesos keep their names: `master/slaves_active` becomes `mesos_master_slaves_active`. Counters end in
-`_total`. Frameworks, roles and resources, which come and go, are labels.
+The metrics of a Mesos master or agent keep their names, with a prefix: `master/slaves_active` becomes
+`mesos_master_slaves_active`. Counters end in `_total`. Frameworks, roles and resources come and go, so their names are
+moved out of the metric's name and into labels.
 """
 
 from __future__ import annotations
@@ -30,6 +31,7 @@ _LABELLED = tuple(
         ),
     )
 )
+"""Patterns for the metric names that contain a framework, a role or a resource. Each named group becomes a label."""
 _ENDED = "dropped|error|failed|finished|gone|gone_by_operator|killed|lost"
 _OPERATION_ENDED = "dropped|error|failed|finished|gone_by_operator"
 _COUNTERS = re.compile(
@@ -47,17 +49,21 @@ _COUNTERS = re.compile(
         )
     )
 )
-"""Metrics that never decrease. The others are gauges."""
+"""Matches the metrics that never decrease. All others are gauges."""
 
 
 class Exposition:
-    """Collects samples and writes those of one name together, as the format demands."""
+    """Collects samples, and writes those with the same name together, as the format requires."""
 
     def __init__(self) -> None:
         self._families: dict[str, list[str]] = {}
 
     def add(self, name: str, value: float, kind: str, about: str, labels: Mapping[str, str] = _NO_LABELS) -> None:
-        """`kind`: `gauge` or `counter`. Characters that a name may not have are replaced."""
+        """Add a sample.
+
+        `kind` is `gauge` or `counter`, and `about` is the help text. Characters that Prometheus does not allow in a
+        name are replaced by underscores.
+        """
         name = _INVALID.sub("_", name)
         if name not in self._families:
             self._families[name] = [f"# HELP {name} {about}", f"# TYPE {name} {kind}"]
@@ -69,11 +75,14 @@ class Exposition:
 
 
 def of_mesos(metrics: Mapping[str, float]) -> str:
-    """Write the metrics of a master or agent, which have Mesos' names, in the text format."""
+    """Return the metrics of a master or an agent, given by their Mesos names, in Prometheus' text format."""
     exposition = Exposition()
     for path, value in metrics.items():
         match = next(filter(None, (pattern.fullmatch(path) for pattern in _LABELLED)), None)
         labels = match.groupdict() if match else {}
+
+        # Cut each label's value out of the name, and put a placeholder into the help text. Going from right to left
+        # keeps the remaining positions valid.
         name = about = path
         for label in reversed(labels):
             assert match
@@ -82,6 +91,7 @@ def of_mesos(metrics: Mapping[str, float]) -> str:
             about = f"{about[:start]}{label.upper()}{about[end:]}"
         if "framework" in labels:
             labels["framework"] = unquote(labels["framework"])
+
         kind, suffix = ("counter", "_total") if _COUNTERS.fullmatch(path) else ("gauge", "")
         exposition.add(f"mesos_{name}{suffix}", value, kind, f"{about} in /metrics/snapshot", labels)
     return exposition.text()

@@ -1,4 +1,7 @@
-"""The only routes that need no login. None of them tells anything about the cluster's work."""
+"""Lists the only HTTP routes of the master, the agent and Marathon that need no authentication.
+
+None of them reveals anything about what runs in the cluster.
+"""
 
 from __future__ import annotations
 
@@ -11,4 +14,4 @@ PUBLIC: Mapping[str, frozenset[str]] = {
     "agent": _OF_MESOS,
     "marathon": frozenset(),
 }
-"""By service, as the routing tables write them, without the prefix `/master` or `/slave(1)`."""
+"""The public routes of each service, written as in its routing table, without the prefix `/master` or `/slave(1)`."""

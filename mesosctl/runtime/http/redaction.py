@@ -1,6 +1,8 @@
-"""Takes the secrets out of an answer, for logins that may not see them (`hidden_values`).
+"""Removes secrets from the responses of a master or an agent, for users who are not administrators.
 
-It goes by the types of messages, so a view needs no care: a secret is hidden wherever its message appears.
+It walks the whole response and goes by the types of the Mesos messages in it. A secret is therefore hidden wherever its
+message appears, and the handlers need not take care of that. The module `hidden_values` decides which values count as
+secret.
 """
 
 from __future__ import annotations
@@ -30,6 +32,7 @@ _WITHOUT_SECRETS: Mapping[type, Callable[[Any], Any]] = {
     TaskInfo: lambda task: replace(task, data=None),
     TaskStatus: lambda status: replace(status, data=None),
 }
+"""For each message type that can hold a secret, a function that returns a copy without it."""
 
 
 def _with_hidden_value(pair: Environment.Variable | Parameter, kind: ValueKind) -> Environment.Variable | Parameter:
@@ -37,7 +40,7 @@ def _with_hidden_value(pair: Environment.Variable | Parameter, kind: ValueKind) 
 
 
 def shown_to(permit: Permit, answer: T) -> T:
-    """Return an answer, which may be awaitable, as a caller may see it."""
+    """Return `answer` without the secrets that the caller may not see. If it is awaitable, so is the result."""
     if not permit.is_limited:
         return answer
     return cast("T", _when_ready(answer) if isawaitable(answer) else redacted(answer))
@@ -48,19 +51,25 @@ async def _when_ready(answer: Awaitable[Any]) -> Any:
 
 
 def redacted(value: Any) -> Any:
-    """Return a copy without secrets. Raises TypeError for a value whose content cannot be inspected."""
+    """Return a copy of `value` in which all secrets are hidden, at any depth.
+
+    Raises TypeError for a type whose content cannot be inspected.
+    """
     if isinstance(value, str):
         return visible(ValueKind.TEXT, value)
     if value is None or isinstance(value, (int, float, bytes)):
         return value
+
     if isinstance(value, (tuple, list)):
         return tuple(map(redacted, value))
+
     if isinstance(value, Struct):
         if hide := _WITHOUT_SECRETS.get(type(value)):
             value = hide(value)
         parts = ((name, getattr(value, name)) for name in value.__struct_fields__)
         changed = {name: shown for name, part in parts if part and (shown := redacted(part)) is not part}
         return replace(value, **changed) if changed else value
+
     if isinstance(value, Mapping):
         return {key: redacted(part) for key, part in value.items()}
     if isinstance(value, Later):

@@ -1,4 +1,4 @@
-"""Reads the bodies of requests, long ones in a thread."""
+"""Reads and parses the bodies of HTTP requests. Large bodies are parsed in a thread, to keep the event loop free."""
 
 from __future__ import annotations
 
@@ -15,17 +15,18 @@ from mesosctl.runtime.protocol.wire import WireMessage
 M = TypeVar("M", bound=WireMessage)
 T = TypeVar("T")
 _LONG_BYTES = 2**17
-"""Larger bodies are read in a thread: for some, such as numbers in strings, a slower parser is needed, which takes
-half a second for a megabyte."""
+"""The size from which a body is parsed in a thread. Some bodies, such as those with numbers written as strings, need a
+slow parser that takes half a second per megabyte.
+"""
 
 
 async def read_message(request: web.Request, message: type[M], media: MediaType) -> M:
-    """Decode the body. Raises DecodeError."""
+    """Decode the request's body as a Mesos message of the given type. Raises DecodeError."""
     await prepare(message, media)
     return await read_body(request, lambda body: decode(message, body, media))
 
 
 async def read_body(request: web.Request, read: Callable[[bytes], T], long_bytes: int = _LONG_BYTES) -> T:
-    """Apply `read` to the body, in a thread if it is long."""
+    """Return `read(body)` for the request's body, computed in a thread if that has `long_bytes` or more."""
     body = await request.read()
     return read(body) if len(body) < long_bytes else await asyncio.to_thread(read, body)

@@ -1,4 +1,9 @@
-"""Finds routes for paths with additional slashes or parts, because clients build their URLs from pieces."""
+"""Additions to aiohttp's routing, which make the runtime's servers as tolerant as Apache Mesos.
+
+Clients join their URLs from pieces, so a path may have doubled or trailing slashes, or extra segments at its end.
+`TolerantPaths` still finds the route for those. The module also handles repeated headers, and serves a list of all
+routes.
+"""
 
 from __future__ import annotations
 
@@ -10,17 +15,22 @@ from aiohttp import web
 
 
 class TolerantPaths(web.PlainResource):
-    """Resolves the paths that no other resource of an application matches. Register it last."""
+    """A fallback resource for the paths that no route of an application matches exactly. Register it last."""
 
     def __init__(self, router: web.UrlDispatcher, *, longer: bool = False) -> None:
-        """`longer`: the path may continue after that of a route, as in Mesos. The longest matching route counts."""
-        super().__init__("/")  # the router looks there last, whatever the path
+        """Create the fallback for `router`.
+
+        With `longer`, a request's path may continue beyond a route's path, as in Mesos. The longest matching route is
+        used.
+        """
+        # The router tries the resources under "/" last, whatever the request's path is.
+        super().__init__("/")
         self._router = router
         self._longer = longer
 
     @cached_property
     def _plain(self) -> dict[str, list[web.PlainResource]]:
-        """Return the routes without parameters, except `/` itself."""
+        """The resources without path parameters, by path, except for `/` itself."""
         by_path: dict[str, list[web.PlainResource]] = {}
         for resource in self._router.resources():
             if isinstance(resource, web.PlainResource) and resource.canonical != "/":
@@ -28,13 +38,19 @@ class TolerantPaths(web.PlainResource):
         return by_path
 
     async def resolve(self, request: web.Request) -> tuple[web.UrlMappingMatchInfo | None, set[str]]:
+        """Find the route that a request means: first without surplus slashes, and then without extra segments.
+
+        As aiohttp expects, this returns the match or None, and the methods that are allowed at the path.
+        """
         path = tidy(request.rel_url.raw_path)
         if path != request.rel_url.raw_path:
-            meant = await self._router.resolve(_for_path(request, path))  # returns here if the route does not exist
+            # If no route has the clean path either, the router calls this method again with it.
+            meant = await self._router.resolve(_for_path(request, path))
             problem = meant.http_exception
             if problem is None:
                 return meant, set()
             return None, problem.allowed_methods if isinstance(problem, web.HTTPMethodNotAllowed) else set()
+
         if self._longer:
             depth = max((path.count("/") for path in self._plain), default=0)
             for beginning in reversed([*accumulate(f"/{step}" for step in path.split("/")[1 : depth + 1])]):
@@ -49,7 +65,7 @@ class TolerantPaths(web.PlainResource):
 
 
 def tidy(path: str) -> str:
-    """Return the path with single slashes, and none at its end."""
+    """Return the path without doubled slashes and without a trailing slash."""
     return "/" + "/".join(filter(None, path.split("/")))
 
 
@@ -58,20 +74,24 @@ def _for_path(request: web.Request, path: str) -> web.Request:
 
 
 def route_path(request: web.Request) -> str:
-    """Return the path of the route that answers a request, with its parameters in braces, or the request's own path."""
+    """Return the path of the route that handles a request, with its parameters in braces.
+
+    If no route matches, return the request's own path.
+    """
     resource = request.match_info.route.resource
     return request.path if resource is None else resource.canonical
 
 
 def with_last_headers(request: web.Request) -> web.Request:
-    """Return the request as Mesos reads it: of several headers with the same name, the last one counts.
+    """Return the request with only the last of any repeated header, which is the one that Mesos uses.
 
-    Clients add a header to one that their library has set. `X-Forwarded-…` headers stay, because each proxy adds its
-    own.
+    Some clients add a header that their HTTP library has already set. All `X-Forwarded-…` headers are kept, because
+    each proxy adds its own.
     """
     headers = request.headers
     if len(headers) == len({name.lower() for name in headers}):
         return request
+
     kept = headers.copy()
     for name in {name.lower() for name in headers}:
         if not name.startswith("x-forwarded-"):
@@ -95,7 +115,7 @@ def routing_table_route() -> web.RouteDef:
 
 
 def _example(resource: web.AbstractResource) -> str:
-    """Return a path that a route matches. A parameter is `x`, or the first of its alternatives."""
+    """Return a path that a route matches. Each parameter is replaced by its first alternative, or else by `x`."""
     pattern = resource.get_info().get("pattern")
     literals = dict(re.findall(r"\(\?P<(\w+)>([\w/]+)[|)]", pattern.pattern)) if pattern else {}
     return re.sub(r"\{(\w+)\}", lambda parameter: literals.get(parameter[1], "x"), resource.canonical)

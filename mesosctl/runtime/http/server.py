@@ -1,4 +1,8 @@
-"""Serves an application, with Mesos' messages for unknown paths and methods."""
+"""Creates and starts the aiohttp application of a Mesos master or agent.
+
+`create_application` builds it from a list of routes, with a limit on the size of requests and with Apache Mesos'
+plain-text error messages. `serve` opens its port, with or without TLS.
+"""
 
 from __future__ import annotations
 
@@ -18,14 +22,16 @@ from mesosctl.runtime.protocol.errors import DecodeError, Refusal
 from mesosctl.runtime.tls import Tls
 
 MAX_BODY_BYTES = 32 * 2**20
-"""The largest known request reconciles 100,000 tasks one by one: 15 MB. Streams of records have their own limits."""
+"""The largest request body. The largest known request, which reconciles 100,000 tasks, has 15 MB. Streams of records
+have their own limits.
+"""
 
 
 def application(prefix: str, routes: Iterable[web.RouteDef]) -> web.Application:
-    """Create an application with `routes`, each also under `prefix` ("/master", "/slave(1)").
+    """Create an application that serves each of `routes` both at its path and under `prefix`, such as "/master".
 
-    A handler may raise Refusal and DecodeError, which become plain text; the latter has the status 400. A body of more
-    than MAX_BODY_BYTES is refused (413), before it is read if its length is known.
+    A handler may raise Refusal, or DecodeError for status 400, and the client gets the message as plain text. A body of
+    more than MAX_BODY_BYTES is refused with 413, and is not read at all if its length is known.
     """
     app = web.Application(
         middlewares=[_last_headers, _plain_errors, limit_length(MAX_BODY_BYTES, but=MediaType.RECORDIO)],
@@ -47,15 +53,18 @@ async def serve(
     may_be_plain: MayBePlain | None = None,
     connections: Connections | None = None,
 ) -> web.AppRunner:
-    """Listen on an address until `cleanup()` of the runner, by HTTPS with `tls`. Raises OSError if the port is not
-    available. `receive` gets the messages of libmesos' drivers. Clients that `may_be_plain` need no TLS.
+    """Start serving `app` at an address, and return the runner whose `cleanup()` stops it.
 
-    Handlers are cancelled when their client disconnects, so that streams notice it.
+    With `tls` the port speaks HTTPS, except to clients for which `may_be_plain` returns True. `receive` gets the
+    messages that the drivers of libmesos send. Raises OSError if the port is not available.
+
+    A handler is cancelled when its client disconnects, so that streaming handlers notice that.
     """
     connections = connections or Connections()
     connections.install(app)
     runner = web.AppRunner(app, access_log=None, handle_signals=False, handler_cancellation=True, shutdown_timeout=1.0)
     await runner.setup()
+
     try:
         await site(runner, ip, port, tls, connections, receive, may_be_plain).start()
     except OSError:
@@ -73,8 +82,9 @@ def site(
     receive: Receive | None = None,
     may_be_plain: MayBePlain | None = None,
 ) -> web.BaseSite:
-    """Create a port of a server, which the caller starts. See `serve`."""
-    assert runner.server is not None  # it is set up
+    """Create a listening port for `runner`, which the caller must start. `serve` explains the arguments."""
+    # The runner has been set up.
+    assert runner.server is not None
     protocol = partial(FirstLine, runner.server, receive, connections) if receive else runner.server
     plain: MayBePlain | None = (lambda connection: True) if tls and tls.plain_too else may_be_plain
     return ListeningPort(runner, protocol, (ip, port), connections, tls.server if tls else None, plain)
@@ -87,6 +97,7 @@ async def _last_headers(request: web.Request, handler: Handler) -> web.StreamRes
 
 @web.middleware
 async def _plain_errors(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Turn the errors of handlers and of the router into Mesos' plain-text responses."""
     try:
         return await handler(request)
     except Refusal as refusal:
@@ -103,14 +114,17 @@ async def _plain_errors(request: web.Request, handler: Handler) -> web.StreamRes
 
 @web.middleware
 async def without_jsonp(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Refuses `?jsonp=`, whose answers are scripts that pages of any site can run."""
+    """Refuse requests with `?jsonp=`, because the response is a script that a page of any site could run."""
     if "jsonp" in request.query:
         raise Refusal(403, "JSONP is disabled on this server (--no-jsonp). Omit jsonp to get JSON.")
     return await handler(request)
 
 
 def limit_length(max_bytes: int, *, but: str | None = None) -> Middleware:
-    """Refuse larger bodies (413) before they are read, if their length is given. The content type `but` is exempt."""
+    """Return a middleware that answers 413 if a request announces a body of more than `max_bytes`.
+
+    The body is not read. Requests with the content type `but` are exempt.
+    """
 
     @web.middleware
     async def check(request: web.Request, handler: Handler) -> web.StreamResponse:
@@ -123,7 +137,7 @@ def limit_length(max_bytes: int, *, but: str | None = None) -> Middleware:
 
 
 def method_not_allowed(request: web.Request, allowed: Iterable[str]) -> web.Response:
-    """The 405 of Mesos."""
+    """Return the 405 response with the text that Apache Mesos sends."""
     methods = sorted(allowed)
     expected = ", ".join(f"'{method}'" for method in methods)
     text = f"405 Method Not Allowed. Expecting one of {{ {expected} }}, but received '{request.method}'."

@@ -1,4 +1,8 @@
-"""A RecordIO stream to a subscriber: one record in one HTTP chunk, in order, without ever blocking the sender."""
+"""Streams events to a subscriber over one long HTTP response, in Mesos' RecordIO format.
+
+Masters and agents use this for schedulers, executors and operators. Each record is sent in order, as one HTTP chunk.
+Records are queued, so the sender never waits for a slow client.
+"""
 
 from __future__ import annotations
 
@@ -17,26 +21,29 @@ from mesosctl.runtime.protocol.wire import WireMessage
 log = logging.getLogger(__name__)
 
 MAX_WAITING_BYTES = 64 * 2**20
-"""The offers of ten thousand agents are ten megabytes."""
+"""How much may be queued for one client. For comparison, the offers of ten thousand agents take ten megabytes."""
 MAX_CLOSING_SECONDS = 60.0
-"""Time for a client to read the waiting records when its stream is closed."""
+"""How long a client has to read the queued records after its stream is closed."""
 
 
 class RecordStream:
-    """A stream of records. `send` adds one at any time; `run` writes them until the stream is closed or the client has
-    disconnected.
+    """A queue of records for one client.
 
-    A client that reads too slowly is disconnected once more than `max_waiting_bytes` wait behind the record that it
-    reads next. That one may be of any size, because operators first get the whole state.
+    `send` adds a record at any time. `run` writes the records until the stream is closed or the client disconnects.
+
+    A client that reads too slowly is disconnected once more than `max_waiting_bytes` are queued behind the next record.
+    That next record is not counted and may have any size, because an operator first gets the whole state.
     """
 
     def __init__(self, max_waiting_bytes: int = MAX_WAITING_BYTES) -> None:
         self._max_waiting_bytes = max_waiting_bytes
         self._waiting_bytes = 0
         self._is_idle = True
-        """Whether the client has read all."""
+        """Whether the client has read everything that was sent."""
         self._records: asyncio.Queue[tuple[bytes, int] | None] = asyncio.Queue()
-        """Each with the bytes that count as waiting: none for a record that the client can read at once."""
+        """The queued records, each with the size that it adds to `_waiting_bytes`. That is 0 for a record that the
+        client could read at once. None marks the end of the stream.
+        """
         self._closed = False
         self._transport: asyncio.Transport | None = None
         self._last_moment: asyncio.TimerHandle | None = None
@@ -47,26 +54,31 @@ class RecordStream:
 
     @property
     def transport(self) -> asyncio.Transport | None:
-        """The connection, once the stream runs."""
+        """The client's connection, while `run` is running."""
         return self._transport
 
     def send(self, record: bytes) -> None:
-        """Write a record as soon as the client can read it. A closed stream drops it."""
+        """Queue a record for the client, or drop it if the stream is closed.
+
+        If the client is too far behind, it is disconnected instead.
+        """
         if self._closed:
             return
+
         if self._waiting_bytes > self._max_waiting_bytes:
             log.warning("Disconnecting a client that is not reading: %d bytes are queued for it", self._waiting_bytes)
             self.close()
             if self._transport:
                 self._transport.abort()
             return
+
         counted = 0 if self._is_idle else len(record)
         self._is_idle = False
         self._waiting_bytes += counted
         self._records.put_nowait((record, counted))
 
     def close(self) -> None:
-        """End the stream after the waiting records, if they are read in time. May be repeated."""
+        """End the stream after the queued records, provided that the client reads them in time. Idempotent."""
         if not self._closed:
             self._closed = True
             self._records.put_nowait(None)
@@ -75,34 +87,39 @@ class RecordStream:
     async def run(
         self, request: web.Request, headers: Mapping[str, str], first: Callable[[], Awaitable[Parts]] | None = None
     ) -> web.StreamResponse:
-        """Answer `request` with 200, `headers` (including Content-Type) and the stream, until it is closed. `first`
-        creates a long record that comes before all others, in many chunks.
+        """Respond to `request` with status 200, and write the records until the stream is closed.
 
-        `closed` is set afterwards, also if this is cancelled because the client has disconnected.
+        `headers` must include the Content-Type. `first`, if given, creates a large record that is sent before all
+        others, in many chunks. Afterwards `closed` is true, also if this is cancelled because the client has
+        disconnected.
         """
         response = web.StreamResponse(headers=headers)
         response.enable_chunked_encoding()
+
         try:
             with contextlib.suppress(ConnectionError):
                 self._transport = request.transport
                 if self._closed:
                     self._limit_end()
                 await response.prepare(request)
+
                 if first:
                     record_parts = await first()
                     await write_all((b"%d\n" % length(record_parts), *record_parts), response.write)
+
                 while (record := await self._next()) is not None:
                     await response.write(frame(record))
                 await response.write_eof()
         finally:
             self._closed = True
-            self._transport = None  # a pending heartbeat would keep its buffers
+            # A pending heartbeat still refers to this stream, and would keep the connection's buffers alive.
+            self._transport = None
             if self._last_moment:
                 self._last_moment.cancel()
         return response
 
     async def _next(self) -> bytes | None:
-        """Return the next record, or None at the end."""
+        """Wait for the next record and return it, or return None at the end of the stream."""
         if self._records.empty():
             self._is_idle = True
         if (queued := await self._records.get()) is None:
@@ -112,13 +129,14 @@ class RecordStream:
         return record
 
     def _limit_end(self) -> None:
+        """Cut the connection later, in case the client does not read the rest of the closed stream."""
         if self._transport:
             loop = asyncio.get_running_loop()
             self._last_moment = loop.call_later(MAX_CLOSING_SECONDS, self._transport.abort)
 
 
 class EventStream:
-    """A `RecordStream` of events for a scheduler or an executor, in the encoding that it accepts."""
+    """Encodes the events for a scheduler or an executor in the media type that it accepts, and streams them."""
 
     def __init__(self, accepted: MediaType) -> None:
         self.records = RecordStream()
@@ -129,5 +147,5 @@ class EventStream:
         self.records.send(encode(event, self._accepted))
 
     def close(self) -> None:
-        """End the stream after what was sent. May be repeated."""
+        """End the stream after the events that were already sent. Idempotent."""
         self.records.close()

@@ -1,4 +1,4 @@
-"""The host's load and memory, as Mesos' metrics and `/system/stats.json` show them."""
+"""Reads the host's load average, CPU count and memory, for the metrics of masters and agents."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import os
 
 
 def system_stats() -> dict[str, float]:
+    """Return the values under the names that Mesos' `/system/stats.json` uses."""
     load = os.getloadavg()
     page = os.sysconf("SC_PAGE_SIZE")
     return {
@@ -19,4 +20,5 @@ def system_stats() -> dict[str, float]:
 
 
 def system_metrics() -> dict[str, float]:
+    """Return the values under the names that Mesos' `/metrics/snapshot` uses, such as `system/load_1min`."""
     return {f"system/{name.removeprefix('avg_')}": float(value) for name, value in system_stats().items()}

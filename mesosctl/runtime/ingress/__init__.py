@@ -1,7 +1,10 @@
-"""The ingress: runs the system's HAProxy, and keeps it in step with Marathon's `/v2/ingress`.
+"""The ingress controller, which runs HAProxy as the reverse proxy for Marathon's apps and keeps it up to date.
 
-`feed` follows Marathon, `planner` decides what is served, and `certificate_list` with which certificate.
-`configuration` writes that in HAProxy's language. The `controller` applies it: tasks come and go through HAProxy's
-runtime API, and only other changes need a reload. Then `proofs` and `reachability` try the result, and `findings` tells
-Marathon and `status`. `acme` obtains and renews certificates.
+`feed` follows Marathon's `/v2/ingress`, which lists a "route" for each published port of an app. `planner` decides
+which routes can be served, and `certificate_list` chooses their certificates. `configuration` turns that plan into an
+HAProxy configuration, and `controller` applies it. Tasks are added and removed through HAProxy's runtime API, and only
+other changes need a reload.
+
+Afterwards, `proofs` tests the host names and `reachability` tests the connections to the tasks. `findings` reports the
+results to Marathon and to `mesosctl status`. The package `acme` obtains and renews certificates.
 """

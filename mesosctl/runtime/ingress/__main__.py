@@ -1,4 +1,4 @@
-"""`python -m mesosctl.runtime.ingress SETTINGS`"""
+"""Starts the ingress controller: `python -m mesosctl.runtime.ingress SETTINGS_FILE`."""
 
 from mesosctl.runtime.imports import importing
 

@@ -1,6 +1,8 @@
-"""Decides which certificate serves which name, and writes a list that leaves HAProxy no choice.
+"""Chooses the TLS certificate for each host name of the ingress, and writes HAProxy's `crt-list` file.
 
-Among the entries that match a name, HAProxy prefers ECDSA to RSA, whatever their order, and even to an exact name.
+Certificates come from the user's files and from ACME. The list is written so that only the chosen certificate can serve
+a name. HAProxy must not be left a choice: among the entries that match a name, it prefers ECDSA to RSA regardless of
+their order, and even to an entry with the exact name.
 """
 
 from __future__ import annotations
@@ -25,34 +27,43 @@ _FROM_ACME = "the certificate from ACME"
 
 
 class ServerCertificate(NamedTuple):
+    """A certificate that the ingress can serve. `begins` and `ends` are in seconds since the epoch."""
+
     source: str
-    """Names it in messages."""
+    """The path or description by which messages refer to the certificate."""
     chain: str
-    """With its key."""
+    """The certificate chain and the private key, as PEM."""
     names: tuple[str, ...]
-    """With wildcards."""
+    """The host names that it is valid for, including wildcards."""
     fingerprint: str
-    """SHA-256."""
+    """The SHA-256 of the certificate, in hexadecimal."""
     begins: float
     ends: float
 
 
 class CertificateChoice(NamedTuple):
+    """Says which certificate is served for which host name."""
+
     fallback: ServerCertificate
-    """For all other names, and for clients that send none."""
+    """The certificate for all other names, and for clients that send no name."""
     by_name: dict[str, ServerCertificate]
-    """An exact name overrides a wildcard."""
+    """The certificates by host name or wildcard. An exact name takes precedence over a wildcard."""
 
     def certifying(self, name: str) -> ServerCertificate | None:
+        """Return the certificate that is valid for a host name, or None if there is none."""
         return self.by_name.get(name) or self.by_name.get(_wildcard(name))
 
     def served_for(self, name: str) -> ServerCertificate:
+        """Return the certificate that a client gets when it connects to `name`, which may be the fallback."""
         return self.fallback if is_address(name) else self.certifying(name) or self.fallback
 
 
 @functools.lru_cache(maxsize=8192)
 def parse(source: str, chain: str) -> ServerCertificate:
-    """Raises ValueError."""
+    """Parse the first certificate of a PEM chain. Raises ValueError if it is not valid.
+
+    The host names come from its subject alternative names, or from its common name if it has none.
+    """
     certificate = x509.load_pem_x509_certificate(chain.encode())
     common_names = certificate.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
     names = pem.names(chain) or {str(attribute.value).lower() for attribute in common_names}
@@ -73,9 +84,11 @@ def from_acme(name: str, chain: str) -> ServerCertificate:
 def choose(
     files: Sequence[ServerCertificate], issued: Mapping[str, ServerCertificate], now: float
 ) -> CertificateChoice:
-    """A name gets the first valid file that has it, or else an invalid one.
+    """Assign a certificate to each host name.
 
-    ACME certificates (`issued`) override them. None is ordered for a name that a user's own certificate has.
+    A name gets the first of `files` that covers it, where certificates that are valid at `now` come before expired or
+    future ones. The ACME certificates in `issued` override these. That is no conflict, because none is ordered for a
+    name that the user's own certificate covers.
     """
     ranked = sorted(files, key=lambda certificate: not certificate.begins <= now <= certificate.ends)
     choice = CertificateChoice(ranked[0] if ranked else _self_signed(), {})
@@ -86,16 +99,21 @@ def choose(
 
 
 def trial_of(certificates: Sequence[ServerCertificate]) -> CertificateChoice:
-    """One that makes HAProxy load exactly these."""
+    """Return a choice with dummy host names, for testing whether HAProxy can load `certificates`."""
     by_name = {f"trial{number}.invalid": certificate for number, certificate in enumerate(certificates)}
     return CertificateChoice(_self_signed(), by_name)
 
 
 def write(run_dir: str, choice: CertificateChoice) -> None:
-    """HAProxy gets copies, so it loads what it has checked even if `bootstrap` replaces a file meanwhile."""
+    """Write the certificates and the `crt-list` file into `run_dir`.
+
+    HAProxy gets copies of the certificates, so that it loads exactly what it has checked, even if `mesosctl bootstrap`
+    replaces a file in between.
+    """
     folder = Path(run_dir, "chains")
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir()
+
     lines = []
     for certificate, filters in _entries(choice):
         file = folder / f"{hashlib.sha256(certificate.chain.encode()).hexdigest()[:16]}.pem"
@@ -106,7 +124,7 @@ def write(run_dir: str, choice: CertificateChoice) -> None:
 
 
 def is_address(name: str) -> bool:
-    """Clients do not send an IP address in the handshake."""
+    """Check whether `name` is an IP address. Clients do not send those as the server name in a TLS handshake."""
     try:
         return name[-1].isdigit() and ipaddress.ip_address(name) is not None
     except ValueError:
@@ -114,13 +132,20 @@ def is_address(name: str) -> bool:
 
 
 def _entries(choice: CertificateChoice) -> Iterator[tuple[ServerCertificate, list[str]]]:
-    """Each name also has its spelling with a final dot, which some clients send."""
+    """Yield the certificate and the SNI filters for each line of the `crt-list`, beginning with the fallback.
+
+    A wildcard's line excludes the names that have a line of their own. Each name is also listed with a final dot, which
+    some clients send.
+    """
     yield choice.fallback, ["!*"]
+
     exceptions: dict[str, list[str]] = {}
     for name, certificate in choice.by_name.items():
-        # Those from ACME win anyway, being exact and ECDSA. They could be more than a line can hold.
+        # Names from ACME need no exclusion: their entries are exact and ECDSA, so they win anyway. There could also be
+        # more of them than fit on a line.
         if not name.startswith("*") and not certificate.source.startswith(_FROM_ACME):
             exceptions.setdefault(_wildcard(name), []).append(f"!{name}")
+
     for name, certificate in choice.by_name.items():
         filters = [name, *exceptions.get(name, ())]
         yield certificate, [spelling for pattern in filters for spelling in (pattern, f"{pattern}.")]

@@ -1,12 +1,16 @@
-"""HAProxy's configuration, for version 2.4 and later. Every value of a route has passed an allow-list.
+"""Renders the ingress's configuration file for HAProxy 2.4 and later.
 
-The frontends find out who the client is and choose a backend. Every restriction is in the backend, so it holds on each
-way to a task. They pass on what they know in variables:
+A "route" is one published port of a Marathon app, and becomes one backend. Clients reach it by host name on the HTTP
+and HTTPS ports, or at its own "service port". The values of a route have passed an allow-list before they get here, so
+they are inserted without escaping. A "probe" is a test request that the ingress sends to itself (see `proofs`).
 
-    txn.internal  set if the client is in the internal networks
-    txn.scheme    the one that the client has used
+The frontends only identify the client and choose a backend. All access restrictions are in the backend, so that they
+apply however a request arrives. The frontends pass on what they know in these variables:
+
+    txn.internal  set if the client is in one of the internal networks
+    txn.scheme    the scheme that the client used, http or https
     txn.host      the requested host name; not set at service ports
-    txn.probe     set for the requests of `proofs`
+    txn.probe     set if the request is a probe
 """
 
 from __future__ import annotations
@@ -25,13 +29,13 @@ from mesosctl.shared.marathon_model.answers.serving import route_key
 from mesosctl.shared.marathon_model.ingress import IngressRoute
 
 _KEEP_IDLE = "  option idle-close-on-response"
-"""With it, a reload does not close a connection on which a client is about to send a request."""
+"""With this option, a reload does not close an idle connection on which a client is about to send a request."""
 KEEP_IDLE_TRIAL = f"frontend trial\n  mode http\n  timeout client 1s\n  bind abns@trial\n{_KEEP_IDLE}\n"
-"""Early releases of 2.4 refuse this."""
+"""A configuration that tests whether HAProxy knows that option. Early releases of 2.4 do not."""
 
 CHALLENGE_PATH, CHALLENGE_TOKEN = "/.well-known/acme-challenge/", "[A-Za-z0-9_-]{22,200}"
 CHALLENGE_SOCKET = "acme.sock"
-"""In HAProxy's chroot."""
+"""The socket at which the controller answers ACME challenges, relative to HAProxy's chroot."""
 _CHALLENGES = f"""\
 backend _acme
   http-request deny deny_status 404 unless METH_GET {{ path_reg ^{CHALLENGE_PATH}{CHALLENGE_TOKEN}$ }}
@@ -39,15 +43,15 @@ backend _acme
   http-request del-header ^(?!host$) -m reg
   option http-server-close
   server controller unix@/{CHALLENGE_SOCKET} maxconn 64"""
-"""The controller runs as root, so it gets nothing of a request but its host name and its URL."""
+"""The backend for ACME challenges. The controller runs as root, so it receives only a request's host name and URL."""
 
 _TUNNEL_SECONDS = 3600
 _MOST_PROXIES = 3
-"""In a row, such as a CDN and a load balancer."""
+"""How many trusted proxies in a row are recognized, such as a CDN followed by a load balancer."""
 _FORWARDING_HEADERS = "^(x[-_]forwarded[-_].*|forwarded|x[-_]real[-_]ip)$"
-"""CGI and its descendants read `_` like `-`."""
+"""Matches the headers that proxies set, also with underscores, which CGI and its descendants treat like dashes."""
 _PARENT_SEGMENT = r"(/|%2f|\x5c|%5c)([.]|%2e){2}(/|%2f|\x5c|%5c|;|$)"
-"""`/../` in a path, also percent-encoded or with backslashes."""
+"""Matches `/../` in a path, also when it is percent-encoded or written with backslashes."""
 _BY_NAME, _IS_INTERNAL = "{ var(txn.host) -m found }", "{ var(txn.internal) -m found }"
 _IS_PROBE, _OVER_HTTPS = "{ var(txn.probe) -m found }", "{ var(txn.scheme) -m str https }"
 
@@ -62,6 +66,7 @@ class ProxyContext(NamedTuple):
 
 
 def render(context: ProxyContext, backends: Sequence[ProxyBackend]) -> str:
+    """Return the whole text of the configuration file."""
     settings = context.settings
     sections: list[Iterable[str]] = [
         _general(settings),
@@ -109,20 +114,29 @@ backend _unknown_host
 
 
 def _host_name_frontend(context: ProxyContext, backends: Sequence[ProxyBackend]) -> Iterator[str]:
+    """Yield the frontend on the HTTP and HTTPS ports, which chooses a backend by host name and path.
+
+    The first matching rule wins, so rules are ordered by the route's weight and then by the length of the path.
+    """
     settings, ports = context.settings, context.ports
     yield "frontend _host_names"
-    yield f"  bind {settings.run_dir}/closed.sock mode 600"  # HAProxy needs a listener even if both ports are taken
+    # HAProxy needs at least one listener, even if other programs occupy both ports.
+    yield f"  bind {settings.run_dir}/closed.sock mode 600"
     if ports.http:
         yield from _binds(settings, ports.http)
     if ports.https:
         yield from _binds(settings, ports.https, f"ssl crt-list {settings.run_dir}/{LIST_FILE} alpn h2,http/1.1")
+
     yield from _http_frontend(context, backends)
     yield "  http-request set-var(txn.host) req.hdr(host),field(1,:),lower,rtrim(.)"
     yield "  http-request set-var(txn.path) path"
     yield "  http-request set-var(txn.folder) path,concat(/)"
     yield from _probes(context.probe_token)
-    if settings.acme:  # before the apps' rules, and their redirects and passwords
+
+    # ACME challenges come first, so that no app's redirect or password gets in their way.
+    if settings.acme:
         yield f"  use_backend _acme if {{ path_beg {CHALLENGE_PATH} }}"
+
     rules = [(backend, path) for backend in backends if backend.route.hosts for path in backend.route.paths or [""]]
     for backend, path in sorted(rules, key=lambda rule: (-rule[0].route.weight, -len(rule[1]))):
         on_path = f" {_path_condition(settings.policy, backend.route, path)}" if path else ""
@@ -132,6 +146,7 @@ def _host_name_frontend(context: ProxyContext, backends: Sequence[ProxyBackend])
 
 
 def _path_condition(policy: IngressPolicy, route: IngressRoute, prefix: str) -> str:
+    """Return the ACL that matches a path prefix. With `strict_paths`, `/api` does not match `/apix`."""
     match = "-m beg -i" if route.ignores_case else "-m beg"
     if policy.strict_paths and not prefix.endswith("/"):
         return f"{{ var(txn.folder) {match} {prefix}/ }}"
@@ -139,7 +154,11 @@ def _path_condition(policy: IngressPolicy, route: IngressRoute, prefix: str) -> 
 
 
 def _probes(token: str) -> Iterator[str]:
-    """A probe passes every restriction. So it needs the token, can ask a task nothing, and never sees the answer."""
+    """Yield the rules that recognize a probe by its secret token, and make it harmless.
+
+    A probe bypasses all access restrictions. It is therefore rewritten to `OPTIONS /`, and the task's response is
+    replaced by an empty one.
+    """
     for depth in ProbeDepth:
         is_probe = f"{{ req.hdr({PROBE_HEADER}) -m str {depth}-{token} }}"
         yield f"  http-request set-var(txn.probe) str({depth}) if {is_probe}"
@@ -151,6 +170,7 @@ def _probes(token: str) -> Iterator[str]:
 
 
 def _http_port_frontend(context: ProxyContext, backends: Sequence[ProxyBackend]) -> Iterator[str]:
+    """Yield the frontend for the service ports of routes in HTTP mode, if there are any."""
     if binds := list(_service_ports(context.settings, backends)):
         yield "frontend _http_ports"
         yield from binds
@@ -159,6 +179,7 @@ def _http_port_frontend(context: ProxyContext, backends: Sequence[ProxyBackend])
 
 
 def _tcp_port_frontend(settings: IngressSettings, backends: Sequence[ProxyBackend]) -> Iterator[str]:
+    """Yield the frontend for the service ports of routes in TCP mode, if there are any."""
     if binds := list(_service_ports(settings, backends)):
         yield "frontend _tcp_ports\n  mode tcp\n  log global\n  option tcplog"
         yield from binds
@@ -167,7 +188,7 @@ def _tcp_port_frontend(settings: IngressSettings, backends: Sequence[ProxyBacken
 
 
 def _service_ports(settings: IngressSettings, backends: Sequence[ProxyBackend]) -> Iterator[str]:
-    """Each listener is named after its backend."""
+    """Yield the `bind` lines of the service ports. Each is named after its backend, for `use_backend %[so_name]`."""
     for backend in backends:
         if backend.route.port:
             yield from _binds(settings, backend.route.port, f"name {backend.name}")
@@ -180,23 +201,32 @@ def _binds(settings: IngressSettings, port: int, options: str = "") -> Iterator[
 
 
 def _http_frontend(context: ProxyContext, backends: Sequence[ProxyBackend]) -> Iterator[str]:
+    """Yield the logging, timeout and header rules that both HTTP frontends have."""
     settings = context.settings
     yield "  log global\n  option httplog"
     if context.can_keep_idle:
         yield _KEEP_IDLE
-    # In a stream of gRPC the client is silent too, and before 2.9 only a frontend has a timeout for that.
+
+    # The client of a gRPC stream can be silent as long as the server. Before HAProxy 2.9, the timeout for that can only
+    # be set in a frontend, so use the longest one that any route needs.
     streams = (backend.route.timeout or 0 for backend in backends if backend.route.protocol == "h2")
     yield f"  timeout client {max([settings.timeout, *streams])}s"
+
     yield from _client(settings.policy)
     yield from _mark_internal(settings, "http-request")
     yield from _forwarding_headers(settings.policy)
 
 
 def _client(policy: IngressPolicy) -> Iterator[str]:
-    """Sets `src` and `txn.scheme` to those of the client: the nearest sender that is not a trusted proxy."""
+    """Yield the rules that set `src` and `txn.scheme` to the address and scheme of the real client.
+
+    The client is the nearest sender that is not a trusted proxy. Behind trusted proxies, it is taken from the
+    X-Forwarded-For and X-Forwarded-Proto headers.
+    """
     if policy.trusted_proxies:
         yield "  tcp-request session set-var(sess.peer) src"
-        yield "  http-request set-src var(sess.peer)"  # in 2.4, a changed source stays with the connection
+        # In HAProxy 2.4 a changed source stays with the connection, so reset it for each request.
+        yield "  http-request set-src var(sess.peer)"
         yield from (f"  acl proxied var(sess.peer) -m ip {network}" for network in policy.trusted_proxies)
         trusted_so_far = "proxied"
         for hop in range(1, _MOST_PROXIES + 1):
@@ -204,6 +234,7 @@ def _client(policy: IngressPolicy) -> Iterator[str]:
             yield f"  http-request set-src {sender} if {trusted_so_far}"
             yield from (f"  acl trusted_{hop} {sender} {network}" for network in policy.trusted_proxies)
             trusted_so_far += f" trusted_{hop}"
+
     yield "  http-request set-var(txn.scheme) ssl_fc,iif(https,http)"
     if policy.trusted_proxies:
         yield "  acl has_scheme req.hdr(x-forwarded-proto,-1) -m str -i http https"
@@ -211,6 +242,7 @@ def _client(policy: IngressPolicy) -> Iterator[str]:
 
 
 def _forwarding_headers(policy: IngressPolicy) -> Iterator[str]:
+    """Yield the rules that remove forged forwarding headers, and set the X-Forwarded-… headers for the task."""
     yield "  http-request del-header Proxy"
     if policy.strict_headers:
         unless_proxied = " unless proxied" if policy.trusted_proxies else ""
@@ -222,6 +254,7 @@ def _forwarding_headers(policy: IngressPolicy) -> Iterator[str]:
 
 
 def _mark_internal(settings: IngressSettings, rule: str) -> Iterator[str]:
+    """Yield the rules that set `txn.internal` for clients in the internal networks. `rule` is the directive to use."""
     if settings.internal_networks:
         yield from (f"  acl internal src {network}" for network in settings.internal_networks)
         yield f"  {rule} set-var(txn.internal) bool(true) if internal"
@@ -231,26 +264,36 @@ def _mark_internal(settings: IngressSettings, rule: str) -> Iterator[str]:
 
 
 def _backend(settings: IngressSettings, backend: ProxyBackend) -> Iterator[str]:
+    """Yield the backend section of one route: its probe rules, access restrictions, options and servers.
+
+    There is a server line for each slot. A free slot is a disabled server, to which the runtime API can later give a
+    task's address.
+    """
     route, name = backend.route, backend.name
     if route.auth:
         _, user, hashed = route.auth.split(":")
         yield f"userlist {name}\n  user {user} password '{hashed}'"
+
     yield f"backend {name}\n  mode {route.mode}\n  balance {route.balance}"
     if route.hosts:
         answer = f"status 204 hdr {ROUTE_HEADER} {route_key(route.app, route.index)}"
         yield f"  http-request return {answer} if {{ var(txn.probe) -m str {ProbeDepth.ROUTE} }}"
-        if route.protocol == "h2":  # a gRPC server resets any other stream, which would look like a dead task
+        # A gRPC server resets any stream that is not gRPC, which would look like a dead task.
+        if route.protocol == "h2":
             yield f"  http-request set-header content-type application/grpc if {_IS_PROBE}"
             yield f"  http-request set-header te trailers if {_IS_PROBE}"
         yield f"  http-request allow if {_IS_PROBE}"
+
     yield from _networks(settings, backend)
     yield from _timeouts(route)
     if route.mode == "http":
-        yield "  option http-server-close"  # a pooled connection could outlive its slot's task
+        # A pooled connection could outlive the task in its slot.
+        yield "  option http-server-close"
         yield from _repeats(route)
         yield from _requests(settings, route, name)
         yield from _answers(route)
         yield from _stickiness(settings.policy, route, name)
+
     if options := _server_options(route):
         yield f"  default-server {options}"
     for number, slot in enumerate(backend.slots):
@@ -258,6 +301,11 @@ def _backend(settings: IngressSettings, backend: ProxyBackend) -> Iterator[str]:
 
 
 def _networks(settings: IngressSettings, backend: ProxyBackend) -> Iterator[str]:
+    """Yield the rules that refuse clients from networks that may not reach a route.
+
+    Unless its service port is public, a route admits only internal clients, and requests by host name if the backend is
+    public. A route's own list of networks applies in addition.
+    """
     route = backend.route
     refuse = "http-request deny" if route.mode == "http" else "tcp-request content reject"
     if not settings.facts.has_public_port(route):
@@ -268,7 +316,7 @@ def _networks(settings: IngressSettings, backend: ProxyBackend) -> Iterator[str]
 
 
 def _timeouts(route: IngressRoute) -> Iterator[str]:
-    """A timeout that is meant for slow requests does not shorten that of WebSockets."""
+    """Yield a route's own timeouts. One that is meant for slow requests never shortens that of WebSockets."""
     if route.timeout and route.mode == "http":
         yield f"  timeout server {route.timeout}s\n  timeout tunnel {max(route.timeout, _TUNNEL_SECONDS)}s"
     elif route.timeout:
@@ -276,10 +324,11 @@ def _timeouts(route: IngressRoute) -> Iterator[str]:
 
 
 def _repeats(route: IngressRoute) -> Iterator[str]:
-    """A request may be what crashes a task, so it is repeated at most once.
+    """Yield the rules that retry a failed connection, or a GET that got no response, once.
 
-    HAProxy has one count for that and for failed connections. One more attempt is enough for those only if a task that
-    refuses them is taken out at once, and that needs a check to bring it back.
+    A request may be what crashes a task, so it is repeated at most once. HAProxy has a single count for repeated
+    requests and failed connections. One retry is enough for failed connections only if a task that refuses them is
+    taken out at once, and only a check can bring such a task back. So this applies only to routes with checks.
     """
     if route.checked:
         yield "  retries 1\n  retry-on conn-failure empty-response\n  http-request disable-l7-retry unless METH_GET"
@@ -297,15 +346,18 @@ def _server_options(route: IngressRoute) -> str:
 
 
 def _requests(settings: IngressSettings, route: IngressRoute, name: str) -> Iterator[str]:
+    """Yield a route's rules for requests: redirect to HTTPS, password, refusal of `..`, and removal of a prefix."""
     is_strict = settings.policy.strict_paths
     if route.redirects and route.hosts:
         port = "" if settings.https_port == 443 else f":{settings.https_port}"
         target = f"https://%[var(txn.host)]{port}%[pathq]"
         yield f"  http-request redirect location {target} code 301 if {_BY_NAME} !{_OVER_HTTPS}"
+
     if route.auth:
         yield f"  http-request auth realm '{route.auth.partition(':')[0]}' unless {{ http_auth({name}) }}"
     if route.paths and route.hosts and is_strict:
         yield f"  http-request deny deny_status 400 if {_BY_NAME} {{ path_reg -i '{_PARENT_SEGMENT}' }}"
+
     if prefix := (route.strip_prefix or "").rstrip("/").replace(".", "[.]"):
         flags = "(?i)" if is_strict and route.ignores_case else ""
         boundary = "(?:/|$)" if is_strict else "/?"
@@ -313,6 +365,7 @@ def _requests(settings: IngressSettings, route: IngressRoute, name: str) -> Iter
 
 
 def _answers(route: IngressRoute) -> Iterator[str]:
+    """Yield a route's rules for responses: a prefix for the paths in its own redirects, and HSTS."""
     if prefix := (route.location_prefix or "").rstrip("/"):
         own = "|".join(host.replace(".", "[.]") for host in route.hosts)
         yield f"  http-response replace-header Location '^(https?://(?:{own})(?::[0-9]+)?)?(/(?!/).*)' '\\1{prefix}\\2'"
@@ -321,7 +374,10 @@ def _answers(route: IngressRoute) -> Iterator[str]:
 
 
 def _stickiness(policy: IngressPolicy, route: IngressRoute, name: str) -> Iterator[str]:
-    """The cookie is a hash of the task's address, and so valid on every ingress host."""
+    """Yield the cookie settings for sticky sessions, if the route wants them.
+
+    The cookie's value is a hash of the task's address, so it is valid on every ingress host.
+    """
     if route.sticky and policy.cookie_per_app:
         key = hashlib.sha256(repr(route.owner).encode()).hexdigest()  # the same for all apps of a deployment group
         yield f"  cookie mesos_task_{key[:8]} insert indirect nocache httponly dynamic\n  dynamic-cookie-key {key}"

@@ -1,6 +1,8 @@
-"""Brings HAProxy in line with the routes and the settings whenever either changes.
+"""The main loop of the ingress, which keeps HAProxy in line with Marathon's routes and with the settings file.
 
-It reports the result to Marathon, and in `status.json` for `mesosctl status`.
+A "route" is one published port of an app. In each round, the controller makes a plan of what to serve. If only tasks
+have changed, it updates the server slots of the backends through HAProxy's runtime API. Otherwise it checks a new
+configuration and reloads. It then reports the result to Marathon, and writes it to `status.json` for `mesosctl status`.
 """
 
 from __future__ import annotations
@@ -52,45 +54,56 @@ class _ProxyState(Enum):
     NOT_STARTED = auto()
     LOADED = auto()
     UNCERTAIN = auto()
-    """A change has failed halfway, so the next attempt reloads."""
+    """A change has failed halfway, so the next round must reload."""
 
 
 class IngressController:
+    """Runs HAProxy, and applies every change of the routes, the settings and the certificates to it."""
+
     def __init__(self, settings_file: Path) -> None:
         self._settings_file = settings_file
         self._settings = read_settings(settings_file)
         self._identity = read_identity(settings_file, self._settings)
         Path(self._settings.work_dir).mkdir(parents=True, exist_ok=True)
         Path(self._settings.run_dir, "empty").mkdir(parents=True, exist_ok=True)
+
         self._changed = asyncio.Event()
         self._feed = RouteFeed(lambda: self._settings, self._changed)
         self._reporter = IngressReporter(self._feed)
         self._findings = IngressFindings(self._changed)
+
         self._haproxy = Haproxy(self._settings)
         self._acme_client = Dehydrated()
         self._renewal = CertificateRenewal(self._settings.acme_dir, self._acme_client.order, self._changed)
         self._planner = Planner(self._renewal.select)
+
         self._probe_token = secrets.token_hex(16)
         self._can_keep_idle = True
         self._state = _ProxyState.NOT_STARTED
         self._applied: ProxyPlan | None = None
-        """The last plan that HAProxy has taken, with the slots as they are now."""
+        """The plan that HAProxy loaded last, with the slots as they are now."""
+
         self._doubted_hosts: set[str] = set()
-        """The host names that a reload may have affected, until they are tried again."""
+        """The host names that a reload may have affected, and that must be tested again."""
         self._servers_asked_at = 0.0
         self._status_writer = StatusWriter()
         self._is_stopping = False
 
     async def run(self) -> None:
-        """Serve until SIGTERM. Raises HaproxyError and OSError."""
+        """Run HAProxy and the server for ACME challenges until SIGTERM or SIGINT.
+
+        SIGHUP retries failed orders of certificates. Raises HaproxyError or OSError.
+        """
         for number in (signal.SIGTERM, signal.SIGINT):
             asyncio.get_running_loop().add_signal_handler(number, self._stop)
         asyncio.get_running_loop().add_signal_handler(signal.SIGHUP, self._renewal.retry_now)
+
         self._can_keep_idle = not await self._haproxy.objection(KEEP_IDLE_TRIAL)
         async with ChallengeServer(lambda: self._settings, self._acme_client.challenge_answer).listening():
             await self._serve()
 
     async def _serve(self) -> None:
+        """Update HAProxy after each change and once a second, until the controller is stopped."""
         helpers = [keep_running(self._feed.follow), keep_running(self._reporter.run)]
         try:
             while not self._is_stopping:
@@ -98,7 +111,8 @@ class IngressController:
                     raise HaproxyError("HAProxy has exited")
                 self._changed.clear()
                 await self._update()
-                with contextlib.suppress(TimeoutError):  # files and busy ports have no events
+                # Changed files and freed ports cause no event, so poll for them.
+                with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(self._changed.wait(), 1)
         finally:
             for helper in helpers:
@@ -112,6 +126,10 @@ class IngressController:
         self._changed.set()
 
     async def _update(self) -> None:
+        """Read the settings, apply the current plan, and report the result.
+
+        If that fails after HAProxy has started, it keeps its old configuration, whose tasks are still kept up to date.
+        """
         refusal = ""
         try:
             self._read_settings()
@@ -125,12 +143,13 @@ class IngressController:
         await self._publish(self._applied, refusal)
 
     def _read_settings(self) -> None:
-        # The feed reconnects whenever it sees another object.
+        # Keep the old object if nothing has changed, because the feed reconnects whenever it sees a new one.
         if (settings := read_settings(self._settings_file)) != self._settings:
             self._settings = settings
         self._identity = read_identity(self._settings_file, self._settings)
 
     async def _apply(self) -> None:
+        """Make a plan and apply it: through the runtime API if only tasks have changed, and by a reload otherwise."""
         plan, running = self._plan(), self._applied
         if running and self._state is _ProxyState.LOADED and plan.layout == running.layout:
             await self._change_slots(running.backends, plan.backends)
@@ -138,6 +157,7 @@ class IngressController:
             plan = await self._without_culprits(plan)
             await self._reload(plan)
             self._doubted_hosts |= _affected_hosts(running, plan)
+
         self._state, self._applied = _ProxyState.LOADED, plan
         self._renewal.start_orders(plan.settings)
 
@@ -145,12 +165,16 @@ class IngressController:
         return self._planner.plan(self._settings, self._feed.latest, self._applied)
 
     async def _change_slots(self, old: Sequence[ProxyBackend], new: Sequence[ProxyBackend]) -> None:
+        """Change the tasks in the backends' server slots through HAProxy's runtime API."""
         present = {backend.name: backend for backend in old}
         if commands := [command for backend in new for command in slot_commands(present[backend.name], backend)]:
             await self._haproxy.tell(commands)
 
     async def _without_culprits(self, plan: ProxyPlan) -> ProxyPlan:
-        """A plan that HAProxy accepts. Raises HaproxyError if no certificate or route is to blame for a refusal."""
+        """Return a plan that HAProxy accepts, by leaving out the routes and certificates that it refuses.
+
+        Raises HaproxyError if the refusal cannot be blamed on any further route or certificate.
+        """
         while objection := await self._objection(plan, plan.certificates, plan.backends):
             culprits = await find_culprits(plan, functools.partial(self._objection, plan))
             if culprits.keys() <= self._planner.refused.keys():
@@ -162,6 +186,7 @@ class IngressController:
     async def _objection(
         self, plan: ProxyPlan, certificates: CertificateChoice, backends: Sequence[ProxyBackend]
     ) -> str:
+        """Have HAProxy check a configuration with these certificates and backends. Return its error, or "" if none."""
         certificate_list.write(plan.settings.run_dir, certificates)
         return await self._haproxy.objection(render(self._context(plan), backends))
 
@@ -169,7 +194,7 @@ class IngressController:
         return ProxyContext(plan.settings, plan.ports, self._probe_token, self._can_keep_idle)
 
     async def _reload(self, plan: ProxyPlan) -> None:
-        """The list of certificates is that of the check before."""
+        """Load the configuration of `plan`. The list of certificates was already written when the plan was checked."""
         await self._retire_tasks()
         await self._haproxy.load(render(self._context(plan), plan.backends))
         log.info("HAProxy has loaded a configuration with %d routes", len(plan.backends))
@@ -177,12 +202,14 @@ class IngressController:
             log.error("%s", trouble)
 
     async def _retire_tasks(self) -> None:
-        """Update the slots of the running configuration, which is about to be replaced, or cannot be.
+        """Update the tasks in the running configuration, which is about to be replaced or cannot be replaced.
 
-        A backend whose app now asks for other access gets no new task: it would have the protection of the old one.
+        If an app has changed its access restrictions, its backend only loses tasks and gains none. A new task would
+        otherwise be served with the old restrictions.
         """
         if self._applied is None:
             return
+
         routes = {backend_name(member.route): member.route for member in members(self._feed.routes)}
         before, after = self._applied.backends, []
         for backend in before:
@@ -191,24 +218,33 @@ class IngressController:
             if access_of(route) != access_of(backend.route):
                 slots = tuple(slot if slot in backend.slots else None for slot in slots)
             after.append(backend._replace(slots=slots))
+
         self._applied = self._applied._replace(backends=after)
         with contextlib.suppress(HaproxyError):
             await self._change_slots(before, after)
 
     async def _publish(self, plan: ProxyPlan, refusal: str) -> None:
-        """Try the result, and tell Marathon and `mesosctl status`."""
+        """Start testing the applied plan, and report its state to Marathon and to `mesosctl status`.
+
+        `refusal` is the reason why a newer plan could not be applied, or "".
+        """
         served = proofs.served_names(plan, self._probe_token)
         doubted_hosts, self._doubted_hosts = self._doubted_hosts, set()
         self._findings.watch(plan, served, doubted_hosts=doubted_hosts, doubted_tasks=await self._failed_tasks(plan))
+
         if plan.fed.revisions is None:
             self._reporter.offer(None)
         else:
             self._reporter.offer(self._findings.report(plan, self._identity, refusal, self._renewal.failures()))
+
         self._status_writer.write(self._settings.run_dir, proofs.SERVED_FILE, served)
         self._status_writer.write(self._settings.run_dir, STATUS_FILE, self._status(plan, refusal))
 
     async def _failed_tasks(self, plan: ProxyPlan) -> set[TaskAddress]:
-        """Those that HAProxy's checks have taken out. It is asked only every few seconds."""
+        """Return the tasks that HAProxy's own checks have taken out of service.
+
+        HAProxy is asked only every few seconds. In between, this returns an empty set.
+        """
         if time.monotonic() - self._servers_asked_at < REPORT_SECONDS:
             return set()
         self._servers_asked_at = time.monotonic()
@@ -216,6 +252,7 @@ class IngressController:
         return {slot for backend in plan.backends for slot in failed_slots(backend, failed)}
 
     def _status(self, plan: ProxyPlan, refusal: str) -> dict[str, object]:
+        """Return the content of `status.json`."""
         troubles = (refusal, *self._findings.troubles(plan), self._feed.trouble)
         return {
             "apps": len({route.app for route in plan.served}),
@@ -228,7 +265,7 @@ class IngressController:
 
 
 def _affected_hosts(old: ProxyPlan | None, new: ProxyPlan) -> set[str]:
-    """The host names for which a reload may have changed what a client gets."""
+    """Return the host names that a reload from `old` to `new` may have changed for clients."""
     if old is None:
         return set()
     before, after = ({backend.route for backend in plan.backends} for plan in (old, new))
@@ -237,6 +274,7 @@ def _affected_hosts(old: ProxyPlan | None, new: ProxyPlan) -> set[str]:
 
 
 async def _probe(settings_file: Path) -> None:
+    """Test each host name of the running ingress, and print the results as JSON."""
     file = Path(read_settings(settings_file).run_dir, proofs.SERVED_FILE)
     results = await proofs.probe_all(msgspec.json.decode(file.read_bytes(), type=proofs.ServedNames))
     sys.stdout.buffer.write(msgspec.json.encode({"names": results}) + b"\n")

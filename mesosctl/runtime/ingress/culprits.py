@@ -1,4 +1,8 @@
-"""Finds the certificates and routes that make HAProxy refuse a configuration."""
+"""Finds out which certificates and routes make HAProxy refuse the ingress's configuration.
+
+One bad app or certificate must not block the others. This module bisects the configuration, letting HAProxy check each
+half, so that the controller can leave out only the parts to blame.
+"""
 
 from __future__ import annotations
 
@@ -13,16 +17,22 @@ from mesosctl.shared.marathon_model.ingress import IngressRoute
 
 Part = TypeVar("Part")
 Objection = Callable[[CertificateChoice, Sequence[ProxyBackend]], Awaitable[str]]
-"""Why HAProxy refuses a configuration with these; "" if it does not."""
+"""A function that has HAProxy check a configuration with these certificates and backends, and returns its error
+message, or "" if it is valid.
+"""
 
 _LONGEST_REASON = 300
 
 
 async def find_culprits(plan: ProxyPlan, objection: Objection) -> dict[IngressRoute | ServerCertificate, str]:
-    """Each with HAProxy's reason. There are none if it refuses even a configuration without any."""
+    """Return the certificates and routes of `plan` that HAProxy refuses, each with its reason.
+
+    The result is empty if HAProxy refuses even a configuration without any certificates or routes.
+    """
     no_certificates = certificate_list.trial_of(())
     if await objection(no_certificates, ()):
         return {}
+
     certificates = list(dict.fromkeys((plan.certificates.fallback, *plan.certificates.by_name.values())))
     bad_certificates = await _bisect(certificates, lambda some: objection(certificate_list.trial_of(some), ()))
     bad_backends = await _bisect(plan.backends, lambda some: objection(no_certificates, some))
@@ -32,10 +42,11 @@ async def find_culprits(plan: ProxyPlan, objection: Objection) -> dict[IngressRo
 async def _bisect(
     parts: Sequence[Part], objection: Callable[[Sequence[Part]], Awaitable[str]]
 ) -> list[tuple[Part, str]]:
+    """Return each of `parts` that is refused on its own, with the reason, by checking halves recursively."""
     if not parts or not (reason := await objection(parts)):
         return []
     if len(parts) == 1:
-        # HAProxy begins with the place in the trial configuration, which would help nobody.
+        # HAProxy's message begins with a position in the trial configuration, which would help nobody.
         return [(parts[0], reason.rpartition(" : ")[2][:_LONGEST_REASON])]
     middle = len(parts) // 2
     return [*await _bisect(parts[:middle], objection), *await _bisect(parts[middle:], objection)]

@@ -1,4 +1,9 @@
-"""Follows Marathon's `/v2/ingress` on any of its hosts, and keeps the last routes on disk."""
+"""Gets the routes that the ingress must serve from Marathon, by long-polling `/v2/ingress` on any of its hosts.
+
+A "route" is one published port of an app, and its "upstreams" are the app's tasks. The feed selects the tasks that
+should get traffic, and resolves their agents' names to IP addresses. It also stores the latest routes on disk, so that
+the ingress can start while Marathon is down.
+"""
 
 from __future__ import annotations
 
@@ -31,39 +36,46 @@ log = logging.getLogger(__name__)
 _RETRY_SECONDS = 0.3
 _LOOKUP_SECONDS = 2
 _LISTENERS_SECONDS = 0.5
-"""How soon it is noticed that a task on this host has opened its port at a loopback address."""
+"""How often to check whether a task on this host has opened its port at a loopback address."""
 _PARALLEL_LOOKUPS = 4
-"""Fewer than asyncio has threads, so that no lookup spends its time in a queue."""
+"""This is below the number of asyncio's threads, so that no lookup spends its timeout waiting in a queue."""
 _BLANK = "Marathon has no state at all, so the last routes are kept; deploying any app replaces them"
 
 
 class _RoutesAnswer(msgspec.Struct):
+    """The body of Marathon's response to `GET /v2/ingress`."""
+
     digest: str
     routes: list[msgspec.Raw] | None = None
-    """None if nothing has changed."""
+    """None if nothing has changed since the digest in the request."""
     revisions: dict[str, RouteRevision] | None = None
-    """None from releases before 0.4."""
+    """None if the Marathon is older than release 0.4."""
     problems: dict[str, list[str]] = {}
     blank: bool = False
+    """Whether Marathon has no state at all."""
 
 
 class FedRoutes(NamedTuple):
-    """One answer of Marathon."""
+    """The routes of one response from Marathon, prepared for the planner."""
 
     routes: list[IngressRoute]
-    """Their upstreams are those to use, with IP addresses."""
+    """The routes, with only the upstreams that should get traffic, and with IP addresses instead of names."""
     problems: dict[str, list[str]]
-    """By app."""
+    """Messages about problems, by app id."""
     unresolved: dict[str, list[Upstream]]
-    """The upstreams whose agent has no address, by `route_key`."""
+    """The upstreams whose agent's name could not be resolved, by `route_key`."""
     revisions: dict[str, RouteRevision] | None = None
-    """None unless they come from a Marathon that takes reports."""
+    """The revision of each route, to be sent back in reports. None unless the routes come from a Marathon that accepts
+    reports.
+    """
     local_tasks: LocalTasks = MappingProxyType({})
     loopback_only: Mapping[str, Sequence[Upstream]] = MappingProxyType({})
-    """The upstreams that have a loopback address because they listen nowhere else, by `route_key`."""
+    """The upstreams that were given a loopback address because they listen nowhere else, by `route_key`."""
 
 
 class RouteFeed(MarathonFollower):
+    """Keeps the current routes in `latest`, and sets the event `changed` whenever they change."""
+
     def __init__(self, settings: Callable[[], IngressSettings], changed: asyncio.Event) -> None:
         super().__init__(settings, "routes", _RETRY_SECONDS)
         self._settings = settings
@@ -73,8 +85,9 @@ class RouteFeed(MarathonFollower):
         self._lookups = asyncio.Semaphore(_PARALLEL_LOOKUPS)
         self.latest = FedRoutes(read_stored(self._file, list[IngressRoute], "routes") or [], {}, {})
         self._resolved = self.latest
-        """The last answer, in which all tasks still have the preferred address of their agent."""
+        """The latest routes before any task was moved to a loopback address."""
         self._stored = self.routes
+        """The routes that were last written to disk."""
 
     @property
     def routes(self) -> list[IngressRoute]:
@@ -84,7 +97,11 @@ class RouteFeed(MarathonFollower):
         await run_until_one_ends([super().follow(), self._follow_listeners()])
 
     async def _follow_listeners(self) -> None:
-        """A task without a health check is routed before it opens its port, and no event tells when it does."""
+        """Keep checking which tasks on this host listen only at a loopback address, and update `latest`.
+
+        This has to poll. A task without a health check gets its route before it opens its port, and no event reports
+        when it does.
+        """
         while True:
             await asyncio.sleep(_LISTENERS_SECONDS)
             resolved = self._resolved
@@ -95,9 +112,14 @@ class RouteFeed(MarathonFollower):
                 self._changed.set()
 
     async def _poll(self, session: aiohttp.ClientSession, url: str, digest: str) -> str:
+        """Wait for Marathon's next response, adopt and store its routes, and return the digest for the next request.
+
+        If Marathon has no state at all, the previous routes are kept.
+        """
         answer = await self._next_answer(session, url, "/v2/ingress", digest, _RoutesAnswer)
         if answer.routes is None:
-            if self.routes is not self._stored:  # a task has moved to or from a loopback address
+            # A task has moved to or from a loopback address since the routes were stored.
+            if self.routes is not self._stored:
                 await self._store()
             return answer.digest
         if answer.blank and self.routes:
@@ -109,13 +131,18 @@ class RouteFeed(MarathonFollower):
         self._resolved, self.trouble = resolved, ""
         self._changed.set()
         await self._store()
+
         if not self.latest.unresolved:
             return answer.digest
         await asyncio.sleep(1)
-        return "unresolved"  # differs from every digest, so the names are looked up again
+        # This differs from every real digest, so Marathon answers at once and the names are looked up again.
+        return "unresolved"
 
     async def _with_addresses(self, routes: list[IngressRoute], answer: _RoutesAnswer) -> FedRoutes:
-        """The routes with the tasks to use, and with IP addresses for the names of their agents."""
+        """Return the routes with only the tasks that should get traffic, and with IP addresses for their agents.
+
+        A task whose agent's name cannot be resolved is left out, and reported as a problem of its app.
+        """
         in_use = {upstream.task for route in self.routes for upstream in route.upstreams}
         agents = {upstream.host for route in routes for upstream in route.upstreams}
         names = [agent for agent in agents if not _is_plain_address(agent)]
@@ -147,7 +174,7 @@ class RouteFeed(MarathonFollower):
             self.trouble = f"cannot write {self._file}: {error.strerror}"
 
     async def _resolve(self, host: str) -> HostAddresses | None:
-        """Return the IP addresses of an agent, or its last ones while the resolver fails. None if it never had any."""
+        """Return the IP addresses of an agent. If the lookup fails, return its last known ones, or None."""
         own_address = self._settings().own_address
         try:
             async with self._lookups, asyncio.timeout(_LOOKUP_SECONDS):
@@ -169,6 +196,7 @@ async def _with_loopback_tasks(resolved: FedRoutes) -> FedRoutes:
 
 
 def _decoded(raw_routes: list[msgspec.Raw]) -> Iterator[IngressRoute]:
+    """Decode each route separately, and skip invalid ones, so that one bad route does not hide the others."""
     for raw in raw_routes:
         try:
             yield msgspec.json.decode(raw, type=IngressRoute)
@@ -178,7 +206,10 @@ def _decoded(raw_routes: list[msgspec.Raw]) -> Iterator[IngressRoute]:
 
 @functools.lru_cache(maxsize=2**15)
 def _is_plain_address(host: str) -> bool:
-    """Whether it can go into HAProxy's configuration as it is. The zone of an IPv6 address could be any text."""
+    """Check whether `host` is an IP address that can go into HAProxy's configuration unchanged.
+
+    An IPv6 address with a zone cannot, because the zone may be any text.
+    """
     try:
         return "%" not in host and str(ipaddress.ip_address(host)) == host
     except ValueError:

@@ -1,4 +1,9 @@
-"""Tries what HAProxy has taken, and says what it has found: to Marathon in a report, and to `mesosctl status`."""
+"""Tests what HAProxy is serving, and turns the results into reports for Marathon and `mesosctl status`.
+
+After each change, two kinds of tests run in the background. One requests each host name from HAProxy and checks the
+certificate and the backend (`proofs`). The other connects to each task from this host (`reachability`). A failure
+becomes a fault of the route, which is one published port of an app.
+"""
 
 from __future__ import annotations
 
@@ -20,6 +25,8 @@ _LONGEST_MESSAGE = 400
 
 
 class IngressFindings:
+    """The tests of the served host names and tasks, and their current results."""
+
     def __init__(self, changed: asyncio.Event) -> None:
         self._served: ServedNames | None = None
         self._names = Trials[ServedName, Disproof](self._disprove, changed)
@@ -33,7 +40,10 @@ class IngressFindings:
         doubted_hosts: Collection[str],
         doubted_tasks: Collection[TaskAddress],
     ) -> None:
-        """Try what is new in the plan that HAProxy has taken, and what is doubted once more."""
+        """Start testing the host names and tasks that are new in `plan`, which HAProxy has just applied.
+
+        Those that have already passed are tested again only if they are in `doubted_hosts` or `doubted_tasks`.
+        """
         self._served = served
         self._names.watch(set(served.names), doubted=[name for name in served.names if name.host in doubted_hosts])
         contacts = {_contact(route, upstream) for route in _probed_routes(plan) for upstream in route.upstreams}
@@ -46,18 +56,25 @@ class IngressFindings:
     def report(
         self, plan: ProxyPlan, identity: IngressIdentity, refusal: str, failed_orders: dict[str, str]
     ) -> IngressReport:
-        """`refusal` is the reason why HAProxy takes no newer plan."""
+        """Return the report for Marathon: which revision of each route this host serves, and with which faults.
+
+        `refusal` is the reason why HAProxy does not accept a newer plan, or "". `failed_orders` describes the ACME
+        orders that have failed.
+        """
         settings = plan.settings
         keys = {_key(route) for route in plan.fed.routes}
         revisions = {key: revision for key, revision in (plan.fed.revisions or {}).items() if key in keys}
+        # An empty digest of the tasks tells Marathon that the route's tests have not finished yet.
         for key in revisions.keys() & map(_key, self._untried_routes(plan)):
             revisions[key] = msgspec.structs.replace(revisions[key], tasks="")
+
         faults: dict[str, list[RouteFault]] = {}
         for route, fault in (*plan.route_faults(), *self._name_faults(plan), *self._task_faults(plan)):
             faults.setdefault(_key(route), []).append(fault)
         for key, upstreams in plan.fed.unresolved.items():
             for upstream in upstreams:
                 faults.setdefault(key, []).append(_unreachable(upstream.task, f"cannot resolve {upstream.host}"))
+
         return IngressReport(
             host=identity.name,
             address=identity.address,
@@ -78,21 +95,26 @@ class IngressFindings:
         )
 
     def troubles(self, plan: ProxyPlan) -> list[str]:
-        """The faults of this host."""
+        """Return messages about what is wrong with this ingress host itself, as opposed to single apps."""
         disproofs = self._names.failures.values()
         return [*plan.troubles, *sorted(disproof.message for disproof in disproofs if not disproof.is_taken)]
 
     def problems(self, plan: ProxyPlan, host: str) -> list[str]:
-        """Those of single apps. What keeps clients from an app comes first, because `status` shows only a few."""
+        """Return messages about the problems of single apps, as seen from the ingress host named `host`.
+
+        Problems that keep clients from reaching an app come first, because `mesosctl status` shows only a few.
+        """
         unreachable: dict[IngressRoute, list[RouteFault]] = {}
         for route, fault in self._task_faults(plan):
             unreachable.setdefault(route, []).append(fault)
+
         outages = [
             f"{route.app}: {host} cannot reach {len(faults)} of its {len(route.upstreams)} tasks: {faults[0].message}"
             for route, faults in unreachable.items()
         ]
         outages += [f"{route.app}: {fault.message}" for route, fault in self._name_faults(plan)]
         outages += [f"{route.app}: {fault.message}" for route, fault in plan.route_faults() if not fault.host_name]
+
         of_labels = [f"{app}: {note}" for app, notes in plan.fed.problems.items() for note in notes]
         return [*sorted(outages), *sorted(of_labels)]
 
@@ -101,18 +123,21 @@ class IngressFindings:
         return await disprove_route(self._served, name)
 
     def _untried_routes(self, plan: ProxyPlan) -> Iterator[IngressRoute]:
+        """Yield the routes with a host name or a task that has not been tested yet."""
         yield from (route for route, _ in _routes_with(plan, self._names.untried))
         for route in _probed_routes(plan) if self._tasks.untried else ():
             if any(_contact(route, upstream) in self._tasks.untried for upstream in route.upstreams):
                 yield route
 
     def _name_faults(self, plan: ProxyPlan) -> Iterator[tuple[IngressRoute, RouteFault]]:
+        """Yield a route and a fault for each host name that has failed its test."""
         for route, name in _routes_with(plan, self._names.failures.keys()):
             disproof = self._names.failures[name]
             reason = UrlReason.TAKEN if disproof.is_taken else UrlReason.MISROUTED
             yield route, RouteFault(reason=reason, message=disproof.message[:_LONGEST_MESSAGE], host_name=name.host)
 
     def _task_faults(self, plan: ProxyPlan) -> Iterator[tuple[IngressRoute, RouteFault]]:
+        """Yield a route and a fault for each task that this host cannot reach."""
         for route in _probed_routes(plan) if self._tasks.failures else ():
             for upstream in route.upstreams:
                 if error := self._tasks.failures.get(_contact(route, upstream)):
@@ -120,7 +145,7 @@ class IngressFindings:
 
 
 def busy_ports(plan: ProxyPlan, holders: Mapping[int, str]) -> list[dict[str, object]]:
-    """The service ports that other programs have."""
+    """Return the service ports that other programs occupy, each with its app and that program."""
     return [
         {"app": route.app, "port": fault.port, "program": holders[fault.port]}
         for route, fault in plan.route_faults()
@@ -133,7 +158,10 @@ def _key(route: IngressRoute) -> str:
 
 
 def _routes_with(plan: ProxyPlan, names: Collection[ServedName]) -> Iterator[tuple[IngressRoute, ServedName]]:
-    """The routes that have these names. Those of a deployment group may have the same."""
+    """Yield each served route that has one of `names`, with that name.
+
+    Several routes can have the same name if they belong to one deployment group.
+    """
     by_url = {(name.host, name.path): name for name in names}
     for route in plan.served if by_url else ():
         for url in ((host, path) for host in route.hosts for path in route.paths or ["/"]):
@@ -142,6 +170,7 @@ def _routes_with(plan: ProxyPlan, names: Collection[ServedName]) -> Iterator[tup
 
 
 def _probed_routes(plan: ProxyPlan) -> Iterator[IngressRoute]:
+    """Yield the served routes whose tasks Marathon wants the ingress hosts to test."""
     revisions = plan.fed.revisions or {}
     for route in plan.served:
         if (revision := revisions.get(_key(route))) and revision.probed:
@@ -149,7 +178,7 @@ def _probed_routes(plan: ProxyPlan) -> Iterator[IngressRoute]:
 
 
 def _contact(route: IngressRoute, upstream: Upstream) -> TaskContact:
-    """Only a task whose labels say what it speaks is spoken to."""
+    """Return how to test a task: with a request if its route says which protocol it speaks, or else by connecting."""
     address = (upstream.host, upstream.port)
     if route.hosts:
         return TaskContact(address, route.protocol, route.hosts[0])
@@ -161,6 +190,7 @@ def _unreachable(task: str, message: str) -> RouteFault:
 
 
 def _uncertified(plan: ProxyPlan) -> Iterator[str]:
+    """Yield the served host names for which there is no certificate, and for which none is ordered by ACME."""
     settings = plan.settings
     if not settings.has_https:
         return

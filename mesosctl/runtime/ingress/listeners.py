@@ -1,4 +1,7 @@
-"""Whether a port of this host is free, and which program has it otherwise."""
+"""Finds out whether a TCP port of this host is free, and if not, which program listens on it.
+
+The ingress uses this to leave out occupied ports before it reloads HAProxy, and to name the program in its message.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 _LISTENING = "0A"
+"""The state of a listening socket in /proc/net/tcp."""
 _LOCAL_ADDRESS, _STATE, _INODE = 1, 3, 9
 """Columns of /proc/net/tcp."""
 
@@ -23,20 +27,27 @@ class _ListeningSocket(NamedTuple):
 
 
 def is_available(address: str) -> bool:
-    """IPv6 may be switched off."""
+    """Check whether this host can listen at `address`. It cannot at `::` if IPv6 is switched off."""
     return address != "::" or not _bind_error("::1", 0)
 
 
 def is_busy(addresses: Iterable[str], port: int) -> bool:
-    """`haproxy -c` does not notice a port that is in use, and it would fail the reload for all apps."""
+    """Check whether the port is in use at any of `addresses`.
+
+    `haproxy -c` does not notice such a port, and the reload would then fail for all apps.
+    """
     return any(_bind_error(address, port) == errno.EADDRINUSE for address in addresses)
 
 
 def listener(port: int) -> str:
-    """The program that listens at a port, as `nginx (pid 812)`. This reads the descriptors of all processes."""
+    """Return the program that listens on a port, such as `nginx (pid 812)`, or "another program" if it is unknown.
+
+    This is slow, because it reads the file descriptors of all processes.
+    """
     sockets = {f"socket:[{listening.inode}]" for listening in _listening_sockets() if listening.port == port}
     for process in Path("/proc").glob("[0-9]*") if sockets else ():
-        with suppress(OSError):  # it has ended
+        # The process may have exited meanwhile.
+        with suppress(OSError):
             if any(_target(descriptor) in sockets for descriptor in (process / "fd").iterdir()):
                 name = "".join(filter(str.isprintable, (process / "comm").read_text(errors="replace")))
                 return f"{name} (pid {process.name})"
@@ -73,11 +84,13 @@ def _decode_address(hexadecimal: str) -> str:
 def _target(descriptor: Path) -> str:
     try:
         return str(descriptor.readlink())
-    except OSError:  # it was closed
+    # The descriptor was closed meanwhile.
+    except OSError:
         return ""
 
 
 def _bind_error(address: str, port: int) -> int | None:
+    """Listen on a port for a moment, and return the errno if that fails, or None if it works."""
     try:
         socket.create_server((address, port), family=socket.AF_INET6 if ":" in address else socket.AF_INET).close()
     except OSError as error:

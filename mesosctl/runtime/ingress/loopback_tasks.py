@@ -1,8 +1,11 @@
-"""Keeps serving the tasks on the ingress's own host that listen only at a loopback address of the host's name.
+"""Lets the ingress reach tasks on its own host that listen only at a loopback address.
 
-A command that binds `$HOST` does that on Debian, which resolves the name to 127.0.1.1. It refuses connections at the
-host's real address, which the ingress otherwise uses. Such a task is recognised by its listening socket, because a
-connection would not tell: Docker's proxy accepts one at every loopback address, even for a wrong container port.
+That happens on Debian to a command that binds to `$HOST`, because Debian resolves the host's name to 127.0.1.1. Such a
+task refuses connections at the host's real address, which the ingress normally uses. It is recognized by its listening
+socket. A test connection would not tell, because Docker's proxy accepts connections at every loopback address, even for
+a wrong container port.
+
+An "upstream" is a task behind a route, with its address and port.
 """
 
 from __future__ import annotations
@@ -15,7 +18,7 @@ from mesosctl.shared.marathon_model.answers.serving import route_key
 from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
 
 LocalTasks = Mapping[str, Collection[str]]
-"""The tasks on this host by their ids, each with the loopback addresses that its agent's name resolves to."""
+"""Maps the id of each task on this host to the loopback addresses that its agent's name resolves to."""
 
 _ALL_ADDRESSES = ("0.0.0.0", "::")
 
@@ -23,7 +26,7 @@ _ALL_ADDRESSES = ("0.0.0.0", "::")
 def find_loopback_only(
     routes: Sequence[IngressRoute], local_tasks: LocalTasks, listening: Collection[tuple[str, int]]
 ) -> dict[str, list[Upstream]]:
-    """Return the upstreams that only a loopback address leads to, with that address, by `route_key`.
+    """Return the upstreams that listen only at a loopback address, changed to that address, by `route_key`.
 
     `listening` has the address and the port of each listening socket of this host.
     """
@@ -43,7 +46,7 @@ def find_loopback_only(
 
 
 def redirect_upstreams(route: IngressRoute, loopback_only: Mapping[str, Sequence[Upstream]]) -> IngressRoute:
-    """Return the route with the addresses that `find_loopback_only` has found."""
+    """Return the route with its upstreams replaced by those that `find_loopback_only` has found for it."""
     by_task = {upstream.task: upstream for upstream in loopback_only.get(route_key(route.app, route.index), ())}
     if not by_task:
         return route

@@ -1,4 +1,7 @@
-"""Keys, requests and certificates as PEM."""
+"""Creates and inspects the keys, signing requests and certificates of the ingress, as PEM text.
+
+A "chain" is a certificate followed by those of its issuers, and usually by its private key.
+"""
 
 from __future__ import annotations
 
@@ -17,12 +20,12 @@ _LONGEST_COMMON_NAME = 64
 
 
 def account_key() -> str:
-    """RSA, because dehydrated 0.7.0 takes no other kind."""
+    """Return a new key for an ACME account. It is RSA, because the ACME client dehydrated 0.7.0 accepts no other."""
     return _text(rsa.generate_private_key(65537, 3072))
 
 
 def signing_request(name: str) -> tuple[str, str]:
-    """A request for a host name, and its new key."""
+    """Return a certificate signing request for a host name, and its new private key."""
     key = ec.generate_private_key(ec.SECP256R1())
     request = (
         x509.CertificateSigningRequestBuilder()
@@ -35,7 +38,7 @@ def signing_request(name: str) -> tuple[str, str]:
 
 @functools.cache
 def self_signed() -> str:
-    """A certificate that no client trusts, with its key."""
+    """Return a self-signed fallback certificate, followed by its key. It is created once per process."""
     key, subject, now = ec.generate_private_key(ec.SECP256R1()), _subject("mesos-ingress fallback"), datetime.now(UTC)
     builder = x509.CertificateBuilder(
         subject, subject, key.public_key(), x509.random_serial_number(), now - timedelta(1), now + timedelta(3650)
@@ -44,14 +47,14 @@ def self_signed() -> str:
 
 
 def validity(chain: str) -> tuple[float, float]:
-    """When the first certificate begins and ends, in seconds since the epoch. Raises ValueError."""
+    """Return the start and end of the first certificate's validity, in seconds since the epoch. Raises ValueError."""
     certificate = x509.load_pem_x509_certificate(chain.encode())
     return certificate.not_valid_before_utc.timestamp(), certificate.not_valid_after_utc.timestamp()
 
 
 @functools.lru_cache(maxsize=256)
 def names(chain: str) -> frozenset[str]:
-    """The host names of the first certificate, with wildcards; none if it cannot be read."""
+    """Return the first certificate's DNS names, including wildcards, or an empty set if they cannot be read."""
     try:
         extensions = x509.load_pem_x509_certificate(chain.encode()).extensions
         alternatives = extensions.get_extension_for_class(x509.SubjectAlternativeName).value
@@ -61,7 +64,10 @@ def names(chain: str) -> frozenset[str]:
 
 
 def is_usable(chain: str, name: str) -> bool:
-    """Whether OpenSSL can serve a name with a chain and its key. One that HAProxy refuses would block every reload."""
+    """Check whether OpenSSL can load a chain with its key, and whether the certificate lists `name`.
+
+    A certificate that HAProxy refuses would block every reload.
+    """
     with _file_in_memory() as file:
         file.write(chain)
         file.flush()
@@ -73,7 +79,10 @@ def is_usable(chain: str, name: str) -> bool:
 
 
 def _file_in_memory() -> IO[str]:
-    """A file without a name, which also works on a full disk. conda's Python is built without `os.memfd_create`."""
+    """Open a nameless file in memory, which works even if the disk is full.
+
+    The Python of conda is built without `os.memfd_create`, so /dev/shm is the fallback.
+    """
     if hasattr(os, "memfd_create"):
         return open(os.memfd_create("chain"), "w")
     return tempfile.TemporaryFile("w", dir="/dev/shm")

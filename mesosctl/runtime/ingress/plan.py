@@ -1,4 +1,8 @@
-"""What HAProxy is to serve."""
+"""The data types that describe what the ingress's HAProxy should serve.
+
+The `planner` makes a `ProxyPlan` from Marathon's routes (one for each published port of an app) and the settings. The
+`controller` applies it, and compares the `layout` of two plans to find out whether HAProxy must reload.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,7 @@ from mesosctl.shared.marathon_model.ingress import IngressRoute
 
 
 class WebPorts(NamedTuple):
-    """At which host names are served. None: it is closed."""
+    """The ports at which host names are served. None means that the port is closed."""
 
     http: int | None = None
     https: int | None = None
@@ -27,21 +31,24 @@ class ProxyLayout(NamedTuple):
     ports: WebPorts
     certificates: CertificateChoice
     routes: frozenset[tuple[IngressRoute, int]]
-    """Each with the number of its slots."""
+    """The routes, each with the number of server slots in its backend."""
 
 
 class ProxyPlan(NamedTuple):
+    """Everything that HAProxy should serve, and the reasons for what had to be left out."""
+
     settings: IngressSettings
     fed: FedRoutes
+    """The routes from Marathon that the plan was made from."""
     ports: WebPorts
     certificates: CertificateChoice
     backends: list[ProxyBackend]
     served: list[IngressRoute]
-    """Those of `fed` whose tasks get traffic. In a deployment group, that may be through another app's backend."""
+    """The routes of `fed` whose tasks get traffic. In a deployment group, it may come through another app's backend."""
     faults: dict[str, list[RouteFault]]
     """Why a route or a part of it is left out, by `route_key`."""
     troubles: list[str]
-    """What else is left out: a certificate, or a port of `ports`."""
+    """Messages about other things that are left out: certificates, and the HTTP or HTTPS port."""
 
     @property
     def layout(self) -> ProxyLayout:
@@ -50,9 +57,11 @@ class ProxyPlan(NamedTuple):
 
     @property
     def listening(self) -> set[int]:
+        """All ports on which HAProxy listens under this plan."""
         return {port for port in (*self.ports, *(backend.route.port for backend in self.backends)) if port}
 
     def route_faults(self) -> Iterator[tuple[IngressRoute, RouteFault]]:
+        """Yield each entry of `faults` together with its route."""
         for route in self.fed.routes if self.faults else ():
             for fault in self.faults.get(route_key(route.app, route.index), ()):
                 yield route, fault
