@@ -127,29 +127,29 @@ class ListeningPort(web.BaseSite):
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if tls:
                 await self._readable(connection)
-                first = connection.recv(1, socket.MSG_PEEK)
-                if first != _HANDSHAKE and not (first and self._may_be_plain(connection)):
+                first_byte = connection.recv(1, socket.MSG_PEEK)
+                if first_byte != _HANDSHAKE and not (first_byte and self._may_be_plain(connection)):
                     await send_https_hint(connection)
                     raise ConnectionAbortedError
-                tls = tls if first == _HANDSHAKE else None
+                tls = tls if first_byte == _HANDSHAKE else None
         except (OSError, asyncio.CancelledError):
             connection.close()
             return
 
-        patience = self._connections.limits.seconds if tls else None
+        handshake_timeout = self._connections.limits.seconds if tls else None
         # If the handshake fails, asyncio closes the connection.
         with suppress(OSError):
             await self._loop.connect_accepted_socket(
-                self._protocol, connection, ssl=tls, ssl_handshake_timeout=patience
+                self._protocol, connection, ssl=tls, ssl_handshake_timeout=handshake_timeout
             )
 
-    async def _readable(self, end: socket.socket) -> None:
+    async def _readable(self, sock: socket.socket) -> None:
         readable = asyncio.Event()
-        self._loop.add_reader(end, readable.set)
+        self._loop.add_reader(sock, readable.set)
         try:
             await readable.wait()
         finally:
-            self._loop.remove_reader(end)
+            self._loop.remove_reader(sock)
 
 
 def _close(listener: socket.socket, ended: object) -> None:

@@ -83,15 +83,15 @@ def of_mesos(metrics: Mapping[str, float]) -> str:
 
         # Cut each label's value out of the name, and put a placeholder into the help text. Going from right to left
         # keeps the remaining positions valid.
-        name = about = path
+        name = help_text = path
         for label in reversed(labels):
             assert match
             start, end = match.span(label)
             name = name[: start - 1] + name[end:]
-            about = f"{about[:start]}{label.upper()}{about[end:]}"
+            help_text = f"{help_text[:start]}{label.upper()}{help_text[end:]}"
         if "framework" in labels:
             labels["framework"] = unquote(labels["framework"])
 
         kind, suffix = ("counter", "_total") if _COUNTERS.fullmatch(path) else ("gauge", "")
-        exposition.add(f"mesos_{name}{suffix}", value, kind, f"{about} in /metrics/snapshot", labels)
+        exposition.add(f"mesos_{name}{suffix}", value, kind, f"{help_text} in /metrics/snapshot", labels)
     return exposition.text()

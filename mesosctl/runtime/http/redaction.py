@@ -66,12 +66,14 @@ def redacted(value: Any) -> Any:
     if isinstance(value, Struct):
         if hide := _WITHOUT_SECRETS.get(type(value)):
             value = hide(value)
-        parts = ((name, getattr(value, name)) for name in value.__struct_fields__)
-        changed = {name: shown for name, part in parts if part and (shown := redacted(part)) is not part}
+        field_values = ((name, getattr(value, name)) for name in value.__struct_fields__)
+        changed = {
+            name: redacted_item for name, item in field_values if item and (redacted_item := redacted(item)) is not item
+        }
         return replace(value, **changed) if changed else value
 
     if isinstance(value, Mapping):
-        return {key: redacted(part) for key, part in value.items()}
+        return {key: redacted(item) for key, item in value.items()}
     if isinstance(value, Later):
         return value.then(redacted)
     raise TypeError(f"Cannot look for secrets in {type(value)}")

@@ -45,22 +45,21 @@ class TolerantPaths(web.PlainResource):
         path = tidy(request.rel_url.raw_path)
         if path != request.rel_url.raw_path:
             # If no route has the clean path either, the router calls this method again with it.
-            meant = await self._router.resolve(_for_path(request, path))
-            problem = meant.http_exception
+            clean_match = await self._router.resolve(_for_path(request, path))
+            problem = clean_match.http_exception
             if problem is None:
-                return meant, set()
+                return clean_match, set()
             return None, problem.allowed_methods if isinstance(problem, web.HTTPMethodNotAllowed) else set()
 
         if self._longer:
             depth = max((path.count("/") for path in self._plain), default=0)
-            for beginning in reversed([*accumulate(f"/{step}" for step in path.split("/")[1 : depth + 1])]):
-                shorter = _for_path(request, beginning)
-                if candidates := self._plain.get(shorter.rel_url.path):
-                    resolutions = [
-                        await resource.resolve(shorter) for resource in candidates
-                    ]  # one resource for each set of methods
-                    answer = next((match for match, _ in resolutions if match is not None), None)
-                    return answer, set[str]().union(*(allowed for _, allowed in resolutions))
+            for prefix in reversed([*accumulate(f"/{step}" for step in path.split("/")[1 : depth + 1])]):
+                shortened_request = _for_path(request, prefix)
+                if candidates := self._plain.get(shortened_request.rel_url.path):
+                    # A path has one resource for each set of methods.
+                    resolutions = [await resource.resolve(shortened_request) for resource in candidates]
+                    first_match = next((match for match, _ in resolutions if match is not None), None)
+                    return first_match, set[str]().union(*(allowed for _, allowed in resolutions))
         return None, set()
 
 

@@ -72,10 +72,10 @@ class RecordStream:
                 self._transport.abort()
             return
 
-        counted = 0 if self._is_idle else len(record)
+        counted_bytes = 0 if self._is_idle else len(record)
         self._is_idle = False
-        self._waiting_bytes += counted
-        self._records.put_nowait((record, counted))
+        self._waiting_bytes += counted_bytes
+        self._records.put_nowait((record, counted_bytes))
 
     def close(self) -> None:
         """End the stream after the queued records, provided that the client reads them in time. Idempotent."""
@@ -124,8 +124,8 @@ class RecordStream:
             self._is_idle = True
         if (queued := await self._records.get()) is None:
             return None
-        record, counted = queued
-        self._waiting_bytes -= counted
+        record, counted_bytes = queued
+        self._waiting_bytes -= counted_bytes
         return record
 
     def _limit_end(self) -> None:

@@ -209,8 +209,8 @@ def _http_frontend(context: ProxyContext, backends: Sequence[ProxyBackend]) -> I
 
     # The client of a gRPC stream can be silent as long as the server. Before HAProxy 2.9, the timeout for that can only
     # be set in a frontend, so use the longest one that any route needs.
-    streams = (backend.route.timeout or 0 for backend in backends if backend.route.protocol == "h2")
-    yield f"  timeout client {max([settings.timeout, *streams])}s"
+    stream_timeouts = (backend.route.timeout or 0 for backend in backends if backend.route.protocol == "h2")
+    yield f"  timeout client {max([settings.timeout, *stream_timeouts])}s"
 
     yield from _client(settings.policy)
     yield from _mark_internal(settings, "http-request")

@@ -166,8 +166,8 @@ class IngressController:
 
     async def _change_slots(self, old: Sequence[ProxyBackend], new: Sequence[ProxyBackend]) -> None:
         """Change the tasks in the backends' server slots through HAProxy's runtime API."""
-        present = {backend.name: backend for backend in old}
-        if commands := [command for backend in new for command in slot_commands(present[backend.name], backend)]:
+        old_by_name = {backend.name: backend for backend in old}
+        if commands := [command for backend in new for command in slot_commands(old_by_name[backend.name], backend)]:
             await self._haproxy.tell(commands)
 
     async def _without_culprits(self, plan: ProxyPlan) -> ProxyPlan:
@@ -211,17 +211,17 @@ class IngressController:
             return
 
         routes = {backend_name(member.route): member.route for member in members(self._feed.routes)}
-        before, after = self._applied.backends, []
-        for backend in before:
+        old_backends, new_backends = self._applied.backends, []
+        for backend in old_backends:
             route = routes.get(backend.name, backend.route)
             slots = assign_slots(route, backend.slots)[: len(backend.slots)]
             if access_of(route) != access_of(backend.route):
                 slots = tuple(slot if slot in backend.slots else None for slot in slots)
-            after.append(backend._replace(slots=slots))
+            new_backends.append(backend._replace(slots=slots))
 
-        self._applied = self._applied._replace(backends=after)
+        self._applied = self._applied._replace(backends=new_backends)
         with contextlib.suppress(HaproxyError):
-            await self._change_slots(before, after)
+            await self._change_slots(old_backends, new_backends)
 
     async def _publish(self, plan: ProxyPlan, refusal: str) -> None:
         """Start testing the applied plan, and report its state to Marathon and to `mesosctl status`.
@@ -269,8 +269,8 @@ def _affected_hosts(old: ProxyPlan | None, new: ProxyPlan) -> set[str]:
     if old is None:
         return set()
     before, after = ({backend.route for backend in plan.backends} for plan in (old, new))
-    is_general = (old.settings, old.ports, old.certificates) != (new.settings, new.ports, new.certificates)
-    return {host for route in (after if is_general else before ^ after) for host in route.hosts}
+    affects_all = (old.settings, old.ports, old.certificates) != (new.settings, new.ports, new.certificates)
+    return {host for route in (after if affects_all else before ^ after) for host in route.hosts}
 
 
 async def _probe(settings_file: Path) -> None:

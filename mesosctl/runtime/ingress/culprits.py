@@ -34,8 +34,8 @@ async def find_culprits(plan: ProxyPlan, objection: Objection) -> dict[IngressRo
         return {}
 
     certificates = list(dict.fromkeys((plan.certificates.fallback, *plan.certificates.by_name.values())))
-    bad_certificates = await _bisect(certificates, lambda some: objection(certificate_list.trial_of(some), ()))
-    bad_backends = await _bisect(plan.backends, lambda some: objection(no_certificates, some))
+    bad_certificates = await _bisect(certificates, lambda subset: objection(certificate_list.trial_of(subset), ()))
+    bad_backends = await _bisect(plan.backends, lambda subset: objection(no_certificates, subset))
     return {**dict(bad_certificates), **{backend.route: reason for backend, reason in bad_backends}}
 
 

@@ -155,10 +155,10 @@ class RouteFeed(MarathonFollower):
             for upstream in usable(route.upstreams, in_use):
                 if upstream.host not in addresses:
                     upstreams.append(upstream)
-                elif of_agent := addresses[upstream.host]:
-                    upstreams.append(msgspec.structs.replace(upstream, host=of_agent.preferred))
-                    if of_agent.loopback:
-                        local_tasks[upstream.task] = of_agent.loopback
+                elif agent_addresses := addresses[upstream.host]:
+                    upstreams.append(msgspec.structs.replace(upstream, host=agent_addresses.preferred))
+                    if agent_addresses.loopback:
+                        local_tasks[upstream.task] = agent_addresses.loopback
                 else:
                     fed.problems.setdefault(route.app, []).append(f"cannot resolve the agent {upstream.host}")
                     fed.unresolved.setdefault(route_key(route.app, route.index), []).append(upstream)

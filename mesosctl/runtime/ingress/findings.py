@@ -86,7 +86,7 @@ class IngressFindings:
             private_ports=settings.policy.private_ports,
             has_proxies=bool(settings.policy.trusted_proxies),
             revisions=revisions,
-            faults={key: tuple(of_route) for key, of_route in faults.items()},
+            faults={key: tuple(route_faults) for key, route_faults in faults.items()},
             loopback_only={key: tuple(task.task for task in tasks) for key, tasks in plan.fed.loopback_only.items()},
             uncertified=frozenset(_uncertified(plan)),
             certified=tuple(plan.certificates.by_name) if settings.has_https and not settings.acme else None,
@@ -115,8 +115,8 @@ class IngressFindings:
         outages += [f"{route.app}: {fault.message}" for route, fault in self._name_faults(plan)]
         outages += [f"{route.app}: {fault.message}" for route, fault in plan.route_faults() if not fault.host_name]
 
-        of_labels = [f"{app}: {note}" for app, notes in plan.fed.problems.items() for note in notes]
-        return [*sorted(outages), *sorted(of_labels)]
+        other_problems = [f"{app}: {note}" for app, notes in plan.fed.problems.items() for note in notes]
+        return [*sorted(outages), *sorted(other_problems)]
 
     async def _disprove(self, name: ServedName) -> Disproof | None:
         assert self._served is not None
