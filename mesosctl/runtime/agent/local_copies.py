@@ -1,7 +1,9 @@
-"""Tells the collector about the copies of volumes that `mesosctl backup` and `volume export` keep for a transfer.
+"""Tells the agent's garbage collector about temporary copies of persistent volumes.
 
-Each is a folder in DISK/volumes, locked by the script that owns it. That script deletes it before the disk is short.
-But another writer can take the remaining room in an instant, and then the trash must not go first.
+`mesosctl backup` and `mesosctl volume export` run a script on the host that copies a volume to a folder in
+DISK/volumes, and keeps that folder locked during the transfer. The script deletes its copy by itself before the disk
+runs short. But another program can take the remaining space in an instant. The collector must then wait for the copy to
+be deleted, instead of emptying the trash, which holds the data of destroyed volumes.
 """
 
 from __future__ import annotations
@@ -22,6 +24,8 @@ from mesosctl.shared.disk_space import COPY_PREFIX
 
 
 class LocalCopies:
+    """The `Owner` (see `garbage.py`) of the copies. `checkpointed` returns the agent's reservations and volumes."""
+
     def __init__(self, work_dir: str, checkpointed: Callable[[], Iterable[Resource]]) -> None:
         self._work_dir = work_dir
         self._checkpointed = checkpointed
@@ -30,12 +34,20 @@ class LocalCopies:
         return self._folders()
 
     async def garbage(self, kind: Kind) -> list[Garbage]:
-        """A leftover is as cheap as a cached file. A copy in use is undecided whatever is about to be removed."""
+        """Return the copies, as garbage of the requested kind.
+
+        A copy whose script has died counts as a cached file, the cheapest kind. A copy that is still in use is listed
+        for every kind, as an item that cannot be removed yet. That makes the collector wait instead of deleting
+        something more valuable.
+        """
         copies = [Garbage(kind, folder.name, (folder.parent,), _removal(folder)) for folder in self._folders()]
         return [copy for copy in copies if kind is Kind.CACHED_FILE or copy.remove is None]
 
     def _folders(self) -> list[Path]:
-        """The root of a MOUNT disk is a volume, whose task may create any name."""
+        """Return the folders of all copies, in the work directory and on the disks of volumes.
+
+        MOUNT disks are skipped. The root of such a disk is the volume itself, where its task may create any name.
+        """
         volumes = (volume for volume in self._checkpointed() if is_volume(volume) and not is_whole_disk(volume))
         folders: list[Path] = []
         for disk in {Path(self._work_dir), *(disk_root(self._work_dir, volume) for volume in volumes)}:
@@ -45,7 +57,7 @@ class LocalCopies:
 
 
 def _removal(folder: Path) -> Callable[[], Awaitable[None]] | None:
-    """None while its script is alive, which makes the collector wait. Otherwise it is a leftover."""
+    """Return a function that deletes a leftover copy, or None if the copy is still locked by its script."""
     try:
         descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
         try:

@@ -1,9 +1,12 @@
-"""Rotates stdout and stderr of containers, if `--task_log_size` or `--container_logger` asks for it.
+"""Rotates the files stdout and stderr of containers, if `--task_log_size` or `--container_logger` asks for it.
 
-The logger has the name of Apache Mesos' module, `org_apache_mesos_LogrotateContainerLogger`, and gets its parameters
-from `--modules`: `max_stdout_size` and `max_stderr_size` (10MB each), `logrotate_stdout_options` and
-`logrotate_stderr_options`. Of these options only `rotate N` has an effect: N older files `stdout.1` … `stdout.N` are
-kept. A file that has reached its size is copied and then truncated. Output that comes between the two is lost.
+A file that has reached its size is copied to `stdout.1` and then truncated. Output that is written between these two
+steps is lost.
+
+`--container_logger` imitates Apache Mesos' module `org_apache_mesos_LogrotateContainerLogger`, and reads that module's
+parameters from `--modules`: `max_stdout_size` and `max_stderr_size` (10MB each by default), `logrotate_stdout_options`
+and `logrotate_stderr_options`. Of the logrotate options only `rotate N` has an effect. It keeps N older files,
+`stdout.1` to `stdout.N`.
 """
 
 from __future__ import annotations
@@ -29,7 +32,7 @@ LOGGER = "org_apache_mesos_LogrotateContainerLogger"
 _DEFAULT_SIZE = "10MB"
 _INTERVAL_SECONDS = 1.0
 _LARGEST_COPY = 2
-"""As a multiple of the size. A task can write many times the size between two checks."""
+"""How much of a file is kept, as a multiple of its size limit. A task can write far more between two checks."""
 _ROTATE = re.compile(r"^\s*rotate\s+(\d+)\s*$", re.MULTILINE)
 
 
@@ -48,6 +51,8 @@ class _Library(msgspec.Struct):
 
 
 class _Modules(msgspec.Struct):
+    """The JSON of the flag `--modules`, as far as it is needed here."""
+
     libraries: list[_Library] = []
 
 
@@ -59,15 +64,20 @@ class Limit(msgspec.Struct, frozen=True):
 
 
 def limits(container_logger: str | None, modules: str | None) -> dict[str, Limit]:
-    """Read the limits of files, by name, from the two flags. Empty if there are none. Raises ValueError."""
+    """Return the limits for "stdout" and "stderr" from the flags `--container_logger` and `--modules`.
+
+    The result is empty if no logger is configured. Raises ValueError if a flag is invalid.
+    """
     if container_logger is None:
         return {}
     if container_logger != LOGGER:
         raise ValueError(f"Unknown container logger '{container_logger}': only '{LOGGER}' is supported")
+
     try:
         configuration = msgspec.json.decode(modules or "{}", type=_Modules)
     except msgspec.MsgspecError as error:
         raise ValueError(f"Flag 'modules' cannot be read: {error}") from None
+
     parameters = {
         parameter.key: parameter.value
         for library in configuration.libraries
@@ -79,7 +89,10 @@ def limits(container_logger: str | None, modules: str | None) -> dict[str, Limit
 
 
 def equal_limits(size: int | None, files: int) -> dict[str, Limit]:
-    """Return the same limit for both outputs, or none without a size. `files` includes the current one."""
+    """Return the same limit for "stdout" and "stderr", or no limits without a size.
+
+    `files` is the number of files to keep, including the current one.
+    """
     return dict.fromkeys(("stdout", "stderr"), Limit(size, files - 1)) if size else {}
 
 
@@ -89,7 +102,10 @@ def _limit(name: str, parameters: dict[str, str]) -> Limit:
 
 
 async def keep_bounded(limits: dict[str, Limit], directories: Callable[[], Iterable[str]]) -> None:
-    """Rotate the files in the directories, with a check every second. Never returns, unless there are no limits."""
+    """Check the output files in the given sandboxes every second, and rotate those that are too large.
+
+    Returns only if there are no limits.
+    """
     while limits:
         await asyncio.sleep(_INTERVAL_SECONDS)
         await asyncio.to_thread(_rotate_all, limits, list(directories()))
@@ -104,20 +120,27 @@ def _rotate_all(limits: dict[str, Limit], directories: list[str]) -> None:
 
 
 def rotate(path: Path, limit: Limit) -> None:
-    """Rotate a file in a sandbox if it has reached its size. Raises OSError."""
+    """Rotate a file in a sandbox if it has reached its size limit. Raises OSError.
+
+    The older files are renamed, the end of the file is copied to `NAME.1`, and the file is truncated.
+    """
     with ExitStack() as stack:
         folder = stack.enter_context(directory_in_sandbox(str(path.parent)))
         if not stat.S_ISREG(os.lstat(folder / path.name).st_mode):
             return
+
         file = open_in_sandbox(str(folder), path.name, os.O_RDWR)
         stack.callback(os.close, file)
         status = os.fstat(file)
         if status.st_size < limit.size:
             return
-        stack.callback(os.ftruncate, file, 0)  # even if a full disk has no room for the copy
+
+        # Truncate the file in the end, even if a full disk has no room for the copy.
+        stack.callback(os.ftruncate, file, 0)
         for number in range(limit.kept, 1, -1):
             with suppress(FileNotFoundError):
                 os.rename(folder / f"{path.name}.{number - 1}", folder / f"{path.name}.{number}")
+
         if limit.kept:
             (folder / f"{path.name}.1").unlink(missing_ok=True)
             copy = open_in_sandbox(str(folder), f"{path.name}.1", os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
@@ -129,7 +152,7 @@ def rotate(path: Path, limit: Limit) -> None:
 
 
 def _copy_end(file: int, copy: int, most: int) -> None:
-    """Copy the last `most` bytes at most, including what is written meanwhile."""
+    """Copy at most the last `most` bytes of one open file to another, including what is appended meanwhile."""
     offset = max(0, os.fstat(file).st_size - most)
     while most and (sent := os.sendfile(copy, file, offset, most)):
         offset, most = offset + sent, most - sent

@@ -1,9 +1,11 @@
 """Keeps the agent connected to the leading master: registers, exchanges messages in order, and reconnects.
 
-The protocol is in `mesosctl.runtime.agent_protocol`. The wait before an attempt is random, up to a limit that doubles
-from `registration_backoff_factor` to a minute, so that not all agents come at once. The agent follows a new leader as
-soon as it is detected, and in a small cluster begins with a lower limit. While no leader is known, a working connection
-is kept: a deposed master closes it.
+The connection is one long HTTP request, which `mesosctl.runtime.agent_protocol` describes.
+
+So that agents do not all arrive at once, each waits a random time before it connects. The limit of that wait starts at
+`registration_backoff_factor`, or lower in a small cluster, and doubles with each failure up to a minute. The agent
+switches to a new leader as soon as it detects one. While no leader is known, it keeps a working connection, because a
+master that has lost the leadership closes its connections itself.
 """
 
 from __future__ import annotations
@@ -32,21 +34,28 @@ log = logging.getLogger(__name__)
 
 MAX_BACKOFF_SECONDS = 60.0
 REFUSED_BACKOFF = 4
-"""The limit if no master listens, in units of `registration_backoff_factor`: then no master needs protection."""
+"""The longest wait after a refused TCP connection, as a multiple of `registration_backoff_factor`.
+
+It can be short, because a master that is not listening cannot be overloaded.
+"""
 LARGE_CLUSTER = 1000
-"""From this many agents on, their first attempts at a new leader are spread over `registration_backoff_factor`."""
+"""In a cluster of at least this many agents, first attempts are spread over all of `registration_backoff_factor`."""
 LEAST_SPREAD = 0.05
-"""The part of that time that the smallest cluster uses. The leader itself may need as long to notice its election."""
+"""The fraction of `registration_backoff_factor` that the smallest clusters use.
+
+The new leader itself may need that long to notice its election.
+"""
 MISSED_PINGS = 5
+"""The agent reconnects if the master is silent for this many ping intervals."""
 USUAL_PING_SECONDS = 15.0
-"""Assumed until the master says how often it pings."""
+"""The ping interval that is assumed until the master has sent its own."""
 
 _encoder = msgspec.json.Encoder()
 _decoder: msgspec.json.Decoder[agent_protocol.ToAgent] = msgspec.json.Decoder(agent_protocol.ToAgent)
 
 
 class ConnectedAgent(Protocol):
-    """The agent, as far as its connection to the master needs it."""
+    """The methods of `Agent` that the connection calls."""
 
     def registration(self) -> agent_protocol.Register: ...
 
@@ -62,13 +71,15 @@ class AgentRefusedError(Exception):
 
 
 def spread(backoff_factor: float, cluster_size: int | None) -> float:
-    """Return the longest wait before the first attempt at a new leader, in seconds."""
+    """Return the longest wait, in seconds, before the first attempt to connect to a new leader."""
     if cluster_size is None:
         return backoff_factor
     return backoff_factor * min(1.0, max(LEAST_SPREAD, cluster_size / LARGE_CLUSTER))
 
 
 class MasterLink:
+    """The agent's connection to whichever master leads. `run` maintains it, and `send` queues messages on it."""
+
     def __init__(
         self,
         master: str,
@@ -80,27 +91,35 @@ class MasterLink:
         tls: Client | None = None,
         delegation_key: str | None = None,
     ) -> None:
-        """`master`: see `detect`. `backoff_factor` and `session_timeout` (of ZooKeeper) are in seconds.
+        """Prepare the link, without connecting yet.
 
-        `headers` are sent with every request. `tls`: see `TlsChoice`.
+        `master` is the flag `--master`, from which `detect` finds the leader. `backoff_factor` and ZooKeeper's
+        `session_timeout` are in seconds. `headers` are sent with every request. `tls` holds the agent's client
+        settings, or is None if it has TLS disabled.
         """
         self._tls = TlsChoice(tls)
         self._delegation_key = delegation_key
         self._headers = headers or {}
         self._master = master
         self._session_timeout = session_timeout
+
         self._url = ""
         self._is_elected = False
-        """Whether ZooKeeper says that this master leads. If it still redirects, it has not noticed yet, and names its
-        predecessor, which may hang."""
+        """Whether ZooKeeper has named this master as the leader.
+
+        If so, its redirects are ignored. It has merely not noticed its election yet, and points to its predecessor,
+        which may hang.
+        """
         self._hostname: str | None = None
-        """The master's, for its certificate."""
+        """The host name to expect in the master's certificate."""
+
         self._backoff_factor = backoff_factor
         self._cluster_size: int | None = None
         self._agent = agent
         self.recipients: dict[str, Callable[[agent_protocol.SchedulerMessage], None]] = {}
-        """Parts of the agent that get messages of schedulers in place of an executor, by its id."""
+        """Handlers for scheduler messages that are meant for the agent itself, by the executor id that it poses as."""
         self._clock = clock
+
         self._outgoing: asyncio.Queue[agent_protocol.FromAgent] | None = None
         self._watchdog: Timer | None = None
         self._response: aiohttp.ClientResponse | None = None
@@ -109,23 +128,30 @@ class MasterLink:
         self.withheld = agent_protocol.Withheld()
 
     def withhold(self, withheld: agent_protocol.Withheld) -> None:
-        """Tell this master, and every later one, what not to offer."""
+        """Tell the master which resources not to offer. Every later master is told too, when the agent registers."""
         self.withheld = withheld
         self.send(agent_protocol.Pong(withheld))
 
     def register_again(self) -> None:
-        """Close the connection, because only a registration tells the master of changed resources."""
+        """Close the connection so that the agent registers anew, which is the only way to report changed resources."""
         if self._response is not None:
             self._response.close()
 
     def send(self, message: agent_protocol.FromAgent) -> None:
-        """Send a message. Dropped while not registered: whatever must not be lost is repeated after registration."""
+        """Queue a message for the master, or drop it if there is no connection.
+
+        Whatever must not be lost is sent again after the next registration.
+        """
         self._leaves = self._leaves or isinstance(message, agent_protocol.Unregister)
         if self._outgoing is not None:
             self._outgoing.put_nowait(message)
 
     async def run(self) -> None:
-        """Stay connected to the leading master. Never returns. Raises RefusedError, ValueError and OSError."""
+        """Watch who leads, and keep a connection to that master. Never returns.
+
+        Raises AgentRefusedError if a master refuses the agent, and ValueError or OSError if the leader cannot be looked
+        up.
+        """
         timeout = aiohttp.ClientTimeout(total=None, sock_connect=10)
         connection: asyncio.Task[None] | None = None
         async with (
@@ -135,12 +161,14 @@ class MasterLink:
             coming: asyncio.Task[MasterInfo | None] = asyncio.create_task(anext(leaders))
             try:
                 while True:
+                    # Wait for news about the leader, or for the connection task, which ends only with an exception.
                     tasks: list[asyncio.Task[Any]] = [coming] if connection is None else [coming, connection]
                     await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
                     if connection is not None and connection.done():
                         connection.result()
                     if not coming.done():
                         continue
+
                     if leader := coming.result():
                         await _cancel(connection)
                         log.info("The leading master is %s", endpoint(leader))
@@ -151,15 +179,21 @@ class MasterLink:
                 await _cancel(coming)
 
     async def _follow(self, session: aiohttp.ClientSession, master: MasterInfo) -> None:
-        """Stay connected to one master. Never returns. Raises RefusedError."""
+        """Connect to one master, and reconnect with a growing random delay whenever the connection ends.
+
+        Never returns. Raises AgentRefusedError if the master refuses the agent.
+        """
         url = self._url = f"http://{endpoint(master)}{agent_protocol.PATH}"
         self._is_elected = bool(master.id)
         self._hostname = master.hostname
         limit = spread(self._backoff_factor, self._cluster_size)
+
         while True:
             await asyncio.sleep(random.uniform(0, min(limit, MAX_BACKOFF_SECONDS)))
-            if self._leaves:  # for good: after another registration it would get new tasks
+            # An agent that has unregistered waits here forever. If it registered again, it would get new tasks.
+            if self._leaves:
                 await asyncio.Event().wait()
+
             limit *= 2
             try:
                 if await self._connection(session):
@@ -170,19 +204,24 @@ class MasterLink:
                     error.os_error, ConnectionRefusedError
                 ):
                     limit = min(limit, REFUSED_BACKOFF * self._backoff_factor)
+                # Forget any redirect, and begin again with the master that was detected.
                 self._url = url
                 self._hostname = master.hostname
             finally:
                 self._outgoing = None
 
     async def _connection(self, session: aiohttp.ClientSession) -> bool:
-        """Open a connection and serve it until it ends. Returns whether the agent was registered."""
+        """Open one connection, and exchange messages until it ends. Returns whether the agent got registered on it.
+
+        A redirect or an error status ends the attempt at once.
+        """
         headers = {"Content-Type": "application/json", "Accept": "application/json"}
         outgoing: asyncio.Queue[agent_protocol.FromAgent] = asyncio.Queue()
         admitted = asyncio.Event()
         body = self._messages(outgoing, admitted)
         async with asyncio.timeout(USUAL_PING_SECONDS * MISSED_PINGS):
             answer = await self._post(session, body, headers)
+
         async with answer as response:
             if response.status == 307:
                 if not self._is_elected:  # the next attempt goes to the leader that it named
@@ -193,6 +232,7 @@ class MasterLink:
                 text = (await response.text()).strip()
                 log.warning("The master at %s responded with status %d: %s", self._url, response.status, text)
                 return False
+
             self._response = response
             try:
                 return await self._read(response, admitted)
@@ -205,11 +245,12 @@ class MasterLink:
     async def _post(
         self, session: aiohttp.ClientSession, body: AsyncIterator[bytes], headers: Mapping[str, str]
     ) -> aiohttp.ClientResponse:
-        """Send the request with TLS or without it, as the master wants it."""
+        """Send the request to the master, with TLS or without, and return the response once its headers are in."""
         url = URL(self._url)
         tls = await self._tls.settings(url.host or "", url.port or 0)
         url = url.with_scheme("https" if tls else "http")
         self._url = str(url)
+
         try:
             return await session.post(
                 url,
@@ -222,13 +263,16 @@ class MasterLink:
         except aiohttp.ClientConnectorError:
             raise
         except aiohttp.ClientError:
+            # The master was reached, but may expect the other protocol. Probe it before the next attempt.
             self._tls.failed()
             raise
 
     async def _messages(
         self, outgoing: asyncio.Queue[agent_protocol.FromAgent], admitted: asyncio.Event
     ) -> AsyncIterator[bytes]:
-        """Iterate over the messages to the master: the registration, then, once the agent is admitted, all others."""
+        """Yield the request body: the registration first, and all other messages once the master has admitted the
+        agent.
+        """
         self._outgoing = outgoing
         registration = msgspec.structs.replace(
             self._agent.registration(),
@@ -242,9 +286,15 @@ class MasterLink:
             yield frame(_encoder.encode(await outgoing.get()))
 
     async def _read(self, response: aiohttp.ClientResponse, admitted: asyncio.Event) -> bool:
+        """Handle the master's messages until it closes the connection. Returns whether it had admitted the agent.
+
+        Messages about the connection itself are handled here, and the others go to the agent. Raises AgentRefusedError
+        if the master refuses the agent.
+        """
         records = RecordDecoder()
         ping_seconds = USUAL_PING_SECONDS
         self._expect_ping(ping_seconds, response)
+
         async for chunk in response.content.iter_any():
             for record in records.feed(chunk):
                 message = _decoder.decode(record)
@@ -264,10 +314,12 @@ class MasterLink:
                     case _:
                         self._agent.from_master(message)
                 self._expect_ping(ping_seconds, response)
+
         log.warning("The master at %s closed the connection", self._url)
         return admitted.is_set()
 
     def _expect_ping(self, ping_seconds: float, response: aiohttp.ClientResponse) -> None:
+        """Restart the timer that closes the connection when the master has been silent for too long."""
         if self._watchdog:
             self._watchdog.cancel()
         self._watchdog = self._clock.after(ping_seconds * MISSED_PINGS, response.close)

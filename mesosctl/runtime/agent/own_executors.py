@@ -1,7 +1,9 @@
-"""Recognizes the agent's executors by their connections: each connection belongs to a process of this host.
+"""Recognizes that a TCP connection to the agent comes from one of its own executors.
 
-Executors thus need no TLS on this host, and keep working if they were started before tokens were turned on. Tasks of
-the built-in executors are not recognized, because they must not speak for their executor.
+The other end of such a connection is on the same host, so the agent can look up in /proc which process has that socket
+open. Executors therefore need no TLS on this host, and keep working if they were started before authentication with
+tokens was turned on. The tasks of the built-in executors are deliberately not recognized, because a task must not speak
+for its executor.
 """
 
 from __future__ import annotations
@@ -25,13 +27,19 @@ class OwnExecutors:
         self._agent = agent
 
     def at(self, peer: Endpoint, own: Endpoint) -> Principal | None:
-        """Return the executor at the other end of a connection. `own`: this end's address."""
-        # Linux connects to 127.0.1.1, Debian's address for the host's name, from 127.0.0.1.
+        """Return the executor at the other end of a connection, or None if it is not one of this agent's.
+
+        `peer` and `own` are the remote and the local address of the connection.
+        """
+        # A local peer has our own address or a loopback address. The two can differ: Linux connects to 127.0.1.1, which
+        # Debian gives to the host's name, from 127.0.0.1.
         if peer[0] != own[0] and not peer[0].startswith("127."):
             return None  # it comes from another host
+
         other_end = local_peer(peer, own)
         if other_end is None:
             return None
+
         name = f"socket:[{other_end.inode}]"
         for executor in running(self._agent):
             if any(name in _files(pid) for pid in _processes(executor)):
@@ -41,7 +49,7 @@ class OwnExecutors:
         return None
 
     def caller(self, request: web.Request) -> Principal | None:
-        """Return the executor that sent a request."""
+        """Return the executor that sent a request, or None if it came from somebody else."""
         if request.transport is None:
             return None
         peer, own = (request.transport.get_extra_info(name) for name in ("peername", "sockname"))
@@ -56,15 +64,20 @@ class OwnExecutors:
 
 
 def _processes(executor: ExecutorRecord) -> Iterable[int]:
-    """Return the processes that may speak for an executor."""
+    """Return the processes that may speak for an executor.
+
+    For a built-in executor that is only its own process. For a custom one it is every process of its container.
+    """
     if executor.pid is None:
         return ()
     return (_process_of(executor.pid),) if executor.is_built_in else (executor.pid, *descendants(executor.pid))
 
 
 def _process_of(pid: int) -> int:
-    """Return the executor's process: the first one of the container, unless it has a pid namespace. There the first
-    process only reaps orphans, and its child is the executor.
+    """Return the pid of the executor in the container whose first process is `pid`.
+
+    That is `pid` itself, unless it has created a pid namespace. Then its child is the namespace's init, which only
+    reaps orphans, and the child of that init is the executor.
     """
     try:
         own, below = (os.readlink(f"/proc/{pid}/ns/{name}") for name in ("pid", "pid_for_children"))
@@ -74,13 +87,13 @@ def _process_of(pid: int) -> int:
 
 
 def _first_child(pid: int) -> int:
-    """Raises OSError, and IndexError if there is none."""
+    """Return the pid of a process's first child. Raises OSError, and IndexError if it has no child."""
     with open(f"/proc/{pid}/task/{pid}/children", encoding="ascii") as file:
         return int(file.read().split()[0])
 
 
 def _files(pid: int) -> Iterable[str]:
-    """Return the targets of a process's open files."""
+    """Return what a process's file descriptors point to, such as `socket:[123]`. It is empty if the process is gone."""
     folder = f"/proc/{pid}/fd"
     targets = []
     try:

@@ -1,7 +1,8 @@
-"""Remembers the images that were pulled with a login that a task brought along (`--private_images`).
+"""Keeps one Marathon group from using a private Docker image that another has pulled (`--private_images`).
 
-The engine gives a cached image to anybody. So every other group has to pull such an image once itself, which makes the
-registry check its login. That downloads no layer again.
+An image is private if it was pulled with registry credentials that a task brought along. Docker itself gives a cached
+image to anybody. So the agent records which top-level groups have pulled each private image, and makes every other
+group pull it once too. That lets the registry check the group's credentials, and downloads no layer again.
 """
 
 from __future__ import annotations
@@ -18,12 +19,12 @@ RECORD = f"{META}/images.private"
 
 
 class PrivateImages:
-    """Images are named by the engine's id, owners as by `shares.owner_of`."""
+    """The record of private images. `image` is the engine's image id, and `owner` a result of `shares.owner_of`."""
 
     def __init__(self, work_dir: str) -> None:
         self._path = Path(work_dir, RECORD)
         self._groups: dict[str, set[str]] = {}
-        """By image, the groups that the registry has given it to."""
+        """For each private image, the groups that the registry has allowed to pull it."""
         with suppress(OSError, msgspec.MsgspecError):
             self._groups = msgspec.json.decode(self._path.read_bytes(), type=dict[str, set[str]])
 
@@ -31,13 +32,19 @@ class PrivateImages:
         return image not in self._groups or _group_of(owner) in self._groups[image]
 
     def admit(self, image: str, owner: str, *, was_cached: bool) -> None:
-        """Note a pull with a task's login. An image that everybody could use before stays theirs. Raises OSError."""
+        """Record that an owner has pulled an image with its task's own credentials. Raises OSError.
+
+        An image that was already cached and open to everybody stays open.
+        """
         if image in self._groups or not was_cached:
             self._groups.setdefault(image, set()).add(_group_of(owner))
             write_durably(self._path, msgspec.json.encode(self._groups))
 
     def publish(self, image: str) -> None:
-        """Note a pull with the agent's login or none, which every task could repeat. Raises OSError."""
+        """Open an image to everybody, because it was pulled with the agent's credentials or with none.
+
+        Any task could repeat such a pull. Raises OSError.
+        """
         if self._groups.pop(image, None):
             write_durably(self._path, msgspec.json.encode(self._groups))
 

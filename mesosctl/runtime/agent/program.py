@@ -1,4 +1,9 @@
-"""The main function of mesos-agent."""
+"""The main program of mesos-agent: creates the parts of the agent, connects them, and handles its signals.
+
+At its start, the agent "recovers": it reads the checkpoint of the previous agent process on this host, and takes over
+the executors that are still running. Only then does it register with the master. `launch.py` runs `DAEMON`, which is at
+the end of this file.
+"""
 
 from __future__ import annotations
 
@@ -64,13 +69,20 @@ PREFIX = "/slave(1)"
 _RECOVERY_POLL_SECONDS = 0.02
 _SHUTDOWN_POLL_SECONDS = 0.1
 _REPORT_SECONDS = 5.0
-"""How long a host that shuts down waits for schedulers to hear that its tasks have ended. They may be down, too."""
+"""How long a shutdown of the host waits for schedulers to acknowledge that tasks have ended. They may be down too."""
 log = logging.getLogger(PROGRAM)
 
 
 async def run(flags: AgentFlags) -> None:
-    """Run until SIGTERM or SIGINT (executors keep running, or end by their own rules), SIGUSR1 (all tasks are
-    killed, and the agent leaves for good) or SIGUSR2 (the host shuts down: all tasks are stopped gracefully)."""
+    """Build the agent from its flags, start its HTTP server, recover, and work for the master until a signal arrives.
+
+        SIGTERM, SIGINT    The agent exits. Its executors keep running, or stop by their own rules.
+        SIGUSR1            All tasks are killed, and the agent leaves the cluster for good.
+        SIGUSR2            The host is shutting down. All tasks are stopped gracefully, and then the agent exits.
+
+    With `--recover=cleanup`, the agent only destroys the executors of its predecessor, and returns.
+    """
+    # Read the flags and the environment.
     address = flags.address()
     Path(flags.work_dir).mkdir(parents=True, exist_ok=True)
     info = AgentInfo(
@@ -84,10 +96,12 @@ async def run(flags: AgentFlags) -> None:
     clock = LoopClock()
     began = clock.monotonic()
     outputs = limits(flags.container_logger, flags.modules) or equal_limits(flags.task_log_size, flags.log_files)
+
     tokens = executor_tokens(flags)
     asked = authentication(flags, tokens)
     asked.delegation_key = secrets.token_hex(32)
     audit = AuditLog("agent")
+
     settings = Settings(
         ip=address.ip,
         registration_timeout=flags.executor_registration_timeout,
@@ -100,12 +114,14 @@ async def run(flags: AgentFlags) -> None:
         is_host_user=partial(is_host_user, flags.group_users),
         acls=flags.acls,
     )
+
     for warning in secure.warnings if secure else ():
         log.warning("%s", warning)
     try:
         write_tls(flags.work_dir, os.environ)
     except OSError as error:  # a full disk; the agent has a reserve for that later
         log.warning("Cannot pass the changed TLS settings to running executors: %s", error)
+
     journal = Journal(flags.work_dir, _abort)
 
     def make_agent(effects: AgentEffects) -> Agent:
@@ -123,6 +139,7 @@ async def run(flags: AgentFlags) -> None:
             asked.delegation_key,
         )
 
+    # Create the agent, its containers, and the parts that free disk space.
     streams = ExecutorStreams()
     volumes = VolumeKeeper(flags.work_dir, flags.volume_retention or 0.0, clock.now)
     collector = Collector(flags.gc_disk_headroom, clock.monotonic)
@@ -137,6 +154,7 @@ async def run(flags: AgentFlags) -> None:
     def metrics() -> dict[str, float]:
         return containers.metrics() | sandboxes.metrics() | recovered
 
+    # Start the HTTP server. The gate rejects or delays requests until the agent has recovered.
     gate = RecoveryGate(PREFIX)
     usage, sessions = containers.usage, containers.docker_sessions
     app = application(PREFIX, routes(agent, api, nested, volumes, flags, address, clock, usage, metrics, sessions))
@@ -164,14 +182,17 @@ async def run(flags: AgentFlags) -> None:
     )
     runner = await serve(app, address.listen_ip, port, secure, drivers.receive, own_executors.has, connections)
     log.info("Agent is listening on %s:%d with %s", address.listen_ip, address.listen_port, info.hostname)
+
     try:
-        containers.fetcher.start()  # first: on a full disk, the previous cache is the cheapest thing to lose
+        # Recover. The fetcher comes first: it deletes its old cache, the cheapest thing to lose on a full disk.
+        containers.fetcher.start()
         recovered_state = await _take_over(flags, info, reserve, collector)
         volumes.recover(recovered_state.resources)
         await asyncio.to_thread(stranded_data.rescue, flags.work_dir, recovered_state)
         _recover(flags, agent, nested, recovered_state)
         sandboxes.has_recovered = True
         recovered["slave/recovery_errors"] = float(recovered_state.errors)
+
         if flags.recover != CLEANUP:
             containers.start()
             containers.withholding.volumes_changed()
@@ -201,7 +222,11 @@ def _is_certificate_out_of_date(secure: Tls | None, address: ServerAddress) -> b
 
 
 async def _take_over(flags: AgentFlags, info: AgentInfo, reserve: Reserve, collector: Collector) -> RecoveredState:
-    """Call `take_over`, after making room for what it writes if the disk is full."""
+    """Read the checkpoint of the previous agent process, and record this start. Raises OSError.
+
+    If the disk is too full for that, delete garbage first, then use up the reserved space, and as a last resort delete
+    valuable data one item at a time.
+    """
     work_dir = Path(flags.work_dir)
     await collector.relieve_full_disk(work_dir)
     while True:
@@ -213,7 +238,7 @@ async def _take_over(flags: AgentFlags, info: AgentInfo, reserve: Reserve, colle
 
 
 def _recover(flags: AgentFlags, agent: Agent, nested: NestedContainers, found: RecoveredState) -> None:
-    """Continue the work of the previous agent. Raises OSError."""
+    """Restore the previous agent's executors and nested containers, and kill its other processes. Raises OSError."""
     agent.recover(found)
     nested.recover({executor.container_id for _, executor in agent.registry.executors() if executor.pid is not None})
     kill_orphans(flags.work_dir, agent.registry.directories())
@@ -225,9 +250,13 @@ async def _serve(
     containers: Containers,
     *loops: Callable[[], Awaitable[None]],
 ) -> None:
-    """Work for the master until a signal ends this, and run the other services of the agent. Raises RefusedError."""
+    """Stay connected to the master and run the background `loops`, until a signal stops the agent (see `run`).
+
+    If the master refuses the agent, destroy all containers, give up the agent's id, and raise AgentRefusedError.
+    """
     connection = asyncio.create_task(connect(agent, containers.master))
     chores = [keep_running(chore) for chore in loops]
+
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, connection.cancel)
@@ -253,14 +282,14 @@ async def _serve(
 
 
 async def connect(agent: Agent, master: MasterLink) -> None:
-    """Register, once the agent knows what runs here."""
+    """Connect to the master, after every recovered executor has subscribed again or timed out."""
     while agent.missing:
         await asyncio.sleep(_RECOVERY_POLL_SECONDS)
     await master.run()
 
 
 async def _stop_tasks(agent: Agent, containers: Containers, connection: asyncio.Task[None]) -> None:
-    """Stop all tasks because the host shuts down, and then the agent."""
+    """Stop all tasks because the host is shutting down, and then stop the agent."""
     shutdown = agent.host_shutdown
     shutdown.begin()
     containers.withholding.host_is_stopping()
@@ -272,6 +301,7 @@ async def _stop_tasks(agent: Agent, containers: Containers, connection: asyncio.
 
 
 async def _wait_until(condition: Callable[[], bool], seconds: float) -> None:
+    """Wait until `condition` is true, but for at most `seconds`."""
     with suppress(TimeoutError):
         async with asyncio.timeout(seconds):
             while not condition():
@@ -279,7 +309,7 @@ async def _wait_until(condition: Callable[[], bool], seconds: float) -> None:
 
 
 async def _clean_up(flags: AgentFlags, agent: Agent, containers: Containers) -> None:
-    """End the executors of the previous agent, because the next agent will be a new one."""
+    """Destroy the executors of the previous agent and give up its id, so that the next start is that of a new agent."""
     containers.destroy_all()
     while agent.missing:
         await asyncio.sleep(_RECOVERY_POLL_SECONDS)
@@ -295,7 +325,10 @@ def _leave(flags: AgentFlags, containers: Containers, connection: asyncio.Task[N
 
 
 def _abort(error: Exception) -> None:
-    """Exit at once, before an effect without a checkpoint is visible outside. Executors keep running."""
+    """Exit at once because a checkpoint cannot be written. Executors keep running.
+
+    The agent must not go on, or others would see actions that it could not remember after a restart.
+    """
     log.critical("Cannot write a checkpoint: %s", error)
     os._exit(1)
 

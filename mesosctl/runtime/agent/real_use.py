@@ -1,4 +1,7 @@
-"""Makes `/monitor/usage`: what the host and each container use right now. CPU time is measured over one second."""
+"""Builds the response of the agent's `/monitor/usage`: the CPU, memory and disk that are in use right now.
+
+It reports measured values for the host and for each container, as opposed to what has been allocated.
+"""
 
 from __future__ import annotations
 
@@ -26,13 +29,18 @@ _INTERVAL = 1.0
 async def real_use(
     agent: Agent, nested: NestedContainers, usage: Usage, permit: Permit, work_dir: str, *, containers: bool
 ) -> Json:
-    """With `containers`, also those of executors, and with a `container_id` those directly within them."""
+    """Return the host's usage as JSON. This takes a second, because CPU usage is measured between two samples.
+
+    With `containers`, the result also lists the container of each executor that the caller may see, and the containers
+    nested directly in those. Only the nested ones have a `container_id`.
+    """
     executors = {
         record.container_id: record for record in running(agent) if containers and sees_container(agent, permit, record)
     }
     inner = [child for child in nested.running() if child.id.parent and child.id.parent.value in executors]
 
     async def sample() -> tuple[float, tuple[int, int], Mapping[str, ResourceStatistics]]:
+        """Return the current time, the host's CPU ticks, and the statistics of each container."""
         now, ticks = time.monotonic(), _cpu_ticks()
         used = await asyncio.to_thread(nested.usage, inner)
         return now, ticks, used | dict(await usage(list(executors.values())))
@@ -65,11 +73,15 @@ async def real_use(
 
 
 def _task_memory(executor: ExecutorRecord, used: ResourceStatistics) -> int | None:
-    """Return what counts against the limit, without the cache of files, which the kernel drops to keep it."""
+    """Return the bytes of memory that count against a container's limit, or None if that is not known.
+
+    The page cache is left out, because the kernel drops it when the container reaches its limit.
+    """
     if used.mem_anon_bytes is not None:
         return used.mem_anon_bytes + (used.mem_swap_bytes or 0)
 
-    # Without a control group the sum has the command executor too, whose pages are mostly shared with others.
+    # Without a cgroup, the figure is a sum over processes that includes the command executor. Subtract that, because
+    # most of its pages are shared with other executors.
     if executor.is_command and used.mem_rss_bytes and used.mem_total_bytes is None:
         with suppress(OSError):
             pages = int(Path(f"/proc/{executor.pid}/statm").read_text().split()[1])
@@ -84,7 +96,7 @@ def _cpu_seconds(used: ResourceStatistics | None) -> float | None:
 
 
 def _cpu_ticks() -> tuple[int, int]:
-    """Return the time that the processors were busy, and all their time."""
+    """Return how many clock ticks the host's processors have been busy since boot, and how many have passed in all."""
     with open("/proc/stat") as file:
         user, nice, system, idle, waiting, *others = map(int, file.readline().split()[1:9])
     busy = user + nice + system + sum(others)
@@ -92,5 +104,6 @@ def _cpu_ticks() -> tuple[int, int]:
 
 
 def _memory() -> dict[str, int]:
+    """Return the figures of /proc/meminfo by name, in bytes."""
     lines = (line.split() for line in Path("/proc/meminfo").read_text().splitlines())
     return {name.rstrip(":"): int(kilobytes) * 1024 for name, kilobytes, *_ in lines}

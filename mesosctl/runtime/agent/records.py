@@ -1,4 +1,9 @@
-"""The records that `task_registry` keeps of frameworks, executors and tasks."""
+"""The records that an agent keeps in memory about its frameworks, executors and tasks.
+
+A `FrameworkRecord` holds `ExecutorRecord`s, which hold `TaskRecord`s. They belong to the `TaskRegistry` in
+`task_registry.py`. A task moves through four collections of its executor: `queued`, `launched`, `terminated` and
+`completed`.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +59,7 @@ class TaskRecord:
 
 
 class ExecutorAddress(msgspec.Struct, frozen=True):
-    """Where an executor on libmesos' driver is reached, and whether by TLS. Checkpointed."""
+    """The libprocess address of an executor that uses libmesos' driver, and whether it uses TLS. It is checkpointed."""
 
     pid: str = msgspec.field(name="pid")
     secure: bool = msgspec.field(name="secure")
@@ -67,7 +72,7 @@ class ExecutorState(Enum):
     TERMINATING = auto()
     """Asked to shut down, or being destroyed."""
     TERMINATED = auto()
-    """Its container is gone. It stays until the updates of its tasks are acknowledged."""
+    """Its container is gone. The record is kept until the status updates of its tasks have been acknowledged."""
 
 
 class LaunchError(Exception):
@@ -80,7 +85,7 @@ class EngineDown(LaunchError):
 
 @dataclass(frozen=True)
 class Ending:
-    """Why the agent ends a task or an executor, for the statuses."""
+    """Why the agent ends a task or an executor. This goes into the terminal status of each task."""
 
     reason: TaskStatus.Reason
     message: str
@@ -103,35 +108,40 @@ class UnusableVolume:
 
 @dataclass
 class ExecutorRecord:
-    """One run of an executor: a container."""
+    """One run of an executor, in one container, with its tasks. `directory` is its sandbox."""
 
     info: ExecutorInfo
     container_id: str
     directory: str
     user: str | None
     is_command: bool
-    """Whether it is the command executor, made for one task. Clients see no `executor_id` of such a task."""
+    """Whether this is the command executor, which the agent creates for a single task.
+
+    Clients see no `executor_id` for such a task.
+    """
     launched_at: float
     recovery_timeout: float | None = None
-    """How many seconds it waits for an agent that is away. Set only if this agent launched it."""
+    """How many seconds the executor waits for an absent agent. Set only if this agent process launched it."""
     state: ExecutorState = ExecutorState.REGISTERING
     pid: int | None = None
     started: int | None = None
-    """When its process started (see `start_time`). Set only if the previous agent launched it."""
+    """The start time of its process (see `start_time`). Set only if the previous agent process launched it."""
     address: ExecutorAddress | None = None
     """Set if it uses libmesos' driver."""
     queued: dict[str, TaskRecord] = field(default_factory=dict)
     """Tasks that are not delivered to the executor yet."""
     batches: list[tuple[tuple[str, ...], bool]] = field(default_factory=list)
-    """The ids of queued tasks that are delivered together, and whether they are a task group."""
+    """The queued tasks in order of delivery: the ids that are delivered together, and whether they are a task group."""
     launched: dict[str, TaskRecord] = field(default_factory=dict)
     """Tasks that are delivered and not terminal."""
     terminated: dict[str, TaskRecord] = field(default_factory=dict)
     """Terminal tasks with updates that are not acknowledged yet."""
     completed: deque[TaskRecord] = field(default_factory=lambda: deque(maxlen=200))
+    """The most recent terminal tasks whose updates have all been acknowledged."""
     timer: Timer | None = None
     """The registration timeout, or the grace period of a shutdown."""
     ending: Ending | None = None
+    """Why the container is being destroyed, if that is known."""
 
     @property
     def id(self) -> str:
@@ -139,7 +149,7 @@ class ExecutorRecord:
 
     @property
     def is_built_in(self) -> bool:
-        """Whether it is this runtime's program, not one of the framework's own."""
+        """Whether this is one of mesosctl's executors (the command or the default executor), and not a custom one."""
         return self.is_command or self.info.type is ExecutorInfo.Type.DEFAULT
 
     def tasks(self) -> Iterator[TaskRecord]:
@@ -155,18 +165,18 @@ class ExecutorRecord:
                 yield from task.info.resources
 
     def held(self) -> Resources:
-        """The sum of `resources()`."""
+        """Return the total resources of the executor and its active tasks. A terminated executor has none."""
         if self.state is ExecutorState.TERMINATED:
             return Resources()
         return Resources.total([self.own_resources, *(task.resources for task in self.tasks())])
 
     @cached_property
     def own_resources(self) -> Resources:
-        """Without those of its tasks."""
+        """The resources of the executor itself, without those of its tasks."""
         return Resources.of(self.info.resources)
 
     def user_of(self, task: TaskRecord) -> str | None:
-        """Return the user that a task runs as. None: the user of the agent."""
+        """Return the user that a task runs as, or None for the agent's own user."""
         named = task.info.command.user if task.info.command and self.user and not self.is_command else None
         return named or self.user
 
@@ -175,7 +185,7 @@ class ExecutorRecord:
         self.batches.append((tuple(task.task_id.value for task in tasks), group))
 
     def dequeue(self) -> Iterator[tuple[list[TaskRecord], bool]]:
-        """Make the queued tasks launched ones. Yields tasks to deliver together, and whether they are a group."""
+        """Move the queued tasks to `launched`. Yields each batch to deliver, and whether it is a task group."""
         batches, self.batches = self.batches, []
         for names, is_group in batches:
             tasks = [self.queued.pop(name) for name in names]
@@ -183,7 +193,7 @@ class ExecutorRecord:
             yield tasks, is_group
 
     def unqueue(self, task_id: str) -> list[TaskRecord]:
-        """Remove a queued task and its whole group. Returns an empty list if it is not queued."""
+        """Remove and return a queued task and the rest of its task group. The list is empty if it is not queued."""
         batch = next((batch for batch in self.batches if task_id in batch[0]), None)
         if batch is None:
             return []
@@ -201,11 +211,13 @@ class ExecutorRecord:
 
 @dataclass
 class FrameworkRecord:
+    """A framework with its current executors, by id, and those that have most recently completed."""
+
     info: FrameworkInfo
     completed: deque[ExecutorRecord]
     executors: dict[str, ExecutorRecord] = field(default_factory=dict)
     terminating: bool = False
-    """A master has ended the framework: its executors are shut down and their updates are not sent."""
+    """Whether the master has shut the framework down. Its executors are then stopped, and their updates not sent."""
 
     @property
     def info_id(self) -> FrameworkID:
@@ -228,6 +240,7 @@ class FrameworkRecord:
 
     @property
     def knows_killing(self) -> bool:
+        """Whether the framework understands the state TASK_KILLING."""
         return self._can(_Capability.TASK_KILLING_STATE)
 
     def _can(self, wanted: FrameworkInfo.Capability.Type) -> bool:
@@ -235,14 +248,16 @@ class FrameworkRecord:
 
 
 def app_of(executor: ExecutorRecord) -> str | None:
-    """Return the id of the app or pod that Marathon runs in a container, or None.
+    """Return the id of the Marathon app or pod that runs in an executor's container, or None.
 
-    Marathon gives it to each task twice: in a variable, which other frameworks may pass on by accident, and in its id.
+    The id is taken from the variable MARATHON_APP_ID. Other frameworks may pass that variable on by accident, so it
+    counts only if the task's id also begins with it, as in Marathon's tasks.
     """
     task = next(chain(executor.tasks(), executor.terminated.values(), executor.completed), None)
     command = task and (task.info.command or executor.info.command)
     if task is None or not command or command.environment is None:
         return None
+
     app_id = next(
         (variable.value for variable in command.environment.variables if variable.name == "MARATHON_APP_ID"), None
     )

@@ -1,6 +1,7 @@
-"""Reserves blocks and inodes for the agent's own checkpoints, in case tasks fill the disk.
+"""Sets some disk space and inodes aside for the agent's own checkpoints, in case tasks fill the disk.
 
-Without it the agent could neither start, nor report that a task has ended whose sandbox must be deleted.
+Without this reserve, an agent on a full disk could not start. It could not record that a task has ended either, and so
+could never delete that task's sandbox to free space.
 """
 
 from __future__ import annotations
@@ -22,24 +23,25 @@ T = TypeVar("T")
 SIZE = 4 * 2**20
 INODES = 128
 _STEPS = 16
-"""One of so many parts is given up at a time, as tasks may take what the agent does not use."""
+"""The reserve is released in this many steps, because tasks may take whatever the agent does not use at once."""
 
 
 def is_full(error: OSError) -> bool:
+    """Check whether an error means that the disk or the quota is full."""
     return error.errno in (errno.ENOSPC, errno.EDQUOT)
 
 
 class Reserve:
-    """A large file in `meta`, and a folder of empty ones."""
+    """The reserve: one large file in `work_dir/meta` for the space, and a folder of empty files for the inodes."""
 
     def __init__(self, work_dir: str) -> None:
         self._path = Path(work_dir, META, "reserve")
         self._inodes = Path(work_dir, META, "reserve.inodes")
 
     def fill(self) -> bool:
-        """Reserve what is missing, unless the disk is full. Returns whether all is reserved."""
+        """Refill the reserve, unless the disk is full. Returns whether the reserve is complete."""
         with suppress(OSError):
-            # The files are created in order, and given up from the last.
+            # The empty files are created in order and deleted from the end, so if the last one exists, all do.
             has_inodes = self._inodes.joinpath(str(INODES - 1)).exists()
             if has_inodes and self._path.exists() and self._path.stat().st_size >= SIZE:
                 return True
@@ -55,7 +57,10 @@ class Reserve:
         return False
 
     def spend(self, write: Callable[[], T]) -> T:
-        """Call `write`. If the disk is full, give up some reserved space and try again. Raises OSError."""
+        """Call `write`, and return its result. While the disk is full, release part of the reserve and try again.
+
+        Raises OSError for any other error, or once the reserve is used up.
+        """
         while True:
             try:
                 return write()
@@ -64,7 +69,10 @@ class Reserve:
                     raise
 
     def _give_up(self) -> bool:
-        """Give up some of both: the error does not say whether blocks or inodes are lacking."""
+        """Release some space and some inodes. Returns False if there was nothing left to release.
+
+        Both are released because the error does not say which of the two has run out.
+        """
         had_blocks, had_inodes = self._give_up_blocks(), self._give_up_inodes()
         if had_blocks or had_inodes:
             log.warning("The disk is full: using the space reserved for checkpoints in %s", self._path)

@@ -1,6 +1,7 @@
-"""Creates sandboxes: `work_dir/slaves/AGENT/frameworks/FRAMEWORK/executors/EXECUTOR/runs/CONTAINER`.
+"""Creates sandboxes, the working directories of executors and tasks, and the files and links in them.
 
-The layout is that of Apache Mesos (docs/sandbox.md). `runs/latest` is a link to the newest run.
+A sandbox is at `work_dir/slaves/AGENT/frameworks/FRAMEWORK/executors/EXECUTOR/runs/CONTAINER`, as in Apache Mesos (its
+docs/sandbox.md). `runs/latest` is a link to the newest one of an executor.
 """
 
 from __future__ import annotations
@@ -26,10 +27,10 @@ def sandbox_path(work_dir: str, agent_id: str, framework_id: str, executor_id: s
 
 
 def create_sandbox(path: str, owner: str | None, *, shielded: bool = False) -> None:
-    """Create the directory, owned by the user `owner` if given, and link `latest` to it.
+    """Create a sandbox, owned by the user `owner` if one is given, and point the link `latest` at it.
 
-    Nobody but the agent can reach a `shielded` one from the host, whatever becomes of its own mode.
-    Raises OSError, and LookupError if there is no such user.
+    With `shielded`, its parent folder is closed to everybody but the agent. Then no user of the host can reach the
+    sandbox, even if the task changes the sandbox's own mode. Raises OSError, and LookupError if there is no such user.
     """
     directory = Path(path)
     directory.mkdir(parents=True)
@@ -39,19 +40,26 @@ def create_sandbox(path: str, owner: str | None, *, shielded: bool = False) -> N
     if owner is not None:
         entry = account(owner)
         os.chown(directory, entry.pw_uid, entry.pw_gid)
+
     link = directory.parent / f".{LATEST}.{directory.name}"
     link.symlink_to(directory)
     os.replace(link, directory.parent / LATEST)
 
 
 def let_in(path: str, user: str) -> None:
-    """Let a user's group pass through a sandbox, without changing it. Raises OSError and LookupError."""
+    """Give a sandbox to a user's primary group, whose members can then enter it, but not write to it.
+
+    Raises OSError and LookupError.
+    """
     os.chown(path, -1, account(user).pw_gid)
 
 
 @contextmanager
 def directory_within(sandbox: str, path: Path, owner: str | None = None) -> Iterator[Path]:
-    """Create a directory below a sandbox, and yield a path that keeps leading to it. Raises OSError and LookupError."""
+    """Create a directory inside a sandbox, and yield a path that leads to it even if the task moves or replaces it.
+
+    Raises OSError, and LookupError if there is no user `owner`.
+    """
     os.makedirs(sandbox, exist_ok=True)
     with directory_in_sandbox(sandbox, str(path.relative_to(sandbox)), create=True) as directory:
         if ids := identity(owner):

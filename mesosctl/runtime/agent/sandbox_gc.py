@@ -1,7 +1,7 @@
-"""Deletes the sandboxes and checkpoints of containers that ended long ago.
+"""Deletes the sandboxes (working directories) and checkpoints of containers that ended long ago.
 
-The modification time of a sandbox says when its container ended. It is kept for `gc_delay`, unless the
-collector needs its space sooner.
+When a container ends, the agent sets the modification time of its sandbox. The sandbox is deleted `gc_delay` after
+that, or sooner if the garbage collector (`collector.py`) needs the space.
 """
 
 from __future__ import annotations
@@ -28,12 +28,15 @@ from mesosctl.runtime.clock import Clock
 log = logging.getLogger(__name__)
 
 _RECENT_SECONDS = 600.0
-"""For so long after the end of a task, somebody may be about to read its logs."""
+"""A sandbox counts as recent for this long after its task has ended, because somebody may want to read its logs."""
 
 
 @dataclass(frozen=True)
 class Sandbox:
-    """`work_dir/slaves/AGENT/frameworks/FRAMEWORK/executors/EXECUTOR/runs/CONTAINER`."""
+    """A sandbox, with the ids that can be read from its path.
+
+    The path is `work_dir/slaves/AGENT/frameworks/FRAMEWORK/executors/EXECUTOR/runs/CONTAINER`.
+    """
 
     path: Path
 
@@ -55,18 +58,21 @@ class Sandbox:
 
     @property
     def is_of_probe(self) -> bool:
+        """Whether it belongs to a test task of `mesosctl doctor` or `verify`. Those are deleted without delay."""
         return self.executor_id.startswith(probe_names.EXECUTOR_PREFIX)
 
 
 def mark_ended(directory: str) -> None:
-    """Note that the container of a sandbox has ended now."""
+    """Record that a sandbox's container has ended now, by setting the modification time of the sandbox."""
     with suppress(FileNotFoundError):
         os.utime(directory)
 
 
 class SandboxGc:
+    """Deletes expired sandboxes, and offers the others to the garbage collector as an `Owner` (see `garbage.py`)."""
+
     def __init__(self, work_dir: str, delay: float, clock: Clock, registry: TaskRegistry, store: Store) -> None:
-        """Containers in the registry are kept. `delay` is in seconds."""
+        """`delay` is `gc_delay`, in seconds. The sandboxes of containers that are in `registry` are never deleted."""
         self._work_dir = Path(work_dir)
         self._delay = delay
         self._clock = clock
@@ -96,7 +102,7 @@ class SandboxGc:
                 await self.expire()
 
     async def expire(self) -> None:
-        """Raises OSError."""
+        """Delete the sandboxes that have expired, and those of probes. Raises OSError if they cannot be listed."""
         ended = await self._ended()
         oldest_kept = self._clock.now() - self._delay
         for sandbox in (candidate for candidate, at in ended.items() if at <= oldest_kept or candidate.is_of_probe):
@@ -109,6 +115,11 @@ class SandboxGc:
         return (self._directory(),)
 
     async def garbage(self, kind: Kind) -> list[Garbage]:
+        """Return the old or the recent sandboxes of ended containers, oldest first.
+
+        Before the agent has recovered, the registry cannot tell which containers have ended. Sandboxes without a
+        running process are offered then, and are only emptied instead of deleted.
+        """
         if kind not in (Kind.OLD_SANDBOX, Kind.RECENT_SANDBOX):
             return []
         if self.has_recovered:
@@ -124,11 +135,12 @@ class SandboxGc:
         ]
 
     def _directory(self) -> Path:
-        """The sandboxes may have a file system of their own."""
+        """Return the folder that holds all sandboxes, which may be a separate file system from the work directory."""
         sandboxes = self._work_dir / "slaves"
         return sandboxes if os.path.isdir(sandboxes) else self._work_dir
 
     async def _ended(self) -> dict[Sandbox, float]:
+        """Return the sandboxes whose containers are no longer in the registry, with the times when they ended."""
         sandboxes = await asyncio.to_thread(self._changed)
         ended = {
             sandbox: at for sandbox, at in sandboxes.items() if not self._registry.find_container(sandbox.container_id)
@@ -137,7 +149,7 @@ class SandboxGc:
         return ended
 
     def _abandoned(self) -> dict[Sandbox, float]:
-        """Return the sandboxes that hold files, and in which no process runs."""
+        """Return the sandboxes that hold files and in which no process runs, with their modification times."""
         live = {os.path.realpath(directory) for _, directory in sandboxed()}
         return {
             sandbox: at
@@ -154,7 +166,7 @@ class SandboxGc:
         return times
 
     async def _remove(self, sandbox: Sandbox) -> None:
-        """Raises OSError."""
+        """Delete a sandbox, and then its empty parent folders and its checkpoint. Raises OSError."""
         async with self._removing:
             if not sandbox.path.exists():  # it expired while the collector was at work
                 return
@@ -171,10 +183,16 @@ class SandboxGc:
             self._clear(sandbox)
 
     def _clear(self, sandbox: Sandbox) -> None:
-        """Delete the folders that are empty now, and the checkpoints that belong to them."""
+        """After a sandbox was deleted, delete its parent folders if they are empty, and the matching checkpoints.
+
+        If the last sandbox of an executor, a framework or an earlier agent id is gone, their whole checkpoint is
+        deleted. Otherwise only that of the one run is.
+        """
         latest = sandbox.path.parent / LATEST_RUN
         if latest.is_symlink() and not latest.exists():
             latest.unlink()
+
+        # parents[1] is the executor's folder, parents[3] the framework's, and parents[5] the agent's.
         gone = {sandbox.path}
         for folder in list(sandbox.path.parents)[:6]:
             try:
@@ -182,11 +200,14 @@ class SandboxGc:
             except OSError:
                 break
             gone.add(folder)
+
+        # The store manages only the checkpoint of the current agent id. That of an earlier id is deleted directly.
         meta = self._work_dir / META
         if sandbox.agent_id != os.path.basename(os.path.realpath(meta / LATEST)):
             if sandbox.path.parents[5] in gone:
                 delete_tree(meta / "slaves" / sandbox.agent_id)
             return
+
         framework = self._registry.frameworks.get(sandbox.framework_id)
         checkpoints = run_folder(sandbox.framework_id, sandbox.executor_id, sandbox.container_id)
         if framework is None and sandbox.path.parents[3] in gone:
@@ -203,7 +224,10 @@ def _sandboxes(work_dir: Path) -> Iterator[Path]:
 
 
 async def _empty(sandbox: Sandbox) -> None:
-    """For an agent that has not read its checkpoints yet. The empty folder expires with them. Raises OSError."""
+    """Delete the content of a sandbox, but not the folder. Raises OSError.
+
+    This is for an agent that has not read its checkpoints yet. The folder expires later, and its checkpoint with it.
+    """
     _refuse_mounts(sandbox.path)
     await asyncio.to_thread(empty_tree, sandbox.path)
 

@@ -1,7 +1,8 @@
-"""Keeps the values of secret volumes in files outside the sandboxes, so that the agent's file API cannot show them.
+"""Writes the values of a container's secret volumes to files, which are then linked or mounted into the container.
 
-They are in `runtime_dir/secrets/AGENT/CONTAINER`, which is normally in memory (/run), or in `work_dir/secrets` if the
-agent is not root. The folder of a nested container is within its parent's.
+The files are kept outside the sandboxes, so that the agent's file API cannot show them. They are in
+`runtime_dir/secrets/AGENT/CONTAINER`, which is normally in memory (/run), or in `work_dir/secrets` if the agent is not
+root. The folder of a nested container is inside that of its parent.
 """
 
 from __future__ import annotations
@@ -24,7 +25,11 @@ def is_secret(volume: Volume) -> bool:
 
 
 class SecretFiles:
-    """A container is named as by `nested.name_of`: the ids from the outermost one on, joined with dots."""
+    """The secret files of all containers of one agent.
+
+    A container's `name` is its id. For a nested container it is the ids from the outermost one inwards, joined with
+    dots (see `nested.name_of`).
+    """
 
     def __init__(self, work_dir: str, runtime_dir: str | None = None) -> None:
         self._root = (
@@ -36,19 +41,22 @@ class SecretFiles:
     def write(
         self, name: str, container: ContainerInfo | None, user: str | None, *, for_docker: bool = False
     ) -> dict[str, str]:
-        """Write the secret volumes of a container, and return the files by `container_path`.
+        """Write a file for each secret volume of a container, and return the files' paths by `container_path`.
 
-        Only `user` can read them. An image chooses its own user, so files for Docker are readable by all, in a folder
-        that only the agent's user can enter. Raises OSError, LookupError and ValueError.
+        Only `user` can read the files. With `for_docker`, the user is not known because the image chooses it. The files
+        are then readable by everybody, but lie in a folder that only the agent's user can enter. Raises OSError,
+        LookupError and ValueError.
         """
         files = {}
         for number, volume in enumerate(filter(is_secret, container.volumes) if container else ()):
             assert volume.source is not None
             data = secret_data(volume.source.secret, f"The volume at '{volume.container_path}'")
+
             path = Path(self._folder(name), f"{number}.secret")
             _make_passable(path.parent)
             if for_docker:
                 path.parent.chmod(0o700)
+
             with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o400), "wb") as file:
                 file.write(data)
                 if for_docker:
@@ -59,14 +67,14 @@ class SecretFiles:
         return files
 
     def remove(self, name: str) -> None:
-        """Remove the files of a container and of those within it."""
+        """Remove the secret files of a container and of those nested in it."""
         if os.path.isdir(folder := self._folder(name)):
             with suppress(OSError):
                 delete_tree(folder)
                 os.rmdir(self._root)
 
     def remove_others(self, container_ids: Collection[str]) -> None:
-        """Remove the files of the outermost containers that are not among these."""
+        """Remove the secret files of all top-level containers except these."""
         with suppress(OSError):
             for name in set(os.listdir(self._root)).difference(container_ids):
                 self.remove(name)

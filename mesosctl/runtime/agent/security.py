@@ -1,4 +1,8 @@
-"""Sets up authentication by the flags: who may call the agent's APIs, and what it shows to masters."""
+"""Turns the agent's flags into its authentication settings.
+
+These determine who must log in to use the agent's APIs, how executors identify themselves (with tokens that the agent
+issues), and which credentials the agent presents to the master.
+"""
 
 from __future__ import annotations
 
@@ -16,20 +20,26 @@ log = logging.getLogger(__name__)
 
 
 def executor_tokens(flags: AgentFlags) -> Tokens | None:
-    """Return what makes and checks the tokens of executors, or None without a key. Raises ValueError."""
+    """Return the object that issues and checks executors' tokens, or None without `--jwt_secret_key`.
+
+    Raises ValueError if the key cannot be read.
+    """
     return Tokens(read_secret_key(flags.jwt_secret_key)) if flags.jwt_secret_key else None
 
 
 def authentication(flags: AgentFlags, tokens: Tokens | None) -> Authentication:
-    """Return who must authenticate, and how. Raises ValueError for flags with which Mesos does not start either.
+    """Return which kinds of access (reading, writing, executor calls) need authentication, and the valid logins.
 
-    An agent that has tokens and asks operators for a login also asks executors, unless the flag says otherwise.
+    If the agent has tokens and requires a login for writing, it requires tokens from executors too, unless
+    `--authenticate_http_executors` says otherwise. Raises ValueError for combinations of flags that Apache Mesos
+    rejects as well.
     """
     logins = Logins(flags.logins, read_credentials(flags.http_credentials) if flags.http_credentials else None)
     realms = {Access.READ: flags.authenticate_http_readonly, Access.WRITE: flags.authenticate_http_readwrite}
     required = {access for access, is_closed in realms.items() if is_closed}
     for access in required:
         check_basic(flags.http_authenticators, logins, f"mesos-agent-{access.value}")
+
     if Access.WRITE in required and tokens is None:
         log.warning("Executors of task groups cannot start their tasks: give them tokens with --jwt_secret_key")
     if flags.authenticate_http_executors and tokens is None:
@@ -38,9 +48,10 @@ def authentication(flags: AgentFlags, tokens: Tokens | None) -> Authentication:
         flags.authenticate_http_executors is None and tokens and Access.WRITE in required
     ):
         required.add(Access.EXECUTOR)
+
     return Authentication("agent", "/slave(1)", required, logins, flags.acls, tokens)
 
 
 def headers_to_master(flags: AgentFlags) -> dict[str, str]:
-    """Return the headers of every request to a master. Raises ValueError."""
+    """Return the headers that authenticate the agent to the master, if it has a credential. Raises ValueError."""
     return {hdrs.AUTHORIZATION: basic_header(read_credential(flags.credential))} if flags.credential else {}

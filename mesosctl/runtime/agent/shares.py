@@ -1,4 +1,7 @@
-"""Gives each app its own share of an agent's downloads, so that one with many slow ones delays only itself."""
+"""Limits how many downloads and image pulls each app may run at once on an agent.
+
+Every app has its own limit, its "share", so an app with many slow downloads delays only itself.
+"""
 
 from __future__ import annotations
 
@@ -10,22 +13,27 @@ from weakref import WeakValueDictionary
 from mesosctl.runtime.agent.records import ExecutorRecord, app_of
 
 FETCHES, PULLS = 16, 2
-"""For each app at a time. The engine downloads three layers at a time, for all images together."""
+"""How many fetches and image pulls one app may run at once.
+
+Docker downloads only three layers at a time, for all images together.
+"""
 
 
 def owner_of(executor: ExecutorRecord) -> str:
-    """Return whose share a container uses: that of its app, pod or job, or else of its framework."""
+    """Return whose share a container uses: the id of its Marathon app, pod or job, or else that of its framework."""
     return app_of(executor) or (executor.info.framework_id.value if executor.info.framework_id else "")
 
 
 class Shares:
+    """A semaphore with `size` slots for each owner."""
+
     def __init__(self, size: int) -> None:
         self._size = size
         self._shares: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
 
     @asynccontextmanager
     async def turn(self, owner: str) -> AsyncIterator[None]:
-        """Wait until less than a whole share of this owner is in use."""
+        """Wait until the owner has a free slot, and occupy it for the duration of the block."""
         share = self._shares.setdefault(owner, asyncio.Semaphore(self._size))
         async with share:
             yield

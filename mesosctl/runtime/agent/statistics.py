@@ -1,4 +1,4 @@
-"""The containers with their resource usage, for `/containers`, `/monitor/statistics` and GET_CONTAINERS."""
+"""Collects the resource usage of an agent's containers, for `/containers`, `/monitor/statistics` and GET_CONTAINERS."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from mesosctl.runtime.process import processes
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
 
 Usage = Callable[[Sequence[ExecutorRecord]], Awaitable[Mapping[str, ResourceStatistics]]]
-"""Reads what the containers of executors use, by container id."""
+"""A function that reads the resource usage of these executors' containers, and returns it by container id."""
 _MB = 2**20
 
 
 def running(agent: Agent) -> list[ExecutorRecord]:
-    """Return the executors that have a container."""
+    """Return the executors whose container has started and not yet exited."""
     return [
         executor
         for _, executor in agent.registry.executors()
@@ -29,7 +29,7 @@ def running(agent: Agent) -> list[ExecutorRecord]:
 
 
 class SharedUsage:
-    """A `Usage` that reads once for all callers who ask at the same time, and tells when it has read."""
+    """Wraps a `Usage`, so that concurrent callers share one reading. It also sets the `timestamp` of the results."""
 
     def __init__(self, usage: Usage, clock: Clock) -> None:
         self._usage = usage
@@ -38,6 +38,7 @@ class SharedUsage:
         self._reading: asyncio.Task[Mapping[str, ResourceStatistics]] | None = None
 
     async def __call__(self, executors: Sequence[ExecutorRecord]) -> Mapping[str, ResourceStatistics]:
+        """Return the usage of these executors. A reading in progress is reused if it covers all of them."""
         wanted = frozenset(executor.container_id for executor in executors)
         if self._reading is None or self._reading.done() or not wanted <= self._covered:
             self._covered = wanted
@@ -50,12 +51,13 @@ class SharedUsage:
 
 
 async def statistics(executors: Sequence[ExecutorRecord], usage: Usage) -> list[ResourceStatistics]:
-    """Return the statistics of each executor."""
+    """Return the usage and the limits of each executor's container, in the order of `executors`."""
     used = await usage(executors)
     return await in_turns(lambda executor: _with_held(executor, used[executor.container_id]), executors)
 
 
 def _with_held(executor: ExecutorRecord, used: ResourceStatistics) -> ResourceStatistics:
+    """Return the statistics with limits filled in from the resources that the executor and its tasks hold."""
     held = executor.held()
     memory = int(held.scalar("mem") * _MB)
     return replace(
@@ -67,9 +69,10 @@ def _with_held(executor: ExecutorRecord, used: ResourceStatistics) -> ResourceSt
 
 
 def usages_of_processes(pids: Iterable[int]) -> dict[int, ResourceStatistics]:
-    """Read the usage of processes and their descendants, by pid, without ended ones; `timestamp` is not set.
+    """Return, by pid, the combined usage of each process and its descendants. `timestamp` is left at 0.
 
-    Not for an event loop (see `processes.usages`). Raises OSError.
+    Processes that have exited are left out. This blocks, so do not call it in an event loop (see `processes.usages`).
+    Raises OSError.
     """
     return {
         pid: ResourceStatistics(

@@ -1,10 +1,12 @@
-"""Rescues the data that Docker tasks of releases before 0.3 keep in their sandbox, instead of their persistent volume.
+"""Rescues data that a bug in releases before 0.3 left in a sandbox instead of in a persistent volume.
 
-Those agents resolved the `hostPath` of a volume in the sandbox. The next task would start on the empty volume, and the
-sandbox would be collected as garbage. So a starting agent renames that directory, first out of the sandbox and then
-over the volume. A running container does not notice: its mount follows the directory. If the volume is on another file
-system, the data wait in `volumes/rescued` and are copied before its next task starts. If the volume has data of its
-own, they stay in `volumes/rescued` for an operator.
+Those agents mounted a directory of the sandbox into a Docker task where they should have mounted its volume. The data
+is "stranded" there: the next task would start with the empty volume, and the sandbox would be deleted as garbage.
+
+So a starting agent moves that directory, first out of the sandbox to `volumes/rescued`, and then into the place of the
+volume. A running container does not notice, because its mount follows the directory. If the volume is on another file
+system, the data waits in `volumes/rescued` and is copied before the volume's next task starts. If the volume already
+has data of its own, the rescued data stays in `volumes/rescued` for an operator to sort out.
 """
 
 from __future__ import annotations
@@ -31,19 +33,26 @@ log = logging.getLogger(__name__)
 
 RESCUED = Path("volumes", "rescued")
 _COPYING = "copying"
-"""Marks a volume whose content is an unfinished copy, and may be overwritten."""
+"""The name of a marker file beside the rescued data. It says that the volume holds an unfinished copy, which may be
+overwritten.
+"""
 _copy_lock = threading.Lock()
-"""A launch that has timed out leaves its copy running."""
+"""Prevents two copies at once. A launch that has timed out leaves its copy running in a thread."""
 
 
 class _LastUse(NamedTuple):
+    """The most recent task that has used a persistent volume, and its sandbox."""
+
     volume: Resource
     task: RecoveredTask
     sandbox: str
 
 
 def rescue(work_dir: str, state: RecoveredState) -> None:
-    """Move what the last task of each volume has stranded. Never raises: the agent must start."""
+    """For each persistent volume, move the data that its last task left in the sandbox towards the volume.
+
+    Errors are only logged, because the agent must start in any case.
+    """
     for use in _last_uses(state):
         try:
             if directory := _stranded(use):
@@ -54,7 +63,10 @@ def rescue(work_dir: str, state: RecoveredState) -> None:
 
 
 def deliver(work_dir: str, resources: Iterable[Resource]) -> None:
-    """Fill these volumes with their rescued data, if any wait. No task may be using those. Raises OSError."""
+    """Fill the volumes among these resources with any rescued data that is waiting for them. Raises OSError.
+
+    No task may be using such a volume at that time.
+    """
     for volume in filter(is_volume, resources):
         if not _is_directory(_waiting_data(work_dir, volume)):
             continue
@@ -64,6 +76,7 @@ def deliver(work_dir: str, resources: Iterable[Resource]) -> None:
 
 
 def _last_uses(state: RecoveredState) -> Iterable[_LastUse]:
+    """Return the most recent use of each persistent volume that still exists."""
     existing = set(map(volume_key, filter(is_volume, state.resources)))
     runs = sorted(
         (run for framework in state.frameworks for run in framework.runs), key=lambda run: run.run.launched_at
@@ -78,36 +91,50 @@ def _last_uses(state: RecoveredState) -> Iterable[_LastUse]:
 
 
 def _stranded(use: _LastUse) -> Path | None:
-    """The directory of the sandbox that the task has written to, believing it to be the volume."""
+    """Return the directory in the sandbox that a Docker task wrote to instead of its volume, or None."""
     container, disk = use.task.info.container, use.volume.disk
     if not (container and in_docker(container) and disk and disk.volume and use.task.statuses):
         return None
+
     name = PurePosixPath(disk.volume.container_path)
     mounted = (PurePosixPath(volume.host_path) for volume in container.volumes if volume.host_path)
     if name.is_absolute() or len(name.parts) != 1 or name.name == "..":
         return None
+
     directory = Path(use.sandbox, name)
     if not (any(path.is_relative_to(name) for path in mounted) and _is_directory(directory) and os.listdir(directory)):
         return None
-    # Since 0.3 the volume hides this directory from the task, and only the fetcher can have put something there.
+
+    # The directory counts only if it was written to after the task started. Since 0.3 the task cannot see it, and any
+    # files in it were put there by the fetcher before the start.
     started = use.task.statuses[0].timestamp or 0.0
     return directory if any(changed > started for changed in _times_of_change(directory)) else None
 
 
 def _times_of_change(directory: Path) -> Iterator[float]:
-    """An archive can set any mtime, and a change of the owner sets the ctime. Only writing sets both."""
+    """Yield, for a directory and everything in it, the time when it was last written to.
+
+    That is the earlier of mtime and ctime. Unpacking an archive can set any mtime, and changing the owner sets the
+    ctime, but only writing sets both.
+    """
     below = (entry.status for entry in walk_tree(directory, on_error=lambda error: None))
     for status in chain([directory.lstat()], below):
         yield min(status.st_mtime, status.st_ctime)
 
 
 def _take_out(work_dir: str, volume: Resource, directory: Path) -> None:
+    """Move a stranded directory to `volumes/rescued`.
+
+    If the volume is empty, the data waits there to become its content. Otherwise it is put under another name, for an
+    operator.
+    """
     Path(work_dir, RESCUED).mkdir(mode=0o700, parents=True, exist_ok=True)
     data = _waiting_data(work_dir, volume)
     if not _is_empty(volume_path(work_dir, volume)):
         kept = directory.rename(f"{data.parent}.{directory.parent.name}")  # a sandbox is named after its container
         log.error("The volume %s is not empty, so its task's other data are kept in %s", persistence_id(volume), kept)
         return
+
     data.parent.mkdir(exist_ok=True)
     directory.rename(data)
     if not _is_directory(data):  # the task has just put a link in its place, which must not become the volume
@@ -117,12 +144,16 @@ def _take_out(work_dir: str, volume: Resource, directory: Path) -> None:
 
 
 def _rename_over(work_dir: str, volume: Resource) -> bool:
-    """Returns False if data are waiting that have to be copied."""
+    """Rename a volume's rescued data, if there is any, so that it replaces the empty volume.
+
+    Returns False if the data must be copied instead, and True if nothing is left to do.
+    """
     data = _waiting_data(work_dir, volume)
     if not _is_directory(data):
         return True
     if data.with_name(_COPYING).exists():
         return False
+
     try:
         data.rename(volume_path(work_dir, volume))
     except OSError as error:
@@ -135,15 +166,21 @@ def _rename_over(work_dir: str, volume: Resource) -> bool:
 
 
 def _copy(work_dir: str, volume: Resource) -> None:
+    """Copy a volume's rescued data into it, and then delete the original. Raises OSError.
+
+    An interrupted copy is simply repeated. Any other content in the volume is an error.
+    """
     data, target = _waiting_data(work_dir, volume), volume_path(work_dir, volume)
     mark = data.with_name(_COPYING)
     if not (mark.exists() or _is_empty(target)):
         raise OSError(f"the volume {target} is not empty, but {data} has its rescued data; remove one of them")
+
     mark.touch()
     for command in (["cp", "--archive", f"{data}/.", str(target)], ["sync", "--file-system", str(target)]):
         done = subprocess.run(command, capture_output=True, text=True, check=False)
         if done.returncode:
             raise OSError(f"cannot copy the rescued data in {data} to their volume: {done.stderr.strip()}")
+
     data.rename(data.with_name("copied"))  # a half-deleted directory must never be copied again
     delete_tree(data.parent)
 
@@ -153,7 +190,7 @@ def _waiting_data(work_dir: str, volume: Resource) -> Path:
 
 
 def _is_directory(path: Path) -> bool:
-    """Not a link to one."""
+    """Check whether a path is a real directory, and not a link to one."""
     try:
         return stat.S_ISDIR(path.lstat().st_mode)
     except OSError:
