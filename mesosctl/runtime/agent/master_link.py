@@ -158,25 +158,25 @@ class MasterLink:
             aiohttp.ClientSession(timeout=timeout, headers=self._headers) as session,
             aclosing(detect(self._master, self._session_timeout)) as leaders,
         ):
-            coming: asyncio.Task[MasterInfo | None] = asyncio.create_task(anext(leaders))
+            next_leader: asyncio.Task[MasterInfo | None] = asyncio.create_task(anext(leaders))
             try:
                 while True:
                     # Wait for news about the leader, or for the connection task, which ends only with an exception.
-                    tasks: list[asyncio.Task[Any]] = [coming] if connection is None else [coming, connection]
+                    tasks: list[asyncio.Task[Any]] = [next_leader] if connection is None else [next_leader, connection]
                     await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
                     if connection is not None and connection.done():
                         connection.result()
-                    if not coming.done():
+                    if not next_leader.done():
                         continue
 
-                    if leader := coming.result():
+                    if leader := next_leader.result():
                         await _cancel(connection)
                         log.info("The leading master is %s", endpoint(leader))
                         connection = asyncio.create_task(self._follow(session, leader))
-                    coming = asyncio.create_task(anext(leaders))
+                    next_leader = asyncio.create_task(anext(leaders))
             finally:
                 await _cancel(connection)
-                await _cancel(coming)
+                await _cancel(next_leader)
 
     async def _follow(self, session: aiohttp.ClientSession, master: MasterInfo) -> None:
         """Connect to one master, and reconnect with a growing random delay whenever the connection ends.
@@ -200,9 +200,10 @@ class MasterLink:
                     limit = self._backoff_factor
             except (aiohttp.ClientError, OSError, TimeoutError, msgspec.MsgspecError, ValueError) as error:
                 log.warning("Lost the master at %s: %s", self._url, error or type(error).__name__)
-                if isinstance(error, aiohttp.ClientConnectorError) and isinstance(
+                is_refused = isinstance(error, aiohttp.ClientConnectorError) and isinstance(
                     error.os_error, ConnectionRefusedError
-                ):
+                )
+                if is_refused:
                     limit = min(limit, REFUSED_BACKOFF * self._backoff_factor)
                 # Forget any redirect, and begin again with the master that was detected.
                 self._url = url

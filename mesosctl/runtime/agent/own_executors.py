@@ -40,12 +40,12 @@ class OwnExecutors:
         if other_end is None:
             return None
 
-        name = f"socket:[{other_end.inode}]"
+        socket_link = f"socket:[{other_end.inode}]"
         for executor in running(self._agent):
-            if any(name in _files(pid) for pid in _processes(executor)):
+            if any(socket_link in _files(pid) for pid in _processes(executor)):
                 framework_id = executor.info.framework_id
-                of = f" of framework {framework_id.value}" if framework_id else ""
-                return Principal(f"executor {executor.id}{of}", executor.container_id)
+                of_framework = f" of framework {framework_id.value}" if framework_id else ""
+                return Principal(f"executor {executor.id}{of_framework}", executor.container_id)
         return None
 
     def caller(self, request: web.Request) -> Principal | None:
@@ -80,8 +80,8 @@ def _process_of(pid: int) -> int:
     reaps orphans, and the child of that init is the executor.
     """
     try:
-        own, below = (os.readlink(f"/proc/{pid}/ns/{name}") for name in ("pid", "pid_for_children"))
-        return pid if own == below else _first_child(_first_child(pid))
+        own_namespace, child_namespace = (os.readlink(f"/proc/{pid}/ns/{name}") for name in ("pid", "pid_for_children"))
+        return pid if own_namespace == child_namespace else _first_child(_first_child(pid))
     except (OSError, IndexError):  # it has ended
         return pid
 

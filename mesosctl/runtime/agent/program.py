@@ -92,21 +92,21 @@ async def run(flags: AgentFlags) -> None:
         attributes=host.attributes(flags.attributes),
         domain=flags.domain,
     )
-    secure = tls(os.environ)
+    tls_settings = tls(os.environ)
     clock = LoopClock()
     began = clock.monotonic()
-    outputs = limits(flags.container_logger, flags.modules) or equal_limits(flags.task_log_size, flags.log_files)
+    log_limits = limits(flags.container_logger, flags.modules) or equal_limits(flags.task_log_size, flags.log_files)
 
     tokens = executor_tokens(flags)
-    asked = authentication(flags, tokens)
-    asked.delegation_key = secrets.token_hex(32)
+    auth = authentication(flags, tokens)
+    auth.delegation_key = secrets.token_hex(32)
     audit = AuditLog("agent")
 
     settings = Settings(
         ip=address.ip,
         registration_timeout=flags.executor_registration_timeout,
         reregistration_timeout=flags.executor_reregistration_timeout,
-        is_certificate_out_of_date=partial(_is_certificate_out_of_date, secure, address),
+        is_certificate_out_of_date=partial(_is_certificate_out_of_date, tls_settings, address),
         recovery_timeout=flags.recovery_timeout,
         shutdown_grace_period=flags.executor_shutdown_grace_period,
         max_completed_executors=flags.max_completed_executors_per_framework,
@@ -115,11 +115,11 @@ async def run(flags: AgentFlags) -> None:
         acls=flags.acls,
     )
 
-    for warning in secure.warnings if secure else ():
+    for warning in tls_settings.warnings if tls_settings else ():
         log.warning("%s", warning)
     try:
         write_tls(flags.work_dir, os.environ)
-    except OSError as error:  # a full disk; the agent has a reserve for that later
+    except OSError as error:  # the disk may be full, and the agent makes room only later
         log.warning("Cannot pass the changed TLS settings to running executors: %s", error)
 
     journal = Journal(flags.work_dir, _abort)
@@ -135,8 +135,8 @@ async def run(flags: AgentFlags) -> None:
             clock,
             flags.zk_session_timeout,
             headers_to_master(flags),
-            secure.client if secure else None,
-            asked.delegation_key,
+            tls_settings.client if tls_settings else None,
+            auth.delegation_key,
         )
 
     # Create the agent, its containers, and the parts that free disk space.
@@ -149,10 +149,10 @@ async def run(flags: AgentFlags) -> None:
     sandboxes = SandboxGc(flags.work_dir, flags.gc_delay, clock, agent.registry, journal)
     collector.watch(sandboxes, volumes, LocalCopies(flags.work_dir, lambda: agent.checkpointed))
     reserve = Reserve(flags.work_dir)
-    recovered: dict[str, float] = {}
+    recovery_metrics: dict[str, float] = {}
 
     def metrics() -> dict[str, float]:
-        return containers.metrics() | sandboxes.metrics() | recovered
+        return containers.metrics() | sandboxes.metrics() | recovery_metrics
 
     # Start the HTTP server. The gate rejects or delays requests until the agent has recovered.
     gate = RecoveryGate(PREFIX)
@@ -160,10 +160,9 @@ async def run(flags: AgentFlags) -> None:
     app = application(PREFIX, routes(agent, api, nested, volumes, flags, address, clock, usage, metrics, sessions))
     browsers = BrowserCheck((address.hostname,), flags.browser_hosts)
     own_executors = OwnExecutors(agent)
-    asked.by_connection = own_executors.caller
-    app.middlewares.extend(
-        (audit.middleware(), browsers.middleware(), gate.middleware(), asked.middleware())
-    )  # the executors are known from here on
+    auth.by_connection = own_executors.caller
+    # The gate comes before authentication, which needs to know the recovered executors.
+    app.middlewares.extend((audit.middleware(), browsers.middleware(), gate.middleware(), auth.middleware()))
     if flags.jsonp is False:
         app.middlewares.append(without_jsonp)
     drivers = ExecutorDrivers(
@@ -171,16 +170,16 @@ async def run(flags: AgentFlags) -> None:
         api,
         streams,
         address,
-        secure.client if secure else None,
+        tls_settings.client if tls_settings else None,
         tokens,
-        requires_tokens=Access.EXECUTOR in asked.required,
+        requires_tokens=Access.EXECUTOR in auth.required,
         audit=audit,
     )
     port = address.listen_port
     connections = Connections(
-        ConnectionLimits.of(flags), needs_login=bool(asked.required), checks_executors=Access.EXECUTOR in asked.required
+        ConnectionLimits.of(flags), needs_login=bool(auth.required), checks_executors=Access.EXECUTOR in auth.required
     )
-    runner = await serve(app, address.listen_ip, port, secure, drivers.receive, own_executors.has, connections)
+    runner = await serve(app, address.listen_ip, port, tls_settings, drivers.receive, own_executors.has, connections)
     log.info("Agent is listening on %s:%d with %s", address.listen_ip, address.listen_port, info.hostname)
 
     try:
@@ -191,24 +190,24 @@ async def run(flags: AgentFlags) -> None:
         await asyncio.to_thread(stranded_data.rescue, flags.work_dir, recovered_state)
         _recover(flags, agent, nested, recovered_state)
         sandboxes.has_recovered = True
-        recovered["slave/recovery_errors"] = float(recovered_state.errors)
+        recovery_metrics["slave/recovery_errors"] = float(recovered_state.errors)
 
         if flags.recover != CLEANUP:
             containers.start()
             containers.withholding.volumes_changed()
             gate.open()
             drivers.start()
-            recovered["slave/recovery_time_secs"] = clock.monotonic() - began
-            chores = (
+            recovery_metrics["slave/recovery_time_secs"] = clock.monotonic() - began
+            background_loops = (
                 partial(collector.run, flags.disk_watch_interval, reserve),
                 partial(sandboxes.run, flags.disk_watch_interval),
                 volumes.run,
                 containers.prune_images,
                 containers.watch_engine,
-                partial(keep_bounded, outputs, containers.sandboxes),
+                partial(keep_bounded, log_limits, containers.sandboxes),
                 containers.withholding.run,
             )
-            await _serve(flags, agent, containers, *chores)
+            await _serve(flags, agent, containers, *background_loops)
         else:
             await _clean_up(flags, agent, containers)
     finally:
@@ -237,9 +236,9 @@ async def _take_over(flags: AgentFlags, info: AgentInfo, reserve: Reserve, colle
                 raise
 
 
-def _recover(flags: AgentFlags, agent: Agent, nested: NestedContainers, found: RecoveredState) -> None:
+def _recover(flags: AgentFlags, agent: Agent, nested: NestedContainers, recovered: RecoveredState) -> None:
     """Restore the previous agent's executors and nested containers, and kill its other processes. Raises OSError."""
-    agent.recover(found)
+    agent.recover(recovered)
     nested.recover({executor.container_id for _, executor in agent.registry.executors() if executor.pid is not None})
     kill_orphans(flags.work_dir, agent.registry.directories())
 

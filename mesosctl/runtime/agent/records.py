@@ -243,8 +243,8 @@ class FrameworkRecord:
         """Whether the framework understands the state TASK_KILLING."""
         return self._can(_Capability.TASK_KILLING_STATE)
 
-    def _can(self, wanted: FrameworkInfo.Capability.Type) -> bool:
-        return any(capability.type is wanted for capability in self.info.capabilities)
+    def _can(self, capability_type: FrameworkInfo.Capability.Type) -> bool:
+        return any(capability.type is capability_type for capability in self.info.capabilities)
 
 
 def app_of(executor: ExecutorRecord) -> str | None:

@@ -105,9 +105,10 @@ class SandboxGc:
         """Delete the sandboxes that have expired, and those of probes. Raises OSError if they cannot be listed."""
         ended = await self._ended()
         oldest_kept = self._clock.now() - self._delay
-        for sandbox in (candidate for candidate, at in ended.items() if at <= oldest_kept or candidate.is_of_probe):
-            with skip_on_failure(log, f"delete {sandbox.path}"):
-                await self._remove(sandbox)
+        for sandbox, ended_at in ended.items():
+            if ended_at <= oldest_kept or sandbox.is_of_probe:
+                with skip_on_failure(log, f"delete {sandbox.path}"):
+                    await self._remove(sandbox)
 
     # For the collector
 
@@ -127,11 +128,11 @@ class SandboxGc:
         else:
             ended, remove = await asyncio.to_thread(self._abandoned), _empty
 
-        recent, places = self._clock.now() - _RECENT_SECONDS, await self.places()
+        recent_since, places = self._clock.now() - _RECENT_SECONDS, await self.places()
         return [
             Garbage(kind, str(sandbox.path), places, partial(remove, sandbox), partial(measure_tree, sandbox.path))
             for sandbox in sorted(ended, key=ended.__getitem__)
-            if kind is (Kind.RECENT_SANDBOX if ended[sandbox] > recent else Kind.OLD_SANDBOX)
+            if kind is (Kind.RECENT_SANDBOX if ended[sandbox] > recent_since else Kind.OLD_SANDBOX)
         ]
 
     def _directory(self) -> Path:
@@ -143,7 +144,9 @@ class SandboxGc:
         """Return the sandboxes whose containers are no longer in the registry, with the times when they ended."""
         sandboxes = await asyncio.to_thread(self._changed)
         ended = {
-            sandbox: at for sandbox, at in sandboxes.items() if not self._registry.find_container(sandbox.container_id)
+            sandbox: ended_at
+            for sandbox, ended_at in sandboxes.items()
+            if not self._registry.find_container(sandbox.container_id)
         }
         self._pending = len(ended)
         return ended
@@ -152,8 +155,8 @@ class SandboxGc:
         """Return the sandboxes that hold files and in which no process runs, with their modification times."""
         live = {os.path.realpath(directory) for _, directory in sandboxed()}
         return {
-            sandbox: at
-            for sandbox, at in self._changed().items()
+            sandbox: modified_at
+            for sandbox, modified_at in self._changed().items()
             if os.path.realpath(sandbox.path) not in live and any(sandbox.path.iterdir())
         }
 
@@ -193,26 +196,28 @@ class SandboxGc:
             latest.unlink()
 
         # parents[1] is the executor's folder, parents[3] the framework's, and parents[5] the agent's.
-        gone = {sandbox.path}
+        removed = {sandbox.path}
         for folder in list(sandbox.path.parents)[:6]:
             try:
                 folder.rmdir()
             except OSError:
                 break
-            gone.add(folder)
+            removed.add(folder)
 
         # The store manages only the checkpoint of the current agent id. That of an earlier id is deleted directly.
         meta = self._work_dir / META
         if sandbox.agent_id != os.path.basename(os.path.realpath(meta / LATEST)):
-            if sandbox.path.parents[5] in gone:
+            if sandbox.path.parents[5] in removed:
                 delete_tree(meta / "slaves" / sandbox.agent_id)
             return
 
         framework = self._registry.frameworks.get(sandbox.framework_id)
         checkpoints = run_folder(sandbox.framework_id, sandbox.executor_id, sandbox.container_id)
-        if framework is None and sandbox.path.parents[3] in gone:
+        if framework is None and sandbox.path.parents[3] in removed:
             checkpoints = framework_folder(sandbox.framework_id)
-        elif sandbox.path.parents[1] in gone and (framework is None or sandbox.executor_id not in framework.executors):
+        elif sandbox.path.parents[1] in removed and (
+            framework is None or sandbox.executor_id not in framework.executors
+        ):
             checkpoints = executor_folder(sandbox.framework_id, sandbox.executor_id)
         self._store.remove(checkpoints)
 

@@ -80,7 +80,8 @@ class SecretFiles:
                 self.remove(name)
 
     def _folder(self, name: str) -> str:
-        return f"{self._root}/{name.replace('.', '/_')}"  # an id of dots alone must not name its parent's folder
+        # The underscore keeps an id that consists only of dots from naming its parent's folder.
+        return f"{self._root}/{name.replace('.', '/_')}"
 
 
 def _make_passable(folder: Path) -> None:

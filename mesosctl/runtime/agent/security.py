@@ -36,7 +36,7 @@ def authentication(flags: AgentFlags, tokens: Tokens | None) -> Authentication:
     """
     logins = Logins(flags.logins, read_credentials(flags.http_credentials) if flags.http_credentials else None)
     realms = {Access.READ: flags.authenticate_http_readonly, Access.WRITE: flags.authenticate_http_readwrite}
-    required = {access for access, is_closed in realms.items() if is_closed}
+    required = {access for access, needs_login in realms.items() if needs_login}
     for access in required:
         check_basic(flags.http_authenticators, logins, f"mesos-agent-{access.value}")
 
@@ -44,9 +44,8 @@ def authentication(flags: AgentFlags, tokens: Tokens | None) -> Authentication:
         log.warning("Executors of task groups cannot start their tasks: give them tokens with --jwt_secret_key")
     if flags.authenticate_http_executors and tokens is None:
         raise ValueError("Missing `--jwt_secret_key` flag: `--authenticate_http_executors` asks for tokens")
-    if flags.authenticate_http_executors or (
-        flags.authenticate_http_executors is None and tokens and Access.WRITE in required
-    ):
+    is_implied = flags.authenticate_http_executors is None and tokens and Access.WRITE in required
+    if flags.authenticate_http_executors or is_implied:
         required.add(Access.EXECUTOR)
 
     return Authentication("agent", "/slave(1)", required, logins, flags.acls, tokens)

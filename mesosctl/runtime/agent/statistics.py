@@ -39,9 +39,9 @@ class SharedUsage:
 
     async def __call__(self, executors: Sequence[ExecutorRecord]) -> Mapping[str, ResourceStatistics]:
         """Return the usage of these executors. A reading in progress is reused if it covers all of them."""
-        wanted = frozenset(executor.container_id for executor in executors)
-        if self._reading is None or self._reading.done() or not wanted <= self._covered:
-            self._covered = wanted
+        container_ids = frozenset(executor.container_id for executor in executors)
+        if self._reading is None or self._reading.done() or not container_ids <= self._covered:
+            self._covered = container_ids
             self._reading = asyncio.create_task(self._read(executors))
         return await asyncio.shield(self._reading)  # a caller that is cancelled must not cancel it for the others
 

@@ -102,7 +102,8 @@ def _stranded(use: _LastUse) -> Path | None:
         return None
 
     directory = Path(use.sandbox, name)
-    if not (any(path.is_relative_to(name) for path in mounted) and _is_directory(directory) and os.listdir(directory)):
+    was_mounted = any(path.is_relative_to(name) for path in mounted)
+    if not (was_mounted and _is_directory(directory) and os.listdir(directory)):
         return None
 
     # The directory counts only if it was written to after the task started. Since 0.3 the task cannot see it, and any
@@ -177,9 +178,9 @@ def _copy(work_dir: str, volume: Resource) -> None:
 
     mark.touch()
     for command in (["cp", "--archive", f"{data}/.", str(target)], ["sync", "--file-system", str(target)]):
-        done = subprocess.run(command, capture_output=True, text=True, check=False)
-        if done.returncode:
-            raise OSError(f"cannot copy the rescued data in {data} to their volume: {done.stderr.strip()}")
+        result = subprocess.run(command, capture_output=True, text=True, check=False)
+        if result.returncode:
+            raise OSError(f"cannot copy the rescued data in {data} to their volume: {result.stderr.strip()}")
 
     data.rename(data.with_name("copied"))  # a half-deleted directory must never be copied again
     delete_tree(data.parent)
