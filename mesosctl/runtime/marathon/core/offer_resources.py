@@ -1,11 +1,13 @@
-"""The resources of an offer: taking from them, reserving them for an instance, and releasing what is reserved.
+"""Works with the resources in a Mesos offer: takes from them, reserves them, and releases reservations.
 
-Resources stay in the form in which they were offered, which is the one that the master expects; only amounts change.
+`ResourcePool` holds what is left of an offer while Marathon places instances on it. Resources keep the form in which
+they were offered, because the master expects that form back; only their amounts change.
 
-Dynamic reservations and persistent volumes carry Marathon's labels: `marathon_framework_id` is the framework that
-reserved them, `marathon_task_id` the first task that they were reserved for, whose instance keeps them for its later
-tasks. What no instance needs any more is destroyed and unreserved as soon as it is offered. See Marathon's
-docs/persistent-volumes.md.
+The functions after it serve apps with persistent volumes, whose instances each have a dynamic reservation. A
+reservation carries two labels: `marathon_framework_id` is the framework that made it, and `marathon_task_id` is its id.
+That is the id of the first task that it was made for, and the instance keeps it for its later tasks. Whatever no
+instance needs any more is destroyed and unreserved as soon as it is offered. See docs/persistent-volumes.md of the
+original Marathon.
 """
 
 from __future__ import annotations
@@ -42,11 +44,11 @@ _TASK = "marathon_task_id"
 _replace = msgspec.structs.replace
 _Operation = Offer.Operation
 ReservedResources = Mapping[str, tuple[Resource, ...]]
-"""By the reservation's id."""
+"""Reserved resources, by the id of their reservation."""
 
 
 class _Part(NamedTuple):
-    """The rest of one resource."""
+    """One offered resource and what is `left` of it: thousandths for a scalar, or ranges."""
 
     resource: Resource
     left: int | Ranges
@@ -56,10 +58,16 @@ class _Part(NamedTuple):
 
 
 class ResourcePool:
-    """Resources from which instances take what they need: those that are neither revocable nor dynamically reserved."""
+    """The resources from which instances take what they need. Taking removes them from the pool.
+
+    Revocable resources and persistent volumes are never in a pool.
+    """
 
     def __init__(self, resources: Iterable[Resource], *, reserved: bool = False) -> None:
-        """`reserved`: the pool is one dynamic reservation, without its volumes."""
+        """Build a pool from those of the resources that are not dynamically reserved.
+
+        With `reserved`, it is the other way round: the pool represents one dynamic reservation, without its volumes.
+        """
         self._parts = [
             _Part(resource, amount, _kind(resource), _reserved_to(resource))
             for resource in resources
@@ -67,7 +75,8 @@ class ResourcePool:
             if (amount := _amount(resource))
         ]
         self.reserved = reserved
-        self._parts.sort(key=lambda part: part.role == UNRESERVED)  # reserved resources are used first
+        # Statically reserved resources are used first.
+        self._parts.sort(key=lambda part: part.role == UNRESERVED)
 
     def copy(self) -> ResourcePool:
         made = ResourcePool((), reserved=self.reserved)
@@ -75,7 +84,7 @@ class ResourcePool:
         return made
 
     def resources(self) -> tuple[Resource, ...]:
-        """All that is left."""
+        """Return everything that is left in the pool."""
         return tuple(
             _replace(part.resource, scalar=Value.Scalar(part.left / 1000))
             if isinstance(part.left, int)
@@ -84,21 +93,25 @@ class ResourcePool:
         )
 
     def any(self, roles: Collection[str]) -> bool:
-        """Whether there is anything that these roles may use."""
+        """Return whether the pool has anything that these roles may use."""
         return any(part.role in roles for part in self._parts)
 
     def has(self, name: str) -> bool:
         return any(part.name == name for part in self._parts)
 
     def total(self, name: str, roles: Collection[str]) -> float:
-        """How much of a scalar resource these roles may use."""
+        """Return how much of a scalar resource these roles may use."""
         return sum(left for index in self._of(name, roles) if isinstance(left := self._parts[index].left, int)) / 1000
 
     def scalar(self, name: str, amount: float, roles: Collection[str]) -> tuple[Resource, ...] | None:
-        """Take this amount, reserved resources first; None if there is less, in which case nothing is taken."""
+        """Take an amount of a scalar resource, reserved parts first, and return the portions taken.
+
+        If there is not enough, take nothing and return None.
+        """
         missing = thousandths(amount)
         if not missing:
             return ()
+
         parts, taken = list(self._parts), []
         for index in self._of(name, roles):
             part = parts[index]
@@ -113,9 +126,10 @@ class ResourcePool:
         return None
 
     def disk(self, volume: PersistentVolume, roles: Collection[str], root: str = "") -> Resource | None:
-        """Take the disk for a persistent volume, from a single resource; a mount disk is taken whole.
+        """Take the disk space for a persistent volume from a single resource, and return it.
 
-        With `root`, only from the disk in that directory. None if there is none, in which case nothing is taken.
+        A mount disk is taken whole. With `root`, only the disk in that directory is considered. If no disk is suitable,
+        take nothing and return None.
         """
         least = volume.size * 1000
         for index in self._disks(volume, roles, root):
@@ -132,11 +146,12 @@ class ResourcePool:
         return None
 
     def largest_disk(self, volume: PersistentVolume, roles: Collection[str], root: str) -> float:
-        """The most space that `disk` could find for a volume."""
+        """Return the size of the largest disk that `take_disk` would consider for this volume."""
         sizes = (self._parts[index].left for index in self._disks(volume, roles, root))
         return max((size for size in sizes if isinstance(size, int)), default=0) / 1000
 
     def _disks(self, volume: PersistentVolume, roles: Collection[str], root: str) -> Iterator[int]:
+        """Yield the indexes of the disks that have the volume's type and meet its constraints and `root`."""
         for index in self._of("disk" if volume.type == "root" else f"disk:{volume.type}", roles):
             path = disk_root(self._parts[index].resource)
             if root in ("", path) and all(allows(constraint, path, ()) for constraint in volume.constraints):
@@ -145,16 +160,23 @@ class ResourcePool:
     def ports(
         self, asked: Iterable[int], roles: Collection[str], random: Random
     ) -> tuple[list[int], list[Resource]] | None:
-        """Take these ports, 0 being any. Returns their numbers in the same order, and the resources; None as above."""
+        """Take the requested ports, where 0 stands for any free port, which is chosen at random.
+
+        Return the port numbers in the order of the request, and the resources that hold them. If they are not all
+        available, take nothing and return None.
+        """
         asked = list(asked)
         fixed = [port for port in asked if port]
         if len(set(fixed)) < len(fixed):
             return None
+
         free = {
             index: left for index in self._of("ports", roles) if isinstance(left := self._parts[index].left, Ranges)
         }
         if len(asked) > sum(map(len, free.values())):
             return None
+
+        # Each part gives the fixed ports that it has, and then as many random ones as are still needed.
         missing, chosen = _as_ranges(fixed), list[int]()
         parts, taken = list(self._parts), []
         for index, before in free.items():
@@ -167,23 +189,24 @@ class ResourcePool:
                 taken.append(_replace(parts[index].resource, ranges=_ranges(used)))
         if missing:
             return None
+
         self._parts = [part for part in parts if part.left]
         unassigned = iter(chosen)
         return [port or next(unassigned) for port in asked], taken
 
     def _of(self, name: str, roles: Collection[str]) -> list[int]:
-        """The indices of the parts with this name that these roles may use."""
+        """Return the indexes of the parts with this name that these roles may use."""
         return [i for i, part in enumerate(self._parts) if part.name == name and part.role in roles]
 
 
 def _kind(resource: Resource) -> str:
-    """The resource's name; for a separate disk with its type: `disk:path`, `disk:mount`."""
+    """Return the resource's name, to which a separate disk adds its type: `disk:path` or `disk:mount`."""
     source = resource.disk.source if resource.disk else None
     return f"{resource.name}:{source.type.value.lower()}" if source else resource.name
 
 
 def disk_root(disk: Resource) -> str:
-    """The directory of a separate disk; "" for the root disk."""
+    """Return the directory of a separate disk, or "" for the agent's root disk."""
     source = disk.disk.source if disk.disk else None
     at = (source.path or source.mount) if source else None
     return (at.root if at else None) or ""
@@ -206,6 +229,7 @@ def _dynamically_reserved(resource: Resource) -> bool:
 
 
 def _amount(resource: Resource) -> int | Ranges | None:
+    """Return a resource's amount: thousandths for a scalar, `Ranges` for ranges, and None for a set."""
     if resource.scalar is not None:
         return thousandths(resource.scalar.value)
     if resource.ranges is not None:
@@ -222,7 +246,7 @@ def _as_ranges(ports: Iterable[int]) -> Ranges:
 
 
 def _random_ports(free: Ranges, count: int, random: Random) -> list[int]:
-    """Up to `count` of them. They are random, so that one that was just freed is seldom used next."""
+    """Return up to `count` of the free ports, at random, so that one that was just freed is seldom reused."""
     ends = list(accumulate(end - begin + 1 for begin, end in free.bounds))
     ports = []
     for position in random.sample(range(len(free)), min(count, len(free))):
@@ -235,7 +259,10 @@ def _random_ports(free: Ranges, count: int, random: Random) -> list[int]:
 
 
 def reservation_violations(old: Group, new: Group, options: Options) -> Iterator[Violation]:
-    """New resident apps that this Marathon cannot run: reserving needs a role, and destroying volumes a principal."""
+    """Yield a violation for each new or changed app with volumes, if this Marathon cannot run such apps.
+
+    Reserving resources requires a role, and destroying volumes requires a principal.
+    """
     if options.role != UNRESERVED and options.principal is not None:
         return
     before = run_specs(old)
@@ -245,7 +272,7 @@ def reservation_violations(old: Group, new: Group, options: Options) -> Iterator
 
 
 def reserved_resources(offer: Offer, framework_id: str) -> dict[str, tuple[Resource, ...]]:
-    """The resources of an offer that this framework has reserved, by the reservation's id."""
+    """Return the resources of an offer that this framework has reserved, by the id of their reservation."""
     by_reservation: dict[str, tuple[Resource, ...]] = {}
     for resource in offer.resources:
         labels = _labels(resource)
@@ -255,7 +282,7 @@ def reserved_resources(offer: Offer, framework_id: str) -> dict[str, tuple[Resou
 
 
 def new_reservation(spec: RunSpec, task_id: str, disks: Sequence[Resource], random: Random) -> Reservation:
-    """The reservation for an instance whose first task has this id, with its volumes on these disks."""
+    """Return the reservation for an instance whose first task has this id, with new volumes on these disks."""
     name = safe_id(spec.id)
     volumes = (
         VolumeRecord(
@@ -270,14 +297,14 @@ def new_reservation(spec: RunSpec, task_id: str, disks: Sequence[Resource], rand
 
 
 def reserve(resources: Iterable[Resource], id: str, framework_id: str, role: str, principal: str) -> list[Resource]:
-    """The same resources in their reserved form."""
+    """Return the resources in their reserved form, labelled with the reservation's `id` and the framework's."""
     labels = Labels((Label(_FRAMEWORK, framework_id), Label(_TASK, id)))
     info = Resource.ReservationInfo(principal=principal, labels=labels)
     return [_replace(resource, role=role, reservation=info) for resource in resources]
 
 
 def volume_on(disk: Resource, record: VolumeRecord, principal: str) -> Resource:
-    """The persistent volume on a reserved disk."""
+    """Return the resource that describes a persistent volume on this reserved disk."""
     info = Resource.DiskInfo(
         persistence=Resource.DiskInfo.Persistence(record.id, principal),
         volume=Volume(mode=Volume.Mode.RW, container_path=record.path),
@@ -287,11 +314,12 @@ def volume_on(disk: Resource, record: VolumeRecord, principal: str) -> Resource:
 
 
 def volumes_by_id(resources: Iterable[Resource]) -> dict[str, Resource]:
+    """Return the persistent volumes among these resources, by their id."""
     return {id: resource for resource in resources if (id := _persistence(resource))}
 
 
 def find_volumes(resources: Iterable[Resource], reservation: Reservation) -> list[Resource] | None:
-    """The reservation's volumes among these resources, in its order; None if one is missing."""
+    """Return the reservation's volumes among these resources, in its order, or None if one is missing."""
     by_id = volumes_by_id(resources)
     if any(record.id not in by_id for record in reservation.volumes):
         return None
@@ -299,7 +327,10 @@ def find_volumes(resources: Iterable[Resource], reservation: Reservation) -> lis
 
 
 def reserve_operations(plain: Sequence[Resource], volumes: Sequence[Resource]) -> list[Offer.Operation]:
-    """The operations that reserve resources and create volumes. All are given in their reserved form."""
+    """Return the operations that reserve the resources and the volumes' disks, and create the volumes.
+
+    Both arguments must be in their reserved form.
+    """
     disks = [_without_volume(volume) for volume in volumes]
     operations = [
         _Operation(type=_Operation.Type.RESERVE, reserve=_Operation.Reserve(resources=(*plain, *disks))),
@@ -309,7 +340,7 @@ def reserve_operations(plain: Sequence[Resource], volumes: Sequence[Resource]) -
 
 
 def release_operations(resources: Iterable[Resource]) -> Iterator[Offer.Operation]:
-    """The operations that destroy the volumes among these resources and unreserve all of them."""
+    """Yield the operations that destroy the volumes among these resources and unreserve all of them."""
     everything = tuple(resources)
     if volumes := tuple(resource for resource in everything if _is_volume(resource)):
         yield _Operation(type=_Operation.Type.DESTROY, destroy=_Operation.Destroy(volumes))
@@ -322,6 +353,7 @@ def _is_volume(resource: Resource) -> bool:
 
 
 def _without_volume(resource: Resource) -> Resource:
+    """Return the bare disk space of a persistent volume. Any other resource is returned as it is."""
     if not _is_volume(resource):
         return resource
     source = resource.disk.source if resource.disk else None

@@ -1,4 +1,8 @@
-"""Where an app's instances are, as its constraints see it."""
+"""Counts an app's instances on each agent, for the checks of its placement constraints.
+
+Constraints such as `UNIQUE` or `GROUP_BY` depend on where the app's other instances are. `instances.py` keeps a
+`Placement` up to date for each app that needs one, and `offer_matching.py` reads it.
+"""
 
 from __future__ import annotations
 
@@ -12,20 +16,25 @@ from mesosctl.shared.marathon_model import config_version
 
 @dataclass(frozen=True)
 class Placement:
-    """How many instances each agent has.
+    """The number of an app's instances on each agent, counted in two ways.
 
-    `UNIQUE`, `MAX_PER` and `CLUSTER` must hold at every moment, so they count all that are `present`. `GROUP_BY` counts
-    those that are `remaining` after a release: otherwise the new instances would avoid the old ones, not each other.
+    `present` counts all instances. It is used for `UNIQUE`, `MAX_PER` and `CLUSTER`, which must hold at every moment.
+    `remaining` counts only those that will remain after the current upgrade. It is used for `GROUP_BY`, because the new
+    instances should spread out among themselves, rather than avoid the old ones.
     """
 
     present: Counter[TaskAgent] = field(default_factory=Counter)
     remaining: Counter[TaskAgent] = field(default_factory=Counter)
 
     def counted_by(self, operator: str) -> Counter[TaskAgent]:
+        """Return the counts that a constraint with this operator uses."""
         return self.remaining if operator == "GROUP_BY" else self.present
 
     def count(self, instance: Instance, configuration: str, change: int) -> None:
-        """Add an instance (1) or take it out (-1). `configuration`: the version that the app is to have."""
+        """Add an instance to the counts (`change` is 1) or subtract it (-1).
+
+        `configuration` is the version of the configuration that the app is meant to have.
+        """
         counters = (self.present, self.remaining) if _remains(instance, configuration) else (self.present,)
         for counter in counters:
             for agent in _occupied_agents(instance):
@@ -34,11 +43,12 @@ class Placement:
                     del counter[agent]
 
     def add_new(self, agent: TaskAgent) -> None:
+        """Count one more instance of the new configuration on this agent."""
         self.present[agent] += 1
         self.remaining[agent] += 1
 
     def without(self, instances: Iterable[Instance], configuration: str) -> Placement:
-        """A copy that lacks these instances."""
+        """Return a copy in which these instances are not counted."""
         rest = Placement(self.present.copy(), self.remaining.copy())
         for instance in instances:
             rest.count(instance, configuration, -1)
@@ -46,14 +56,20 @@ class Placement:
 
 
 def _remains(instance: Instance, configuration: str) -> bool:
-    """An instance with volumes is replaced where it is."""
+    """Return whether the instance will still be on its agent after an upgrade to `configuration`.
+
+    That is also true of an old instance with volumes, because it is replaced in place.
+    """
     if instance.goal is Goal.DECOMMISSIONED:
         return False
     return instance.app.resident or config_version(instance.app) == configuration
 
 
 def _occupied_agents(instance: Instance) -> list[TaskAgent]:
-    """Inactive instances do not count for constraints. One that is moving counts at both ends."""
+    """Return the agents on which the instance counts for constraints.
+
+    An instance that is moving counts on both its agents. An unreachable one that was replaced counts on none.
+    """
     if instance.condition is Condition.UNREACHABLE_INACTIVE:
         return []
     return [agent for agent in (instance.agent, instance.spare.agent if instance.spare else None) if agent]

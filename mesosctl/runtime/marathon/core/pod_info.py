@@ -1,6 +1,9 @@
-"""The task group that a pod's instance is launched with, and the default executor that runs it.
+"""Builds the Mesos messages with which Marathon launches an instance of a pod.
 
-As in Marathon's docs/pods.md, containers share their executor's network and the volumes in its sandbox.
+A pod runs as a task group, with one task for each container, under Mesos' default executor. The launch queue calls
+`make_executor_info` and `make_task_group` with the `Match` that assigns an offer's resources and ports to the executor
+and to each container. As described in docs/pods.md of the original Marathon, the containers share their executor's
+network and the volumes in its sandbox.
 """
 
 from __future__ import annotations
@@ -41,19 +44,23 @@ from mesosctl.shared.marathon_model import EnvSecret, Pod, PodContainer
 from mesosctl.shared.marathon_model.pod import PodEndpoint, PodHealthCheck
 
 _VOLUMES = "volumes"
-"""Folder in the executor's sandbox for volumes that are deleted with the pod."""
+"""The folder in the executor's sandbox for volumes that are deleted with the pod."""
 _replace = msgspec.structs.replace
 _Source = Volume.Source
 _HostPorts = Sequence[tuple[PodEndpoint, int | None]]
-"""Endpoints with their host ports."""
+"""Endpoints, each with its host port, or None if it has none."""
 
 
 def executor_id(instance: Instance) -> str:
-    """A new one for each incarnation: the executor of the last one may still be ending."""
+    """Return the id of the executor for the instance's current or next launch.
+
+    Each launch gets a new id, because the executor of the previous one may still be exiting.
+    """
     return f"{instance.id}.{instance.incarnation}"
 
 
 def executor_info(pod: Pod, instance: Instance, match: Match, framework_id: str) -> ExecutorInfo:
+    """Return the pod's executor, which holds its networks and its persistent volumes."""
     networks = tuple(
         NetworkInfo(
             name=network.name or (DEFAULT_BRIDGE if network.mode == "container/bridge" else None),
@@ -76,9 +83,13 @@ def executor_info(pod: Pod, instance: Instance, match: Match, framework_id: str)
 def task_group(
     pod: Pod, instance: Instance, match: Match, task_user: str | None = None, secrets: SecretValues = NO_SECRETS
 ) -> Iterator[TaskInfo]:
-    """One task for each container, in the pod's order."""
+    """Yield one task for each of the pod's containers, in their order.
+
+    `task_user` is the user for containers if neither they nor the pod specify one.
+    """
     given = _host_ports(pod, match)
     shared = {name: value for endpoint in given for name, value in _endpoint_variables(*endpoint).items()}
+
     for container, allocation in zip(pod.containers, match.allocations[1:], strict=True):
         task_id = instance.task_of(container.name)
         own = tuple(zip(container.endpoints, allocation.ports, strict=True))
@@ -99,12 +110,13 @@ def task_group(
 
 
 def _host_ports(pod: Pod, match: Match) -> _HostPorts:
+    """Return each endpoint of the pod with the host port that the match has assigned to it."""
     ports = (port for allocation in match.allocations[1:] for port in allocation.ports)
     return tuple(zip(pod.endpoints, ports, strict=True))
 
 
 def _mappings(pod: Pod, match: Match, network: str | None) -> Iterator[NetworkInfo.PortMapping]:
-    """The port mappings of one network."""
+    """Yield the port mappings of the endpoints that have a host port and belong to this network."""
     for endpoint, host in _host_ports(pod, match):
         if host is not None and (not endpoint.networkNames or network in endpoint.networkNames):
             for protocol in endpoint.protocol:
@@ -114,6 +126,7 @@ def _mappings(pod: Pod, match: Match, network: str | None) -> Iterator[NetworkIn
 
 
 def _variables(pod: Pod, container: PodContainer) -> dict[str, str | EnvSecret]:
+    """Return a container's environment: Marathon's own variables, overridden by the pod's and the container's."""
     resources = container.resources
     return {
         "MARATHON_APP_ID": pod.id,
@@ -130,16 +143,18 @@ def _variables(pod: Pod, container: PodContainer) -> dict[str, str | EnvSecret]:
 
 
 def _endpoint_variables(endpoint: PodEndpoint, host: int | None) -> dict[str, str]:
-    """The variables for an endpoint, which all containers of the pod get."""
+    """Return the variables that give an endpoint's ports. All containers of the pod get them."""
     name = re.sub(r"[^A-Z0-9_]", "_", endpoint.name.upper())
     ports = {"EP_HOST": host, "EP_CONTAINER": endpoint.containerPort or host, "ENDPOINT": host}
     return {f"{prefix}_{name}": str(port) for prefix, port in ports.items() if port is not None}
 
 
 def _command(container: PodContainer, variables: Environment, user: str | None) -> CommandInfo:
+    """Return a container's command, with its artifacts, environment and user."""
     words = command_info(container.exec.command) if container.exec else CommandInfo(shell=False)
     if container.image is not None and container.exec is not None and not container.exec.overrideEntrypoint:
-        words = _replace(words, value=words.value if words.shell else None)  # arguments of the image's program
+        # The command does not replace the image's entrypoint, but supplies its arguments.
+        words = _replace(words, value=words.value if words.shell else None)
     return _replace(
         words,
         uris=uris(container.artifacts),
@@ -149,6 +164,7 @@ def _command(container: PodContainer, variables: Environment, user: str | None) 
 
 
 def _container(pod: Pod, container: PodContainer, secrets: SecretValues) -> ContainerInfo:
+    """Return the `ContainerInfo` of one of the pod's containers, with its volume mounts and its image."""
     known = {volume.name: volume for volume in pod.volumes}
     volumes = []
     for mount in container.volumeMounts:
@@ -160,10 +176,12 @@ def _container(pod: Pod, container: PodContainer, secrets: SecretValues) -> Cont
         if volume.host is not None:
             volumes.append(Volume(mode=mode, container_path=mount.mountPath, host_path=volume.host))
             continue
+        # Any other volume is a folder in the executor's sandbox, which all containers can mount.
         path = volume.name if volume.persistent else f"{_VOLUMES}/{volume.name}"
         parent = _Source.SandboxPath(path, _Source.SandboxPath.Type.PARENT)
         source = _Source(type=_Source.Type.SANDBOX_PATH, sandbox_path=parent)
         volumes.append(Volume(mode=mode, container_path=mount.mountPath, source=source))
+
     image = container.image
     mesos_image = None
     if image is not None and image.kind == "DOCKER":
@@ -171,6 +189,7 @@ def _container(pod: Pod, container: PodContainer, secrets: SecretValues) -> Cont
     elif image is not None:
         appc = Image.Appc(name=image.id, labels=labels_of(image.labels))
         mesos_image = Image(type=Image.Type.APPC, appc=appc, cached=not image.forcePull)
+
     return ContainerInfo(
         type=ContainerInfo.Type.MESOS,
         volumes=tuple(volumes),
@@ -187,8 +206,9 @@ def _check_labels(check: PodHealthCheck | None) -> dict[str, str]:
 
 
 def _health_check(check: PodHealthCheck, own: _HostPorts) -> tasks.HealthCheck:
-    """The check that the agent runs, inside the container's network."""
+    """Return a container's health check, which its agent runs inside the container's network."""
     ports = {endpoint.name: endpoint.containerPort or host or 0 for endpoint, host in own}
+
     kind = tasks.HealthCheck.Type.COMMAND
     http = tcp = command = None
     if check.http:
@@ -202,6 +222,7 @@ def _health_check(check: PodHealthCheck, own: _HostPorts) -> tasks.HealthCheck:
         tcp = tasks.HealthCheck.TCPCheckInfo(port=ports[check.tcp.endpoint])
     elif check.exec:
         command = command_info(check.exec.command)
+
     return tasks.HealthCheck(
         type=kind,
         http=http,
@@ -222,7 +243,7 @@ def _kill_policy(container: PodContainer) -> KillPolicy | None:
 
 
 def _discovery(pod: Pod, own: _HostPorts) -> DiscoveryInfo:
-    """The container's ports; the container port if there is none on the host."""
+    """Return a container's ports for service discovery: each endpoint's host port, or else its container port."""
     ports = []
     for endpoint, host in own:
         scope = {}
@@ -232,5 +253,6 @@ def _discovery(pod: Pod, own: _HostPorts) -> DiscoveryInfo:
         for protocol in endpoint.protocol:
             labels = labels_of({**endpoint.labels, **scope})
             ports.append(Port(number=number, name=endpoint.name, protocol=protocol, labels=labels))
+
     visibility = DiscoveryInfo.Visibility.FRAMEWORK
     return DiscoveryInfo(visibility=visibility, name=hostname(pod.id), ports=Ports(tuple(ports)))

@@ -1,9 +1,12 @@
-"""Finds out whether tasks listen at their ports, whatever their health checks look at.
+"""Finds out whether an app's tasks listen on their ports, independently of their health checks.
 
-A task's port is tried only once somebody asks about it, because many apps never use the port that they are given. It is
-tried again until it has accepted one connection, and never after that: watching it is a health check's job. Only a
-refusal counts as closed, so a firewall between Marathon and the agents fails no release. Nothing is stored, and no
-task is killed because of a result.
+Marathon uses this to report an app that runs but cannot be reached, for example at its VIP (a virtual address in front
+of its instances). A port is probed only once somebody asks about it, because many apps never use the port that they are
+given. It is then probed repeatedly until it accepts a connection, and never after that, since monitoring it is the job
+of a health check.
+
+Only a refused connection counts as closed, so a firewall between Marathon and the agents cannot make a deployment fail.
+Nothing is stored, and no task is killed because of a result.
 """
 
 from __future__ import annotations
@@ -23,12 +26,12 @@ from mesosctl.shared.marathon_model.answers.ports import AppPort, PortState
 from mesosctl.shared.marathon_model.names import port_field, ports_of, vip_labels
 
 LISTEN_SECONDS = 60.0
-"""How long a task may take to open a port that no health check looks at."""
+"""How long a task may take to open a port that has no health check."""
 _MOST_INSTANCES = 10
 _MOST_PORTS = 20
 _TIMEOUT_SECONDS = 2.0
 _INTEREST_SECONDS = 10.0
-"""A port without a VIP is tried for this long after the last question about it."""
+"""A port without a VIP is probed for this long after the last query about it."""
 _SHORTEST_PAUSE, _LONGEST_PAUSE = 0.5, 30.0
 _FIX = (
     "the app must listen on all addresses, at the port of its definition. If it starts slowly, add a health check of "
@@ -38,14 +41,16 @@ _FIX = (
 
 @dataclass(slots=True)
 class _Trial:
+    """The state of the probes of one port of one task. `asked_at` is the time of the last query about it."""
+
     asked_at: float
     state: PortState = PortState.PENDING
     closed_for: float = 0.0
-    """For how long the task had run when it last refused a connection."""
+    """For how long the task had been running when it last refused a connection."""
 
 
 class PortChecks:
-    """`has_names` says whether VIPs exist in this cluster."""
+    """Probes the ports of running tasks on demand. `has_names` tells whether this cluster provides VIPs."""
 
     def __init__(
         self, clock: Clock, effects: MarathonEffects, instances: Instances, has_names: Callable[[], bool]
@@ -55,10 +60,13 @@ class PortChecks:
         self._instances = instances
         self._has_names = has_names
         self._trials: dict[str, dict[tuple[str, int], _Trial]] = {}
-        """By app, then by task and index of the port."""
+        """The tests by app id, and then by task id and index of the port."""
 
     def follow(self, app_id: str, spec: RunSpec | None) -> None:
-        """Forget an app's ended tasks, and try its VIPs, so that the first diagnosis already has their state."""
+        """Forget the app's tasks that have ended, and start probing its ports that have a VIP.
+
+        That way the first diagnosis of the app already has their state. `spec` is None if the app was removed.
+        """
         known = self._trials.pop(app_id, {})
         if alive := {key: trial for key, trial in known.items() if self._instances.of_task(key[0])}:
             self._trials[app_id] = alive
@@ -66,18 +74,21 @@ class PortChecks:
             self.dead_vip(spec)
 
     def of(self, spec: RunSpec) -> tuple[AppPort, ...]:
-        """The state of each port."""
+        """Return the state of each of the app's ports, and start probing those that are not being probed."""
         vips = self._vip_ports(spec)
         indexes = range(min(len(ports_of(spec)), _MOST_PORTS))
         return tuple(self._port(spec, index, has_vip=index in vips) for index in indexes)
 
     def dead_vip(self, spec: RunSpec) -> Symptom | None:
-        """Describes the first port with a VIP that is still closed after the time for a start."""
+        """Return the symptom of the first port with a VIP that is still closed after `LISTEN_SECONDS`, or None."""
         symptoms = [self._port(spec, index, has_vip=True).symptom for index in self._vip_ports(spec)]
         return next((symptom for symptom in symptoms if symptom and symptom.seconds > symptom.start_seconds), None)
 
     def seconds_starting(self, instance: Instance) -> float:
-        """How long an instance took to open the ports at which its definition expects it; infinite until it has."""
+        """Return how long an instance took to open its expected ports, or infinity if one is not open yet.
+
+        The expected ports are those with a health check or, failing that, those with a VIP, or else the mapped ones.
+        """
         expected = _checked_ports(instance.app) or self._vip_ports(instance.app) or _mapped_ports(instance.app)
         took = 0.0
         for index in expected[:_MOST_PORTS]:
@@ -89,20 +100,24 @@ class PortChecks:
         return took
 
     def probed(self, probe: Probe, result: ProbeResult) -> None:
+        """Record the result of a probe, and schedule another one unless the port is open."""
         trial = self._trials.get(probe.app_id, {}).get((probe.task_id, probe.number))
         instance = self._instances.of_task(probe.task_id)
         if trial is None or instance is None:
             return
+
         # Docker's proxy for a mapped port accepts every connection, and hangs up if nothing listens behind it.
         if result.refused or (result.hung_up and probe.number in _mapped_ports(instance.app)):
             trial.state, trial.closed_for = PortState.CLOSED, self._age(instance)
         else:
             trial.state = PortState.OPEN if result.connected else PortState.UNKNOWN
+
         if trial.state is not PortState.OPEN:
             pause = min(max(_SHORTEST_PAUSE, self._age(instance) / 20), _LONGEST_PAUSE)
             self._clock.after(pause, lambda: self._try_again(probe, trial))
 
     def _try_again(self, probe: Probe, trial: _Trial) -> None:
+        """Probe a port again if its task still exists and the result is still of interest. Otherwise forget it."""
         instance = self._instances.of_task(probe.task_id)
         is_asked_for = self._clock.monotonic() < trial.asked_at + _INTEREST_SECONDS
         if instance and (is_asked_for or probe.number in self._vip_ports(instance.app)):
@@ -111,8 +126,9 @@ class PortChecks:
             self._trials.get(probe.app_id, {}).pop((probe.task_id, probe.number), None)
 
     def _port(self, spec: RunSpec, index: int, *, has_vip: bool) -> AppPort:
+        """Return the state of one of the app's ports, which is closed only if all examined instances refuse it."""
         port, running = ports_of(spec)[index], self._running(spec)
-        # An instance is tried only once those before it have refused.
+        # The generator is lazy, so an instance is probed only once those before it have refused.
         states = (self._state(instance, index) for instance in running)
         otherwise = PortState.CLOSED if running else PortState.UNKNOWN
         state = next((state for state in states if state is not PortState.CLOSED), otherwise)
@@ -126,6 +142,7 @@ class PortChecks:
         )
 
     def _running(self, spec: RunSpec) -> list[Instance]:
+        """Return up to `_MOST_INSTANCES` running instances of the app's current configuration."""
         running = (
             instance
             for instance in self._instances.of_app(spec.id)
@@ -136,15 +153,17 @@ class PortChecks:
         return list(islice(running, _MOST_INSTANCES))
 
     def _state(self, instance: Instance, index: int) -> PortState:
-        """What is known of a task's port. The first question sends a probe."""
+        """Return what is known about one port of a task. The first query sends a probe and returns PENDING."""
         host_ports = [port for task in instance.tasks for port in task.ports]
         number = host_ports[index] if index < len(host_ports) else None
         if not number or not instance.agent or "tcp" not in ports_of(instance.app)[index].protocol:
             return PortState.UNKNOWN
+
         trials, now = self._trials.setdefault(instance.app_id, {}), self._clock.monotonic()
         if trial := trials.get((instance.task_id, index)):
             trial.asked_at = now
             return trial.state
+
         trials[instance.task_id, index] = _Trial(now)
         probe = Probe(
             purpose=Purpose.PORT,
@@ -163,6 +182,7 @@ class PortChecks:
         assert instance.agent
         inside = getattr(ports_of(instance.app)[index], "containerPort", None)
         port = f"the container's port {inside}" if inside else f"the port {port_field(instance.app, index)}"
+
         return Symptom(
             kind=SymptomKind.NOT_SERVED,
             reason=f"{port}{', which has a VIP,' if has_vip else ''} refuses connections on {instance.agent.host}",
@@ -175,6 +195,7 @@ class PortChecks:
         )
 
     def _vip_ports(self, spec: RunSpec) -> list[int]:
+        """Return the indexes of the app's ports that have a VIP, or none if this cluster provides no VIPs."""
         if not self._has_names():
             return []
         return sorted({vip.port_index for vip in vip_labels(spec)[0] if vip.port_index < _MOST_PORTS})
@@ -184,6 +205,7 @@ class PortChecks:
 
 
 def _checked_ports(spec: RunSpec) -> list[int]:
+    """Return the indexes of the ports that the app's health checks refer to."""
     if isinstance(spec, Pod):
         checks = (container.healthCheck for container in spec.containers if container.healthCheck)
         names = {target.endpoint for check in checks for target in (check.http, check.tcp) if target}
@@ -192,4 +214,5 @@ def _checked_ports(spec: RunSpec) -> list[int]:
 
 
 def _mapped_ports(spec: RunSpec) -> list[int]:
+    """Return the indexes of the ports that have a container port."""
     return [index for index, port in enumerate(ports_of(spec)) if getattr(port, "containerPort", None) is not None]

@@ -1,25 +1,28 @@
-"""The reconciler: compares an app's desired state with its instances, and says how many to launch and which to kill.
+"""The reconciler: compares an app's desired state with its instances, and decides what to launch and to kill.
 
-`reconcile` is a pure function without memory, called after every change, so that a new leader simply continues. The
-rules of a rolling upgrade are those of Marathon's docs/deployments.md: of `instances`, at least the fraction
-`minimumHealthCapacity` stays healthy, and at most the fraction `maximumOverCapacity` runs in addition.
+`reconcile` is a pure function that Marathon calls after every change. It keeps no state, so a new leader simply
+continues. `ReconcileQueue` collects the apps for which it has to be called.
+
+A rolling upgrade follows docs/deployments.md of the original Marathon. Relative to the app's `instances`, at least the
+fraction `minimumHealthCapacity` stays healthy, and at most the fraction `maximumOverCapacity` runs in addition.
 
 The instances of an app are sorted into these sets:
 
-    staying    should run, whether or not they have a task yet
-      old      of another configuration, during an upgrade; `serving` if they run and are not known to be unhealthy
+    staying    those that should run, whether or not they have a task yet
+      old      in an upgrade, those of another configuration; `serving` if they run and are not known to be unhealthy
       new      the others; `ready` once they run and have passed their checks
-    leaving    should not run, but their tasks have not ended yet
+    leaving    those that should not run, but whose tasks have not ended yet
 
-Suspended instances are in none of them. Nor are those that were replaced as unreachable, unless they are old. Fallbacks
-never are: `reconcile` only says when they are no longer needed.
+Suspended instances are in neither set. An unreachable instance that was replaced is in neither set unless it is old.
+If it is kept as a *fallback* (see `fallbacks.py`), it is in neither set even then, and `reconcile` only decides when it
+is no longer needed.
 
 Invariants:
 
 - An instance counts as staying from when it is queued until Marathon decides to stop it. So the next call does not
   launch or kill for the same reason again.
-- An upgrade kills a serving instance only if the other serving ones and the ready ones make up the minimum. A release
-  that never becomes ready therefore stops there. `giving_way` has the exception, for an app without room.
+- An upgrade kills a serving instance only if the other serving ones and the ready ones make up the minimum. An upgrade
+  whose instances never become ready therefore stops there. `giving_way.py` makes an exception for an app without room.
 - An upgrade launches nothing beyond the maximum, and leaving instances count towards that.
 """
 
@@ -38,6 +41,7 @@ from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
 from mesosctl.shared.marathon_model import RunSpec, config_version
 
 _REST_FACTOR = 3
+"""After an overlong run, the queue pauses for this many times its duration, up to `_LONGEST_REST_SECONDS`."""
 _LONGEST_REST_SECONDS = 0.25
 
 
@@ -47,23 +51,26 @@ class DesiredState(msgspec.Struct, frozen=True):
     app: RunSpec
     count: int
     replace: bool = False
-    """Replace instances of other configurations."""
+    """Whether instances of other configurations are to be replaced."""
     since: float = math.inf
-    """Instances created from then on must be ready before the state is reached."""
+    """Instances created at this time or later must be ready before the state counts as reached."""
     kills: frozenset[str] = frozenset()
-    """Instances to kill first."""
+    """The ids of the instances to kill first."""
     keep: bool = False
-    """Kill nothing, even if there are too many: under a new leader, a deployment starts from what it had reached."""
+    """Whether to kill nothing, even if there are too many instances.
+
+    A new leader repeats the first steps of a deployment, and must not undo what that had already reached.
+    """
     remove: bool = False
-    """Remove the app, and release what is reserved for it."""
+    """Whether to remove the app, and release what is reserved for it."""
     count_before: int = 0
-    """In a deployment: the `count` before it."""
+    """In a deployment, the `count` that the app had before it."""
     lacks_room: bool = False
-    """A reservation is still too small for `app`, so no running instance is replaced yet."""
+    """Whether a reservation is still too small for `app`, in which case no running instance is replaced yet."""
 
 
 class ReconcileResult(NamedTuple):
-    """The next actions. `done`: the desired state is reached."""
+    """How many instances to launch, which ones to kill, and whether the desired state is reached."""
 
     launch: int
     kill: tuple[Instance, ...]
@@ -71,25 +78,26 @@ class ReconcileResult(NamedTuple):
 
 
 class HealthView(NamedTuple):
-    """The reconciler's view of the health of instances."""
+    """The functions through which the reconciler asks about the health of an instance."""
 
     healthy: Callable[[Instance], bool | None]
-    """None if unknown."""
+    """Whether it passes its health checks, or None if that is unknown."""
     ready: Callable[[Instance], bool]
-    """Running, and has passed its health checks and readiness checks, if any."""
+    """Whether it is running, and has passed its health checks and readiness checks, if any."""
     heard: Callable[[Instance], bool]
-    """All its health checks have been answered at least once, or it has none."""
+    """Whether all its health checks have been answered at least once, or it has none."""
     serves: Callable[[Instance], bool]
-    """The ingress and VIPs may send it requests. Unlike `ready`, this starts no readiness check."""
+    """Whether the ingress and VIPs may send it requests. Unlike `ready`, this starts no readiness check."""
     may_serve: Callable[[Instance], bool]
-    """It served when it was last in sight."""
+    """Whether it was serving when Marathon could last reach it."""
 
 
 def reconcile(desired: DesiredState, instances: Sequence[Instance], view: HealthView) -> ReconcileResult:
-    """The next actions for one app; `instances` are all that it has."""
+    """Return the next actions that bring one app towards its desired state, given all its instances."""
     if desired.remove:
         kill = tuple(i for i in instances if i.goal is not Goal.DECOMMISSIONED)
         return ReconcileResult(0, kill, not instances)
+
     fallbacks = list(filter(is_fallback, instances))
     if not fallbacks:
         return _reach_state(desired, instances, view)
@@ -105,12 +113,12 @@ def reconcile(desired: DesiredState, instances: Sequence[Instance], view: Health
 def _find_expendable(
     desired: DesiredState, fallbacks: list[Instance], others: list[Instance], view: HealthView, *, is_done: bool
 ) -> list[Instance]:
-    """Return the fallbacks that the app no longer needs. It keeps one for each instance that it lacks."""
+    """Return the fallbacks that the app no longer needs. The app keeps one for each serving instance it lacks."""
     serving = sum(map(view.serves, others))
     outdated: list[Instance] = []
     if desired.replace:
-        # A release gives up an old fallback when it could stop an old instance that serves, and at the latest when it
-        # ends. Doing so at its start would cause an outage if no new instance can be launched.
+        # An upgrade gives up an old fallback at the point where it could stop an old instance that serves, and at the
+        # latest when it ends. Doing so at its start would cause an outage if no new instance can be launched.
         present = config_version(desired.app)
         old = [instance for instance in fallbacks if config_version(instance.app) != present]
         least, _ = capacity(desired)
@@ -125,7 +133,8 @@ def _reach_state(desired: DesiredState, instances: Sequence[Instance], view: Hea
     """Return the next actions for the instances that are not fallbacks."""
     present = config_version(desired.app)
     outdated = {i.id for i in instances if desired.replace and config_version(i.app) != present}
-    # Inactive instances count if they are outdated: they must not serve again when their agents return.
+    # Replaced unreachable instances count if they are outdated, so that they are killed and do not serve again when
+    # their agents return.
     staying = [
         i
         for i in instances
@@ -133,6 +142,7 @@ def _reach_state(desired: DesiredState, instances: Sequence[Instance], view: Hea
     ]
     leaving = [i for i in instances if i.goal is not Goal.RUNNING and not i.suspended]
     old = [i for i in staying if i.id in outdated]
+
     if desired.replace and (old or leaving):
         return _replace(desired, staying, old, leaving, view)
     return _scale(desired, staying, leaving, view)
@@ -141,22 +151,26 @@ def _reach_state(desired: DesiredState, instances: Sequence[Instance], view: Hea
 def _scale(
     desired: DesiredState, staying: list[Instance], leaving: list[Instance], view: HealthView
 ) -> ReconcileResult:
-    """The actions that bring an app to its number of instances, without replacing any."""
+    """Return the actions that bring an app to its number of instances, without replacing any."""
     missing = desired.count - len(staying)
     if desired.keep:
         return ReconcileResult(max(0, missing), (), missing <= 0)
+
     kill: tuple[Instance, ...] = ()
+    # A requested scale-down follows the app's kill selection. Any other surplus comes from unreachable instances that
+    # have returned.
     if missing < 0 and (desired.kills or desired.count < desired.count_before):
         kill = select(desired.app, staying, -missing, desired.kills, view.healthy)
     elif missing < 0:
         kill = select_surplus(desired.app, staying, -missing, view.healthy)
+
     # Only this deployment's instances must be ready. One that was unhealthy before must not block scaling.
     done = not missing and not leaving and all(view.ready(i) for i in staying if _is_awaited(desired, i))
     return ReconcileResult(max(0, missing), kill, done)
 
 
 def _is_awaited(desired: DesiredState, instance: Instance) -> bool:
-    """Whether the instance has to be ready before the state is reached."""
+    """Return whether the instance has to be ready before the desired state counts as reached."""
     if instance.created >= desired.since:
         return True
     # An instance that a cancelled deployment created may be launched with the definition of the next one.
@@ -166,18 +180,23 @@ def _is_awaited(desired: DesiredState, instance: Instance) -> bool:
 def _replace(
     desired: DesiredState, staying: list[Instance], old: list[Instance], leaving: list[Instance], view: HealthView
 ) -> ReconcileResult:
-    """A step of a rolling upgrade. `old` are the instances of `staying` to replace; it is not done while any is
-    left."""
+    """Return the next actions of a rolling upgrade. The result is never `done`.
+
+    `old` are those of the staying instances that must be replaced. As many of them are killed as the minimum of serving
+    instances allows, and as many new ones launched as the maximum of existing instances allows.
+    """
     going = {i.id for i in old}
     new = [i for i in staying if i.id not in going]
     least, most = capacity(desired)
     ready = sum(view.ready(i) for i in new)
+
     serving: list[Instance] = []
     kill: list[Instance] = []
-    # Old instances that do not serve go at once. Otherwise a broken release could leave no room for its repair.
+    # Old instances that do not serve are killed at once. Otherwise a broken release could leave no room for its repair.
     for instance in old:
         serves = instance.condition is Condition.RUNNING and view.healthy(instance) is not False
         (serving if serves else kill).append(instance)
+
     missing = max(0, least - ready)
     # Until an instance's checks have been answered, as under a new leader, it is unknown whether it serves.
     excess = sum(map(view.heard, serving)) - missing if missing else len(serving)
@@ -189,13 +208,14 @@ def _replace(
         kill = [instance for instance in kill if instance.condition is not Condition.RUNNING]
     if surplus_new > 0:
         kill += select(desired.app, new, surplus_new, desired.kills, view.healthy)
+
     # Tasks that are being killed still hold their resources. Old instances that are only queued hold none.
     there = sum(i.condition is not Condition.SCHEDULED for i in old) + len(new) + len(leaving)
     return ReconcileResult(max(0, min(desired.count - len(new), most - there)), tuple(kill), False)
 
 
 def capacity(desired: DesiredState) -> tuple[int, int]:
-    """The minimum of serving instances during an upgrade, and the maximum of existing ones."""
+    """Return the minimum number of serving instances during an upgrade, and the maximum of existing ones."""
     strategy = desired.app.upgradeStrategy
     # Without rounding, 100 * 0.07 is slightly more than 7, and would become 8.
     least = math.ceil(round(desired.count * strategy.minimumHealthCapacity, 6))
@@ -208,9 +228,9 @@ def capacity(desired: DesiredState) -> tuple[int, int]:
 
 
 class ReconcileQueue:
-    """Queue of apps to reconcile. `reconcile` gets an app's id, and may add more apps to the queue.
+    """The queue of apps to reconcile. `reconcile` is called with an app's id, and may add more apps.
 
-    If there is much to do, as for thousands of new apps, other work gets its turn in between.
+    If there is much to do, as for thousands of new apps, the queue pauses to let other work run.
     """
 
     def __init__(self, clock: Clock, reconcile: Callable[[str], None]) -> None:
@@ -226,17 +246,18 @@ class ReconcileQueue:
         self._apps[app_id] = None
 
     def run_soon(self) -> None:
-        """Run once for all changes that arrive together: the cost of reconciling grows with the app."""
+        """Schedule a single run for all changes that arrive together, because reconciling a large app is costly."""
         if self._apps and self._later is None and not self._is_running:
             self._later = self._clock.after(max(0.0, self._rests_until - self._clock.monotonic()), self.run)
 
     def run(self) -> None:
-        """Reconcile until the queue is empty or the turn is over; the rest follows soon."""
+        """Reconcile apps until the queue is empty or `TURN_SECONDS` have passed, and schedule a run for the rest."""
         if self._later:
             self._later.cancel()
             self._later = None
         if self._is_running:
             return
+
         self._is_running = True
         began = self._clock.monotonic()
         try:
@@ -248,7 +269,9 @@ class ReconcileQueue:
                     break
         finally:
             self._is_running = False
-        # A very large app overruns its turn. A request takes several turns, and must not wait for that app in each.
+
+        # A very large app overruns its turn. Rest afterwards: a request needs several turns of the event loop, and must
+        # not have to wait for that app before each of them.
         if (took := self._clock.monotonic() - began) > 2 * TURN_SECONDS:
             self._rests_until = self._clock.monotonic() + min(_REST_FACTOR * took, _LONGEST_REST_SECONDS)
         self.run_soon()

@@ -1,10 +1,11 @@
-"""Records the tasks that Marathon gave up while they were unreachable, and that may therefore still be running.
+"""Records the tasks that Marathon gave up while they were unreachable, and that may still be running.
 
-They get no requests, and are killed if they return. The record only lets people see that an app may have more copies
-than it counts. It ends when the master reports the end of the task, or a day after the loss of its agent.
+Such tasks get no requests, and are killed if they return. The only purpose of a record is to show people that an app
+may have more copies than Marathon counts. It is dropped when the master reports the end of the task, or a day after the
+loss of its agent.
 
-A record is stored as an instance that is UnreachableInactive and Decommissioned, which earlier releases simply remove.
-It is never among the `Instances`.
+A record is stored as an instance with the condition UnreachableInactive and the goal Decommissioned, because earlier
+releases of mesosctl simply remove those. It is never entered into the table of `Instances`.
 """
 
 from __future__ import annotations
@@ -20,12 +21,14 @@ from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
 
 
 def is_record(instance: Instance) -> bool:
-    """Whether a stored instance is only the record of a replaced task."""
+    """Return whether a stored instance is only the record of a replaced task."""
     is_given_up = instance.condition is Condition.UNREACHABLE_INACTIVE and instance.goal is Goal.DECOMMISSIONED
     return is_given_up and instance.reservation is None
 
 
 class ReplacedTasks:
+    """The records of replaced tasks, indexed by app and by task. Changes are written to the store."""
+
     def __init__(self, clock: Clock, effects: MarathonEffects) -> None:
         self._clock = clock
         self._effects = effects
@@ -43,7 +46,7 @@ class ReplacedTasks:
         return list(self._of_app.get(app_id, {}).values())
 
     def add(self, instance: Instance) -> None:
-        """Record an unreachable instance that has just been removed."""
+        """Record an unreachable instance that has just been removed, unless it has volumes or was lost too long ago."""
         if instance.reservation or self._has_expired(instance):
             return
         record = replace(instance, condition=Condition.UNREACHABLE_INACTIVE, goal=Goal.DECOMMISSIONED)
@@ -70,7 +73,7 @@ class ReplacedTasks:
 
     def _index(self, record: Instance) -> None:
         self._of_app.setdefault(record.app_id, {})[record.id] = record
-        # A pod keeps running after one of its containers has finished.
+        # Skip the containers that have finished: their pod keeps running, so their end must not drop the record.
         self._of_task.update((task.id, record) for task in record.tasks if not task.condition.terminal)
 
     def _has_expired(self, instance: Instance) -> bool:

@@ -1,6 +1,10 @@
-"""Compares an instance's reservation with a definition: what is missing, and what is left over.
+"""Compares an instance's reservation with an app definition, to find what is missing and what is surplus.
 
-A reservation consists of what the instance's tasks use, and of an idle part, which only an offer shows.
+Each instance of an app with persistent volumes runs on resources that are reserved for it on one agent. When the
+definition changes, `resizing.py` uses `ReservationFit` to work out how that reservation must change. A reservation
+consists of the part that the instance's tasks use, and an *idle* part, which Marathon sees only in an offer.
+
+The functions at the end read and update the records that Marathon keeps of an instance's volumes.
 """
 
 from __future__ import annotations
@@ -22,11 +26,16 @@ from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, defined_s
 
 _FREE = (UNRESERVED,)
 _ADDED_VOLUMES = uuid.UUID("0c6b1f0e-6f0b-4a43-8d0c-3b8f2f1d7e52")
-"""The namespace of the UUIDs of added volumes."""
+"""The UUID namespace for the ids of volumes that are added to an existing reservation."""
 
 
 class ReservationFit:
-    """`idle` is the idle part, and `free` has the agent's unreserved resources."""
+    """How an instance's reservation must change to fit the definition `spec`.
+
+    The constructor computes everything. `idle` is the idle part of the reservation, and `free` has the agent's
+    unreserved resources. Each need is met from `idle` first and then from `free`, which adds to `to_reserve`. What
+    neither can supply is listed in `shortages` and `missing_ports`.
+    """
 
     def __init__(
         self,
@@ -40,21 +49,24 @@ class ReservationFit:
         self._own = (role,)
         self._random = random
         self.surplus = ResourcePool(idle, reserved=True)
+        """The part of `idle` that the definition does not need."""
         self.free = free.copy()
-        """What is left after `to_reserve`."""
+        """The unreserved resources that remain once `to_reserve` is reserved."""
         self.to_reserve: list[Resource] = []
         self.disks: dict[str, Resource] = {}
-        """Idle disk space that is to enlarge or to become a volume, by its name."""
+        """The idle disk space that is to enlarge a volume or to become one, by the name of that volume."""
         self.shortages: list[Shortage] = []
         self.missing_ports: list[int] = []
-        """0 stands for any."""
+        """The ports that are not available. 0 stands for any port."""
 
         existing = {volume.path: volume for volume in recorded_volumes(instance)}
         for name, volume in persistent_volumes(spec):
             self._find_disk(name, volume, existing.get(name))
+
         needed, used = demands(spec), _in_use(instance)
         for name in ("cpus", "mem", "disk", "gpus"):
             self._find_scalar(name, _total(needed, name) - _total(used, name))
+
         held = {port for task in instance.tasks if not task.condition.terminal for port in task.host_ports}
         self._find_ports([port for demand in needed for port in demand.ports if port is not None], held)
 
@@ -64,6 +76,7 @@ class ReservationFit:
         return bool(self.shortages or self.missing_ports)
 
     def _find_disk(self, name: str, volume: PersistentVolume, existing: VolumeRecord | None) -> None:
+        """Find the disk space that a volume needs beyond its existing size, or record a shortage."""
         size, root = (volume.size - existing.size, existing.root) if existing else (volume.size, "")
         if size <= 0:
             return
@@ -78,7 +91,7 @@ class ReservationFit:
             self.shortages.append(Shortage("disk", size, self.free.largest_disk(volume, _FREE, root)))
 
     def _find_scalar(self, name: str, amount: float) -> Sequence[Resource]:
-        """Returns the part that is already reserved."""
+        """Find an amount of a scalar resource, or record a shortage. Return the part that is already reserved."""
         if amount <= 0:
             return ()
         reserved = min(amount, self.surplus.total(name, self._own))
@@ -89,6 +102,7 @@ class ReservationFit:
         return self.surplus.scalar(name, reserved, self._own) or ()
 
     def _find_ports(self, needed: Sequence[int], held: set[int]) -> None:
+        """Find the needed ports (0 is any) beyond those that the instance's tasks hold, or record them as missing."""
         fixed = set(needed) - {0}
         arbitrary = needed.count(0) - len(held - fixed)
         for port in (*sorted(fixed - held), *[0] * arbitrary):
@@ -101,6 +115,7 @@ class ReservationFit:
 
 
 def _in_use(instance: Instance) -> Sequence[Demand]:
+    """Return the demands of the instance's tasks that have not ended, including that of a pod's executor."""
     if instance.task is None:
         return ()
     if not isinstance(instance.app, Pod):
@@ -118,13 +133,20 @@ def _total(parts: Iterable[Demand], name: str) -> float:
 
 
 def recorded_volumes(instance: Instance) -> tuple[VolumeRecord, ...]:
-    """The instance's volumes. One without a recorded size has that of the definition which it last ran."""
+    """Return the records of the instance's volumes.
+
+    If a record lacks a size, the size is taken from the definition that the instance last ran.
+    """
     sizes = defined_sizes(instance.app)
     volumes = instance.reservation.volumes if instance.reservation else ()
     return tuple(volume if volume.size else replace(volume, size=sizes.get(volume.path, 0)) for volume in volumes)
 
 
 def existing_sizes(instances: Iterable[Instance]) -> VolumeSizes:
+    """Return the largest size of each volume among these instances, by the volume's name.
+
+    Instances that are being removed, and volumes that could not be created, are left out.
+    """
     sizes: dict[str, int] = {}
     for instance in instances:
         for volume in recorded_volumes(instance):
@@ -134,18 +156,25 @@ def existing_sizes(instances: Iterable[Instance]) -> VolumeSizes:
 
 
 def added_volume(instance: Instance, name: str) -> VolumeRecord:
-    """The record of a volume that a reservation gets later. Every leader computes the same id, so none creates it
-    twice."""
+    """Return the record of a volume that is added to the instance's existing reservation.
+
+    Its id is deterministic, so every leader computes the same one and the volume is not created twice.
+    """
     assert instance.reservation
     unique = uuid.uuid5(_ADDED_VOLUMES, f"{instance.reservation.id}#{name}")
     return VolumeRecord(name, f"{safe_id(instance.app_id)}#{name}#{unique}", state=VolumeState.UNUSED)
 
 
 def offered_volumes(instance: Instance, spec: RunSpec, idle: Iterable[Resource]) -> tuple[VolumeRecord, ...] | None:
-    """The volumes of a stopped instance as an offer shows them; None if it lacks one that may hold data."""
+    """Return the records of a stopped instance's volumes, updated from the `idle` resources of an offer.
+
+    Return None if the offer lacks a volume that may hold data. A volume that was never used is included only if it is
+    offered and `spec` still defines it.
+    """
     offered, defined = volumes_by_id(idle), defined_sizes(spec)
     records = {volume.path: volume for volume in recorded_volumes(instance)}
     records |= {name: added_volume(instance, name) for name in defined if name not in records}
+
     volumes = []
     for record in records.values():
         resource, is_used = offered.get(record.id), record.state is VolumeState.USED

@@ -1,9 +1,14 @@
-"""What keeps the data of a Docker container with persistent volumes: a lasting host name, and covered `VOLUME`s.
+"""Protects the data of Docker containers with persistent volumes from two ways of losing it.
 
-Programs such as RabbitMQ file their data under the host name, which Docker otherwise chooses at random. An instance is
-named at its first launch, with the lowest number that its app has free. One that is already running keeps its name.
+First, programs such as RabbitMQ file their data under the host name, which Docker chooses at random for each container.
+So an instance gets a *lasting* host name at its first launch, made of its app's id and the lowest free number. An
+instance that is already running keeps the name that it has.
 
-Docker's executors, ours and Apache's, attach the output of `docker inspect` to the status of a running task.
+Second, an image may declare a `VOLUME` at which the app mounts nothing, so that the data go to an anonymous volume.
+`find_uncovered_volumes` reports such paths.
+
+The name and the `VOLUME`s of a running container come from the output of `docker inspect`, which both our Docker
+executor and Apache's attach to the task's status. An app with persistent volumes is called *resident*.
 """
 
 from __future__ import annotations
@@ -20,12 +25,14 @@ from mesosctl.runtime.marathon.core.structs import Instance
 from mesosctl.shared.marathon_model import App, RunSpec
 
 _LONGEST_STEM = 55
-"""A host name has at most 63 characters, including the number."""
+"""The longest name before the number. A host name has at most 63 characters in all."""
 _HOSTNAME = re.compile(r"[A-Za-z0-9_.-]{1,64}")
 _MOST_VOLUMES, _LONGEST_PATH = 10, 255
 
 
 class _Config(msgspec.Struct, frozen=True, rename="pascal"):
+    """The fields of `Config` in the output of `docker inspect` that are needed here."""
+
     hostname: str = ""
     volumes: dict[str, msgspec.Raw] | None = None
 
@@ -35,7 +42,7 @@ class _Inspection(msgspec.Struct, frozen=True, rename="pascal"):
 
 
 def has_lasting_hostname(app: RunSpec) -> bool:
-    """Whether the app's instances have volumes, and run in containers that do not share a host name."""
+    """Return whether the app has volumes, and runs in Docker containers that each have their own host name."""
     if not (app.resident and isinstance(app, App) and _image(app)):
         return False
     network = _parameter(app, "net", "network") or app.network
@@ -43,7 +50,11 @@ def has_lasting_hostname(app: RunSpec) -> bool:
 
 
 def named(instance: Instance, app: RunSpec, siblings: Iterable[Instance]) -> Instance:
-    """The instance with a name for its first launch of `app`, which `has_lasting_hostname`."""
+    """Return the instance with the host name for its first launch, such as `db-shop-0` for `/shop/db`.
+
+    The name differs from those of its `siblings`, unless the app sets a host name itself. `has_lasting_hostname` must
+    be true of the app.
+    """
     stem = "-".join(reversed(app.id.strip("/").split("/"))).replace(".", "-")[:_LONGEST_STEM]
     taken = {sibling.hostname for sibling in siblings}
     free = next(name for number in count() if (name := f"{stem}-{number}") not in taken)
@@ -51,12 +62,15 @@ def named(instance: Instance, app: RunSpec, siblings: Iterable[Instance]) -> Ins
 
 
 def hostname_at_launch(instance: Instance, app: RunSpec) -> str | None:
-    """None if the container cannot have a name of its own, or the app sets one."""
+    """Return the host name to pass to Docker, or None if the container cannot have one or the app sets its own."""
     return instance.hostname if has_lasting_hostname(app) and not _parameter(app, "h", "hostname") else None
 
 
 def with_running_hostname(instance: Instance) -> Instance:
-    """An instance that an earlier release has launched, with the name that Docker gave its container."""
+    """Return the instance with the name that Docker gave its container, if it needs a name and has none.
+
+    This applies to instances that an earlier release of mesosctl launched.
+    """
     if instance.hostname or not has_lasting_hostname(instance.app):
         return instance
     name = _config(instance).hostname
@@ -64,15 +78,18 @@ def with_running_hostname(instance: Instance) -> Instance:
 
 
 def uncovered_volumes(app: RunSpec, instances: Iterable[Instance]) -> list[str]:
-    """The `VOLUME`s of a resident app's image at which it mounts nothing, if one of the instances runs that image.
+    """Return the `VOLUME` paths of a resident app's image at which the app mounts nothing.
 
-    A mount above one does not cover it, because Docker puts an anonymous volume on top. One below it does: its author
-    has chosen which part to keep.
+    They are known only if one of the instances runs that image. A mount above such a path does not cover it, because
+    Docker puts an anonymous volume on top. A mount below it does count, because the app's author has then chosen which
+    part to keep.
     """
     if not (app.resident and isinstance(app, App) and _image(app)):
         return []
+
     configs = (_config(instance) for instance in instances if _image(instance.app) == _image(app))
     declared = next((config.volumes for config in configs if config.volumes), {})
+
     mounted = [PurePosixPath(path) for path in _mount_points(app)]
     exact = {posixpath.normpath(volume.containerPath) for volume in app.volumes}
     paths = sorted({posixpath.normpath(path)[:_LONGEST_PATH] for path in declared} - exact)
@@ -80,7 +97,7 @@ def uncovered_volumes(app: RunSpec, instances: Iterable[Instance]) -> list[str]:
 
 
 def _mount_points(app: App) -> list[str]:
-    """Where it mounts something that can hold data."""
+    """Return the container paths at which the app mounts something that can hold data."""
     paths = [volume.containerPath for volume in app.volumes if volume.secret is None and volume.mode == "RW"]
     assert app.container
     assert app.container.docker
@@ -99,11 +116,13 @@ def _image(app: RunSpec) -> str | None:
 
 
 def _parameter(app: RunSpec, *keys: str) -> str | None:
+    """Return the value of the app's last Docker parameter that has one of these keys, or None."""
     docker = app.container.docker if isinstance(app, App) and app.container else None
     return next((given.value for given in reversed(docker.parameters) if given.key in keys), None) if docker else None
 
 
 def _config(instance: Instance) -> _Config:
+    """Return the container's configuration from the task's status, or an empty one if that has none."""
     data = instance.task.status.data if instance.task and instance.task.status else None
     try:
         return msgspec.json.decode(data or b"", type=tuple[_Inspection])[0].config

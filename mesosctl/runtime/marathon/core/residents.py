@@ -1,20 +1,23 @@
-"""Holds instances with persistent volumes stopped, moves them to other agents, and gives their volumes up.
+"""Stops, moves and resets instances with persistent volumes, so that a client can copy their data.
 
-Marathon never sees the data. A client copies them, and each of its steps changes one stored instance:
+Such an instance is called *resident*. Its *site* is the reservation, with the volumes, on which its tasks run. A *hold*
+keeps it stopped while a client reads or fills the volumes. A hold usually has a *lease*: it ends unless it is renewed.
 
-    move      a spare site is reserved on another agent, while the task keeps running
-    hold      the task is killed, and no other starts
+Marathon never sees the data. To move an instance, a client takes these steps, each of which changes one stored record:
+
+    move      a second site, the *spare*, is reserved on another agent, while the task keeps running
+    hold      the task is killed and no other starts; the client now copies the data to the spare
     switch    site and spare change places, unless a task has run since the copy began; the hold ends
     finish    the old site is released, once the instance is healthy or suspended
     cancel    the instance stays on the old site, or returns to it unless a process may have started on the copy
 
-If the host of its volumes is lost, there are two ways on:
+If the host of an instance's volumes is lost, there are two ways to go on:
 
     give_up       the instance is removed, and its successor starts with empty volumes
-    start_over    the instance stays, without volumes and held, so that it gets new ones and waits for their data
+    start_over    the instance is held and loses its volumes, so that it gets new ones and waits for their data
 
-An instance has one site and at most one task, so two copies never run together, whichever Marathon leads. A step that
-is repeated changes nothing.
+An instance has one site and at most one task, so two copies never run together, whichever Marathon leads. Repeating a
+step changes nothing.
 """
 
 from __future__ import annotations
@@ -54,10 +57,10 @@ class ResidentConflict(Refusal):
 
 
 class ResidentInstances:
-    """The steps of holds and moves.
+    """Carries out the steps of holds and moves. A step that is not allowed raises ResidentConflict.
 
-    `is_healthy` says whether a running instance passes its health checks, and `passes_readiness` whether it passes its
-    readiness checks, which it starts. Methods raise ResidentConflict.
+    `is_healthy` tells whether a running instance passes its health checks. `passes_readiness` tells whether it has
+    passed its readiness checks, and starts them if necessary.
     """
 
     def __init__(
@@ -84,7 +87,7 @@ class ResidentInstances:
         """Ids of the instances that have not passed their readiness checks since their hold ended."""
 
     def resume(self, instance: Instance) -> None:
-        """Continue with an instance from the store. Its lease starts again, because the leaders' clocks may differ."""
+        """Take over the hold of an instance from the store. Its lease restarts, as the leaders' clocks may differ."""
         if instance.hold:
             self._renew(instance.id, instance.hold)
             self._kill_if_held(instance.id)
@@ -97,6 +100,7 @@ class ResidentInstances:
         return instance if instance and _is_resident(instance) else None
 
     def view(self, instance: Instance) -> Resident:
+        """Return the state of a resident instance as the API shows it."""
         return Resident(
             id=instance.id,
             app=instance.app_id,
@@ -131,7 +135,7 @@ class ResidentInstances:
     # Holds.
 
     def add(self, instance_id: str, app: RunSpec, hold: Hold) -> None:
-        """Give an app a suspended instance that is held, and so gets volumes without ever having run."""
+        """Give an app a new instance that is suspended and held, so that it gets volumes without ever running."""
         now = self._clock.now()
         instance = Instance(
             id=instance_id, app=app, since=now, created=now, condition=Condition.RESERVED, goal=Goal.STOPPED
@@ -139,7 +143,10 @@ class ResidentInstances:
         self.hold(instance, hold)
 
     def hold(self, instance: Instance, hold: Hold, incarnation: int | None = None) -> None:
-        """Kill the task and start no other, or renew that. With `incarnation`, only if no task has started since."""
+        """Hold the instance: kill its task and start no other. If it is held already, renew the lease.
+
+        With `incarnation`, the request is refused if a task has started since the instance had that incarnation.
+        """
         # With two holders, the first to finish would start the task while the other is still copying.
         if instance.hold and instance.hold.reason != hold.reason:
             raise ResidentConflict(instance, f"is already held for {instance.hold.reason}")
@@ -149,18 +156,23 @@ class ResidentInstances:
         # A renewal may arrive after the lease has expired. The client must then learn that its copy is out of date.
         if incarnation is not None:
             _require_unused_since(instance, incarnation)
+
         self._renew(instance.id, hold)
         if instance.hold is None and instance.agent:
             message = f"instance on {instance.agent.host} stopped for {hold.reason}"
             self._history.incident(instance, EventKind.KILLED, message)
         if instance.hold != hold:
-            # The kill waits for the store, as the launch did that it must not overtake.
+            # Kill only after the store has caught up. A launch also waits for the store, and the kill must not overtake
+            # it.
             self._instances.put(_replace(instance, hold=hold), lambda: self._kill_if_held(instance.id), quiet=True)
         if instance.site is None:
             self._launcher.look_for_site()
 
     def release(self, instance: Instance, reason: str = "") -> None:
-        """Let the instance do what its app's scale says. With a `reason`, a hold for another one stays."""
+        """End the instance's hold, so that it runs or stays suspended as its app's scale requires.
+
+        If `reason` is given, a hold with a different reason stays. A suspended instance without volumes is removed.
+        """
         if instance.hold is None or reason not in ("", instance.hold.reason):
             return
         if instance.move is None:
@@ -171,7 +183,7 @@ class ResidentInstances:
             self._put_released(instance)
 
     def rename(self, instance: Instance, hostname: str) -> None:
-        """Give a held instance the lasting host name under which the data that it gets were written."""
+        """Set the host name of a held instance, to match the one under which its new data were written."""
         if instance.hold is None or instance.task:
             raise ResidentConflict(instance, "is not held stopped")
         siblings = (sibling for sibling in self._instances.of_app(instance.app_id) if sibling.id != instance.id)
@@ -195,9 +207,11 @@ class ResidentInstances:
             raise ResidentConflict(instance, f"still has a task on {host}")
 
         if instance.task:
-            self._lifecycle.kill(instance)  # gives the task up, so that it is killed if its host returns
+            # This gives the task up, so that it is killed if its host returns.
+            self._lifecycle.kill(instance)
             instance = self._instances.get(instance.id) or instance
-        # One record has both the hold and the loss of the volumes, so no leader launches it on empty ones.
+        # The hold and the loss of the volumes are stored in one record, so no leader launches the instance on empty
+        # volumes.
         self._instances.put(_replace(instance, agent=None, reservation=None, crashes=None, hold=hold), quiet=True)
         self._renew(instance.id, hold)
         self._launcher.look_for_site()
@@ -207,6 +221,7 @@ class ResidentInstances:
         self._history.note_filled_volumes(instance)
 
     def _put_released(self, instance: Instance) -> None:
+        """Store the instance without its hold, cancel its lease, and queue it for launch if it should run."""
         if lease := self._leases.pop(instance.id, None):
             lease.cancel()
         self._instances.put(_replace(instance, hold=None), quiet=True)
@@ -246,21 +261,26 @@ class ResidentInstances:
             self._launcher.look_for_site()
 
     def switch(self, instance: Instance, incarnation: int, agent_id: str) -> None:
-        """Use the copy on this agent from now on. `incarnation` is the one for which it was made."""
+        """Make the copy on this agent the instance's site, and end the hold.
+
+        `incarnation` is the one that the instance had when the copy was made.
+        """
         stage, site, spare = _stage(instance), instance.site, instance.spare
         # The client may repeat a request whose answer was lost.
         if stage is MoveStage.SWITCHED and site and site.agent.id == agent_id:
             return
+
         _require_unused_since(instance, incarnation)
         if stage is not MoveStage.RESERVED or spare is None or spare.agent.id != agent_id:
             raise ResidentConflict(instance, f"has no spare volumes on the agent {agent_id}")
         if site and not _volume_names(site) <= _volume_names(spare):
             raise ResidentConflict(instance, "has got another volume since its move began")
-        # One record has both the switch and the end of the hold, so no leader finds only one of them.
+
+        # The switch and the end of the hold are stored in one record, so no leader finds only one of them.
         self._put_released(_replace(_swapped(instance), move=Relocation(switched_at=incarnation), crashes=None))
 
     def finish(self, instance: Instance) -> None:
-        """Release the site that the instance has left."""
+        """Complete a move by releasing the site that the instance has left."""
         if instance.move is None:
             return
         if _stage(instance) is not MoveStage.SWITCHED:
@@ -271,7 +291,7 @@ class ResidentInstances:
         self._abandon_spare(instance)
 
     def cancel(self, instance: Instance) -> None:
-        """Stay on the old site, and release the copy."""
+        """Cancel a move: keep the instance on its old site or return it there, and release the copy."""
         if instance.move is None:
             return
         if instance.move.switched_at is not None:
@@ -283,7 +303,11 @@ class ResidentInstances:
         self._launcher.look_for_reservation()
 
     def give_up(self, instance: Instance, host: str) -> None:
-        """Stop counting on the instance's volumes on this host. If it has no valid ones left, a new one replaces it."""
+        """Give up the instance's volumes on this host, whether they are its spare or its site.
+
+        If it loses its site, it returns to its original volumes provided that these are still up to date. Otherwise it
+        is removed, and a new instance replaces it.
+        """
         site, spare = instance.site, instance.spare
         if spare and spare.agent.host == host:
             self._abandon_spare(instance)
@@ -295,11 +319,15 @@ class ResidentInstances:
             self._launcher.abandon(site.reservation)
 
     def _abandon_spare(self, instance: Instance) -> None:
-        """Its agent is leaving, so Marathon does not insist on being offered it."""
+        """End the move and forget the spare.
+
+        The spare's agent is leaving the cluster, so Marathon does not keep asking for an offer in order to release it.
+        """
         self._instances.put(_replace(instance, move=None, spare=None), quiet=True)
         self._launcher.look_for_reservation()
 
     def _without_spare(self, instance: Instance) -> Instance:
+        """Return the instance without its spare, and have the spare's reservation released."""
         if instance.spare and instance.spare.reservation.confirmed:
             self._launcher.release(instance.spare.reservation)
         return _replace(instance, spare=None)
@@ -333,25 +361,32 @@ def _is_unused_since(instance: Instance, incarnation: int) -> bool:
 
 
 def _require_unused_since(instance: Instance, incarnation: int) -> None:
+    """Raise ResidentConflict if the instance has had a task since it waited with this incarnation."""
     if not _is_unused_since(instance, incarnation):
         raise ResidentConflict(instance, "has been started again, so its data may have changed")
 
 
 def _awaits_first_start(instance: Instance) -> bool:
-    """Whether it has switched to a copy on which no process is known to have started."""
+    """Return whether the instance has switched to a copy on which no process is known to have started."""
     if instance.move is None or instance.move.switched_at != instance.incarnation:
         return False
     return all(task.started_at is None for task in instance.tasks)
 
 
 def _launch_error(instance: Instance) -> str:
-    """Why its first start on the copy has failed. Its last crash may also be from before the move."""
+    """Return why the instance's first start on the copy has failed, or "".
+
+    The agent is compared because the last crash may also date from before the move.
+    """
     last, agent = instance.crashes, instance.agent
     return last.message if _awaits_first_start(instance) and last and agent and last.task.agent_id == agent.id else ""
 
 
 def _can_return(instance: Instance) -> bool:
-    """Whether its original is certainly up to date. A task that is being launched may start at any moment."""
+    """Return whether the instance has switched, but its original volumes are certainly still up to date.
+
+    It must have no task at all, because one that is being launched may start at any moment.
+    """
     return _awaits_first_start(instance) and instance.task is None
 
 
@@ -365,6 +400,7 @@ def _swapped(instance: Instance) -> Instance:
 
 
 def _site_view(site: ReservationSite | None) -> VolumeSite | None:
+    """Return a confirmed site as the API shows it, or None. A volume that could not be created has the size 0."""
     if site is None or not site.reservation.confirmed:
         return None
     volumes = tuple(

@@ -1,12 +1,17 @@
-"""Resizes the reservations of resident instances when their definition changes.
+"""Resizes the reservations of instances with persistent volumes when their app's definition changes.
 
-    the old task runs   RESERVE what is missing, under the reservation's labels. Nothing stops until all have room.
-    it has ended        GROW_VOLUME and CREATE, on the reserved disk space. The next offer launches the new task.
-    the new task works  UNRESERVE what is left over, once a rollback is no longer likely to need it.
+Such an instance (a *resident* one) runs on resources that are reserved for it on one agent, and is upgraded in place.
+If the new definition needs more or less, the launch queue lets `Resizer` add these operations to that agent's offers:
+
+    while the old task runs     RESERVE what is missing. No old task is stopped until all reservations have room.
+    after it has ended          GROW_VOLUME and CREATE, on the reserved disk space. The next offer launches the task.
+    once the new task works     UNRESERVE the surplus, when a rollback is no longer likely to need it.
+
+What is reserved in addition gets the labels of the existing reservation. DESTROY is never sent from here.
 
 Each step follows from an offer and the definition, and counts as done only when a later offer shows its result. So no
-progress is stored: a new leader continues, and an operation that was lost with a master is repeated. DESTROY is never
-sent from here. Apache Mesos does not let the call that grows a volume use it, hence one step for each offer.
+progress is stored: a new leader continues, and an operation that was lost with a master is repeated. There is one step
+per offer, because Apache Mesos does not allow a volume to be used in the same call that grows it.
 """
 
 from __future__ import annotations
@@ -43,9 +48,9 @@ from mesosctl.shared.marathon_model import Pod, RunSpec
 from mesosctl.shared.marathon_model.volume_changes import defined_sizes
 
 KEEP_SECONDS = 60.0
-"""How long a surplus outlasts its deployment, whose client may still find fault with the release."""
+"""How long a surplus stays reserved after a deployment, in case its client still rolls it back."""
 _ATTEMPTS = 3
-"""An operation that has to be sent this often is being refused. Mesos does not say so."""
+"""An operation that has been sent this often is assumed to be refused, since Mesos does not report refusals."""
 _Operation = Offer.Operation
 
 
@@ -53,12 +58,17 @@ class _Stage(Enum):
     LACKING = auto()
     """No offer has shown yet that the reservation suffices."""
     SUFFICIENT = auto()
+    """The reservation suffices, but may have a surplus. With EXACT it has none."""
     EXACT = auto()
 
 
 @dataclass
 class _Resize:
-    """What offers have shown about one reservation. It holds as long as the `situation` stays the same."""
+    """What offers have shown about one reservation.
+
+    It is valid as long as `situation` stays the same: the reservation, the task, and what the definition needs.
+    `operation` is the kind that was last sent, and `attempts` counts how often in a row.
+    """
 
     situation: object
     since: float
@@ -69,7 +79,10 @@ class _Resize:
 
 
 class Resizer:
-    """`definition` gives what an instance should run next."""
+    """Tracks which reservations do not fit their definition, and produces the operations that resize them.
+
+    `definition` returns the definition that an instance should run next.
+    """
 
     def __init__(
         self,
@@ -89,9 +102,9 @@ class Resizer:
         self._faults = faults
         self._want_offers = want_offers
         self._resizes: dict[str, _Resize] = {}
-        """By instance."""
+        """The state of each resize, by instance id."""
         self._deployed_at: dict[str, float | None] = {}
-        """When each resident app's last deployment ended, or this Marathon began to lead. None during one."""
+        """When each resident app's last deployment ended or this Marathon began to lead; None during a deployment."""
 
     @property
     def wants_offers(self) -> bool:
@@ -99,12 +112,16 @@ class Resizer:
         return any(resize.stage is not _Stage.EXACT for resize in self._resizes.values())
 
     def review(self, app_id: str, *, is_deploying: bool) -> None:
-        """Ask for the offers that a resident app needs, after any change of it or of its instances."""
+        """Check a resident app after any change to it or its instances, and ask for the offers that it needs.
+
+        Offers are needed when a resize begins, and again after a deployment, to release the surplus.
+        """
         instances = [instance for instance in self._instances.of_app(app_id) if _is_resizable(instance)]
         for instance in instances:
             known = self._resizes.get(instance.id)
             if (known or self._differs(instance)) and self._resize(instance) is not known:
                 self._want_offers()
+
         if is_deploying:
             self._deployed_at[app_id] = None
         elif self._deployed_at.get(app_id) is None:
@@ -117,31 +134,32 @@ class Resizer:
         self._deployed_at.pop(app_id, None)
 
     def is_lacking(self, instance: Instance) -> bool:
-        """Whether the instance could not yet start with its next definition."""
+        """Return whether the instance's reservation is not yet known to suffice for its next definition."""
         resize = self._resizes.get(instance.id)
         return resize is not None and resize.stage is _Stage.LACKING
 
     def is_growing(self, instance: Instance) -> bool:
-        """Whether an operation on the instance's reservation has been sent, and its result is awaited."""
+        """Return whether an operation to grow the instance's reservation has been sent, and its result is awaited."""
         return self.is_lacking(instance) and self._resizes[instance.id].operation is not None
 
     def is_unfinished(self, instance: Instance) -> bool:
-        """Whether the instance's next start needs a Marathon that can resize."""
+        """Return whether the instance still has to be resized, so that its next start needs a Marathon that can."""
         sizes = {volume.path: volume.size for volume in recorded_volumes(instance)}
         defined = defined_sizes(self._definition(instance)) if sizes else {}
         return self.is_lacking(instance) or any(size > sizes.get(name, 0) for name, size in defined.items())
 
     def obstacle(self, instance: Instance) -> Obstacle | None:
-        """Why the instance's reservation cannot grow, if an offer has shown that."""
+        """Return why the instance's reservation cannot grow, if an offer has shown a reason."""
         return self._resizes[instance.id].obstacle if self.is_lacking(instance) else None
 
     def seconds_waited(self, lacking: Instance) -> float:
         return self._clock.monotonic() - self._resizes[lacking.id].since
 
     def use(self, remaining: RemainingOffer, framework_id: str, most: int) -> tuple[RemainingOffer, list[_Operation]]:
-        """Take the next step for the reservations on an offer's agent, until there are `most` operations.
+        """Take the next step for each reservation on the offer's agent, until there are `most` operations.
 
-        The rest of the offer leaves out the reservations that no task may be launched on yet.
+        Return the rest of the offer, and the operations. The rest leaves out the reservations on which no task may be
+        launched yet.
         """
         operations: list[_Operation] = []
         for instance in self._instances_on(remaining):
@@ -157,7 +175,7 @@ class Resizer:
         return remaining, operations
 
     def _instances_on(self, remaining: RemainingOffer) -> list[Instance]:
-        """Those with idle resources in the offer, and those on its agent that are being resized."""
+        """Return the instances that have idle resources in the offer, or are being resized on its agent."""
         offered = filter(None, map(self._instances.with_reservation, remaining.reserved))
         instances = {instance.id: instance for instance in offered}
         for id, resize in self._resizes.items():
@@ -169,13 +187,18 @@ class Resizer:
     def _step(
         self, instance: Instance, remaining: RemainingOffer, framework_id: str
     ) -> tuple[ResourcePool, list[_Operation]]:
-        """The operations for one reservation, after the unreserved resources that they leave."""
+        """Work out the next operations for one instance's reservation.
+
+        They either reserve more, grow and create volumes, or unreserve a surplus. Return the unreserved resources that
+        remain in the offer, and the operations, of which there may be none.
+        """
         assert instance.reservation
         reservation_id = instance.reservation.id
         idle = remaining.reserved.get(reservation_id, ())
         observed = self._observed(instance, idle)
         if observed is None:
             return remaining.pool, []
+
         fit = self._fit(observed, idle, remaining.pool)
         needs_volumes = bool(fit.disks) and observed.task is None
         is_lacking = fit.is_short or bool(fit.to_reserve) or needs_volumes
@@ -188,10 +211,13 @@ class Resizer:
             self._reach(observed, resize, _Stage.SUFFICIENT if surplus else _Stage.EXACT)
             unreserve = _Operation(type=_Operation.Type.UNRESERVE, unreserve=_Operation.Unreserve(surplus))
             return remaining.pool, [unreserve] if surplus and self._has_proven_itself(observed) else []
+
         self._reach(observed, resize, _Stage.LACKING)
-        if fit.is_short:  # nothing is reserved in part
+        # Reserve nothing unless the agent has room for everything.
+        if fit.is_short:
             resize.obstacle = no_room(remaining.agent.host, fit.shortages, fit.missing_ports)
             return remaining.pool, []
+
         if fit.to_reserve:
             options = self._options
             reserved = reserve(fit.to_reserve, reservation_id, framework_id, options.role, options.principal or "")
@@ -202,16 +228,23 @@ class Resizer:
         return fit.free, operations
 
     def _observed(self, instance: Instance, idle: Sequence[Resource]) -> Instance | None:
-        """The instance with the volumes that an offer shows. None if the offer calls for no action."""
+        """Update a stopped instance's volume records from an offer's `idle` resources, and return the instance.
+
+        An instance with a task is returned unchanged. Return None if nothing should be done for it on this offer.
+        """
         if instance.task:
             # The offer of what a task has freed may arrive before the news of its end. That is not a surplus.
             has_ended = any(volume.id in volumes_by_id(idle) for volume in recorded_volumes(instance))
             may_have_ended_in_part = isinstance(instance.app, Pod) and instance.id not in self._resizes
             return None if has_ended or may_have_ended_in_part else instance
+
         if instance.suspended and self._deployed_at.get(instance.app_id) is None:
-            return None  # volumes never shrink again, so these wait until the release has succeeded
+            # Volumes can never shrink again, so those of a suspended instance wait until the deployment has succeeded.
+            return None
         if instance.move and instance.hold:
-            return None  # its volumes are being copied
+            # Its volumes are being copied.
+            return None
+
         volumes = offered_volumes(instance, self._definition(instance), idle)
         if volumes is None:
             return None
@@ -221,6 +254,7 @@ class Resizer:
         return observed
 
     def _volume_operations(self, instance: Instance, fit: ReservationFit, idle: Sequence[Resource]) -> list[_Operation]:
+        """Return the operations that grow the existing volumes and create the new ones, from reserved disk space."""
         offered = volumes_by_id(idle)
         existing = {volume.path: offered[volume.id] for volume in recorded_volumes(instance)}
         operations = []
@@ -234,17 +268,20 @@ class Resizer:
         return operations
 
     def _count_attempt(self, resize: _Resize, operation: _Operation, host: str) -> None:
+        """Count that an operation is being sent, and record an obstacle if it has been repeated too often."""
         assert operation.type
         resize.attempts = resize.attempts + 1 if operation.type is resize.operation else 1
         resize.operation = operation.type
         resize.obstacle = refused_operation(host, operation.type) if resize.attempts >= _ATTEMPTS else None
 
     def _reach(self, instance: Instance, resize: _Resize, stage: _Stage) -> None:
+        """Change the stage of a resize and, if it differs, have the app reconciled."""
         if stage is not resize.stage:
             resize.stage = stage
             self._instances.announce(instance.app_id)
 
     def _has_proven_itself(self, instance: Instance) -> bool:
+        """Return whether the new definition has been in place long enough for a surplus to be released."""
         deployed_at = self._deployed_at.get(instance.app_id)
         if deployed_at is None or self._clock.monotonic() - deployed_at < KEEP_SECONDS:
             return False
@@ -253,7 +290,7 @@ class Resizer:
         return instance.condition is Condition.RUNNING and self._instances.age(instance.task) >= KEEP_SECONDS
 
     def _resize(self, instance: Instance) -> _Resize:
-        """What is known about the instance's reservation in its present situation."""
+        """Return the state of the instance's resize, starting a new one if its situation has changed."""
         assert instance.reservation
         task_id = instance.task.id if instance.task else None
         situation = (instance.reservation.id, task_id, _needs(self._definition(instance)))
@@ -265,6 +302,7 @@ class Resizer:
         return resize
 
     def _differs(self, instance: Instance) -> bool:
+        """Return whether the instance's next definition needs other resources or volumes than its current one."""
         spec = self._definition(instance)
         return spec is not instance.app and _needs(spec) != _needs(instance.app)
 
@@ -277,5 +315,5 @@ def _is_resizable(instance: Instance) -> bool:
 
 
 def _needs(spec: RunSpec) -> object:
-    """Everything that a reservation is made for, to compare."""
+    """Return everything that a reservation is made for, as a value that is only meant to be compared."""
     return demands(spec), defined_sizes(spec)
