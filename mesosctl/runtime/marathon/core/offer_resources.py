@@ -79,9 +79,9 @@ class ResourcePool:
         self._parts.sort(key=lambda part: part.role == UNRESERVED)
 
     def copy(self) -> ResourcePool:
-        made = ResourcePool((), reserved=self.reserved)
-        made._parts = list(self._parts)
-        return made
+        pool = ResourcePool((), reserved=self.reserved)
+        pool._parts = list(self._parts)
+        return pool
 
     def resources(self) -> tuple[Resource, ...]:
         """Return everything that is left in the pool."""
@@ -116,10 +116,10 @@ class ResourcePool:
         for index in self._of(name, roles):
             part = parts[index]
             assert isinstance(part.left, int)
-            use = min(part.left, missing)
-            parts[index] = part._replace(left=part.left - use)
-            missing -= use
-            taken.append(_replace(part.resource, scalar=Value.Scalar(use / 1000)))
+            portion = min(part.left, missing)
+            parts[index] = part._replace(left=part.left - portion)
+            missing -= portion
+            taken.append(_replace(part.resource, scalar=Value.Scalar(portion / 1000)))
             if not missing:
                 self._parts = [part for part in parts if part.left]
                 return tuple(taken)
@@ -131,18 +131,18 @@ class ResourcePool:
         A mount disk is taken whole. With `root`, only the disk in that directory is considered. If no disk is suitable,
         take nothing and return None.
         """
-        least = volume.size * 1000
+        min_size = volume.size * 1000
         for index in self._disks(volume, roles, root):
             part = self._parts[index]
             assert isinstance(part.left, int)
-            use = part.left if volume.type == "mount" else least
-            most = volume.maxSize * 1000 if volume.maxSize is not None else use
-            if least <= use <= min(part.left, most):
-                left = part._replace(left=part.left - use)
+            size = part.left if volume.type == "mount" else min_size
+            max_size = volume.maxSize * 1000 if volume.maxSize is not None else size
+            if min_size <= size <= min(part.left, max_size):
+                left = part._replace(left=part.left - size)
                 self._parts = [
                     remainder for remainder in (*self._parts[:index], left, *self._parts[index + 1 :]) if remainder.left
                 ]
-                return _replace(part.resource, scalar=Value.Scalar(use / 1000))
+                return _replace(part.resource, scalar=Value.Scalar(size / 1000))
         return None
 
     def largest_disk(self, volume: PersistentVolume, roles: Collection[str], root: str) -> float:
@@ -158,41 +158,41 @@ class ResourcePool:
                 yield index
 
     def ports(
-        self, asked: Iterable[int], roles: Collection[str], random: Random
+        self, requested: Iterable[int], roles: Collection[str], random: Random
     ) -> tuple[list[int], list[Resource]] | None:
         """Take the requested ports, where 0 stands for any free port, which is chosen at random.
 
         Return the port numbers in the order of the request, and the resources that hold them. If they are not all
         available, take nothing and return None.
         """
-        asked = list(asked)
-        fixed = [port for port in asked if port]
+        requested = list(requested)
+        fixed = [port for port in requested if port]
         if len(set(fixed)) < len(fixed):
             return None
 
         free = {
             index: left for index in self._of("ports", roles) if isinstance(left := self._parts[index].left, Ranges)
         }
-        if len(asked) > sum(map(len, free.values())):
+        if len(requested) > sum(map(len, free.values())):
             return None
 
         # Each part gives the fixed ports that it has, and then as many random ones as are still needed.
         missing, chosen = _as_ranges(fixed), list[int]()
         parts, taken = list(self._parts), []
-        for index, before in free.items():
-            left, missing = before - missing, missing - before
-            random_ports = _random_ports(left, len(asked) - len(fixed) - len(chosen), random)
+        for index, available in free.items():
+            left, missing = available - missing, missing - available
+            random_ports = _random_ports(left, len(requested) - len(fixed) - len(chosen), random)
             chosen += random_ports
             left -= _as_ranges(random_ports)
             parts[index] = parts[index]._replace(left=left)
-            if used := before - left:
+            if used := available - left:
                 taken.append(_replace(parts[index].resource, ranges=_ranges(used)))
         if missing:
             return None
 
         self._parts = [part for part in parts if part.left]
         unassigned = iter(chosen)
-        return [port or next(unassigned) for port in asked], taken
+        return [port or next(unassigned) for port in requested], taken
 
     def _of(self, name: str, roles: Collection[str]) -> list[int]:
         """Return the indexes of the parts with this name that these roles may use."""
@@ -208,8 +208,8 @@ def _kind(resource: Resource) -> str:
 def disk_root(disk: Resource) -> str:
     """Return the directory of a separate disk, or "" for the agent's root disk."""
     source = disk.disk.source if disk.disk else None
-    at = (source.path or source.mount) if source else None
-    return (at.root if at else None) or ""
+    location = (source.path or source.mount) if source else None
+    return (location.root if location else None) or ""
 
 
 def size_of(disk: Resource) -> int:

@@ -87,13 +87,20 @@ def task_group(
 
     `task_user` is the user for containers if neither they nor the pod specify one.
     """
-    given = _host_ports(pod, match)
-    shared = {name: value for endpoint in given for name, value in _endpoint_variables(*endpoint).items()}
+    pod_ports = _host_ports(pod, match)
+    endpoint_variables = {
+        name: value for endpoint in pod_ports for name, value in _endpoint_variables(*endpoint).items()
+    }
 
     for container, allocation in zip(pod.containers, match.allocations[1:], strict=True):
         task_id = instance.task_of(container.name)
-        own = tuple(zip(container.endpoints, allocation.ports, strict=True))
-        variables = {**shared, **_variables(pod, container), "HOST": match.agent.host, "MESOS_TASK_ID": task_id}
+        container_ports = tuple(zip(container.endpoints, allocation.ports, strict=True))
+        variables = {
+            **endpoint_variables,
+            **_variables(pod, container),
+            "HOST": match.agent.host,
+            "MESOS_TASK_ID": task_id,
+        }
         yield TaskInfo(
             name=container.name,
             task_id=TaskID(task_id),
@@ -101,10 +108,10 @@ def task_group(
             resources=allocation.resources,
             command=_command(container, environment_of(variables, secrets), container.user or pod.user or task_user),
             container=_container(pod, container, secrets),
-            health_check=_health_check(container.healthCheck, own) if container.healthCheck else None,
+            health_check=_health_check(container.healthCheck, container_ports) if container.healthCheck else None,
             kill_policy=_kill_policy(container),
             labels=labels_of({**pod.labels, **container.labels, **_check_labels(container.healthCheck)}),
-            discovery=_discovery(pod, own),
+            discovery=_discovery(pod, container_ports),
             limits=limits_of(container.resourceLimits),
         )
 
@@ -117,11 +124,11 @@ def _host_ports(pod: Pod, match: Match) -> _HostPorts:
 
 def _mappings(pod: Pod, match: Match, network: str | None) -> Iterator[NetworkInfo.PortMapping]:
     """Yield the port mappings of the endpoints that have a host port and belong to this network."""
-    for endpoint, host in _host_ports(pod, match):
-        if host is not None and (not endpoint.networkNames or network in endpoint.networkNames):
+    for endpoint, host_port in _host_ports(pod, match):
+        if host_port is not None and (not endpoint.networkNames or network in endpoint.networkNames):
             for protocol in endpoint.protocol:
                 yield NetworkInfo.PortMapping(
-                    host_port=host, container_port=endpoint.containerPort or host, protocol=protocol
+                    host_port=host_port, container_port=endpoint.containerPort or host_port, protocol=protocol
                 )
 
 
@@ -142,21 +149,21 @@ def _variables(pod: Pod, container: PodContainer) -> dict[str, str | EnvSecret]:
     }
 
 
-def _endpoint_variables(endpoint: PodEndpoint, host: int | None) -> dict[str, str]:
+def _endpoint_variables(endpoint: PodEndpoint, host_port: int | None) -> dict[str, str]:
     """Return the variables that give an endpoint's ports. All containers of the pod get them."""
     name = re.sub(r"[^A-Z0-9_]", "_", endpoint.name.upper())
-    ports = {"EP_HOST": host, "EP_CONTAINER": endpoint.containerPort or host, "ENDPOINT": host}
+    ports = {"EP_HOST": host_port, "EP_CONTAINER": endpoint.containerPort or host_port, "ENDPOINT": host_port}
     return {f"{prefix}_{name}": str(port) for prefix, port in ports.items() if port is not None}
 
 
 def _command(container: PodContainer, variables: Environment, user: str | None) -> CommandInfo:
     """Return a container's command, with its artifacts, environment and user."""
-    words = command_info(container.exec.command) if container.exec else CommandInfo(shell=False)
+    command = command_info(container.exec.command) if container.exec else CommandInfo(shell=False)
     if container.image is not None and container.exec is not None and not container.exec.overrideEntrypoint:
         # The command does not replace the image's entrypoint, but supplies its arguments.
-        words = _replace(words, value=words.value if words.shell else None)
+        command = _replace(command, value=command.value if command.shell else None)
     return _replace(
-        words,
+        command,
         uris=uris(container.artifacts),
         environment=variables,
         user=user,
@@ -165,10 +172,10 @@ def _command(container: PodContainer, variables: Environment, user: str | None) 
 
 def _container(pod: Pod, container: PodContainer, secrets: SecretValues) -> ContainerInfo:
     """Return the `ContainerInfo` of one of the pod's containers, with its volume mounts and its image."""
-    known = {volume.name: volume for volume in pod.volumes}
+    pod_volumes = {volume.name: volume for volume in pod.volumes}
     volumes = []
     for mount in container.volumeMounts:
-        volume = known[mount.name]
+        volume = pod_volumes[mount.name]
         mode = Volume.Mode.RO if mount.readOnly else Volume.Mode.RW
         if volume.secret is not None and volume.secret in secrets:
             volumes.append(secret_volume(mount.mountPath, secrets[volume.secret]))
@@ -205,9 +212,9 @@ def _check_labels(check: PodHealthCheck | None) -> dict[str, str]:
     return check_labels(check.http.host if check.http else None)
 
 
-def _health_check(check: PodHealthCheck, own: _HostPorts) -> tasks.HealthCheck:
+def _health_check(check: PodHealthCheck, container_ports: _HostPorts) -> tasks.HealthCheck:
     """Return a container's health check, which its agent runs inside the container's network."""
-    ports = {endpoint.name: endpoint.containerPort or host or 0 for endpoint, host in own}
+    ports = {endpoint.name: endpoint.containerPort or host_port or 0 for endpoint, host_port in container_ports}
 
     kind = tasks.HealthCheck.Type.COMMAND
     http = tcp = command = None
@@ -242,14 +249,14 @@ def _kill_policy(container: PodContainer) -> KillPolicy | None:
     return KillPolicy(DurationInfo(round(container.lifecycle.killGracePeriodSeconds * 10**9)))
 
 
-def _discovery(pod: Pod, own: _HostPorts) -> DiscoveryInfo:
+def _discovery(pod: Pod, container_ports: _HostPorts) -> DiscoveryInfo:
     """Return a container's ports for service discovery: each endpoint's host port, or else its container port."""
     ports = []
-    for endpoint, host in own:
+    for endpoint, host_port in container_ports:
         scope = {}
         if pod.networks[0].mode != "host":
-            scope = {"network-scope": "host" if host is not None else "container"}
-        number = host if host is not None else endpoint.containerPort or 0
+            scope = {"network-scope": "host" if host_port is not None else "container"}
+        number = host_port if host_port is not None else endpoint.containerPort or 0
         for protocol in endpoint.protocol:
             labels = labels_of({**endpoint.labels, **scope})
             ports.append(Port(number=number, name=endpoint.name, protocol=protocol, labels=labels))

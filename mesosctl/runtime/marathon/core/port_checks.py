@@ -67,9 +67,9 @@ class PortChecks:
 
         That way the first diagnosis of the app already has their state. `spec` is None if the app was removed.
         """
-        known = self._trials.pop(app_id, {})
-        if alive := {key: trial for key, trial in known.items() if self._instances.of_task(key[0])}:
-            self._trials[app_id] = alive
+        tests = self._trials.pop(app_id, {})
+        if live_tests := {key: test for key, test in tests.items() if self._instances.of_task(key[0])}:
+            self._trials[app_id] = live_tests
         if spec:
             self.dead_vip(spec)
 
@@ -101,28 +101,29 @@ class PortChecks:
 
     def probed(self, probe: Probe, result: ProbeResult) -> None:
         """Record the result of a probe, and schedule another one unless the port is open."""
-        trial = self._trials.get(probe.app_id, {}).get((probe.task_id, probe.number))
+        test = self._trials.get(probe.app_id, {}).get((probe.task_id, probe.number))
         instance = self._instances.of_task(probe.task_id)
-        if trial is None or instance is None:
+        if test is None or instance is None:
             return
 
         # Docker's proxy for a mapped port accepts every connection, and hangs up if nothing listens behind it.
         if result.refused or (result.hung_up and probe.number in _mapped_ports(instance.app)):
-            trial.state, trial.closed_for = PortState.CLOSED, self._age(instance)
+            test.state, test.closed_for = PortState.CLOSED, self._age(instance)
         else:
-            trial.state = PortState.OPEN if result.connected else PortState.UNKNOWN
+            test.state = PortState.OPEN if result.connected else PortState.UNKNOWN
 
-        if trial.state is not PortState.OPEN:
+        if test.state is not PortState.OPEN:
             pause = min(max(_SHORTEST_PAUSE, self._age(instance) / 20), _LONGEST_PAUSE)
-            self._clock.after(pause, lambda: self._try_again(probe, trial))
+            self._clock.after(pause, lambda: self._try_again(probe, test))
 
-    def _try_again(self, probe: Probe, trial: _Trial) -> None:
+    def _try_again(self, probe: Probe, test: _Trial) -> None:
         """Probe a port again if its task still exists and the result is still of interest. Otherwise forget it."""
         instance = self._instances.of_task(probe.task_id)
-        is_asked_for = self._clock.monotonic() < trial.asked_at + _INTEREST_SECONDS
+        is_asked_for = self._clock.monotonic() < test.asked_at + _INTEREST_SECONDS
         if instance and (is_asked_for or probe.number in self._vip_ports(instance.app)):
             self._effects.probe(probe)
-        else:  # the next question must not get an outdated answer
+        else:
+            # Drop the state, so that the next query does not get an outdated answer.
             self._trials.get(probe.app_id, {}).pop((probe.task_id, probe.number), None)
 
     def _port(self, spec: RunSpec, index: int, *, has_vip: bool) -> AppPort:
@@ -130,8 +131,8 @@ class PortChecks:
         port, running = ports_of(spec)[index], self._running(spec)
         # The generator is lazy, so an instance is probed only once those before it have refused.
         states = (self._state(instance, index) for instance in running)
-        otherwise = PortState.CLOSED if running else PortState.UNKNOWN
-        state = next((state for state in states if state is not PortState.CLOSED), otherwise)
+        default_state = PortState.CLOSED if running else PortState.UNKNOWN
+        state = next((state for state in states if state is not PortState.CLOSED), default_state)
         return AppPort(
             index=index,
             name=port.name or "",
@@ -155,23 +156,23 @@ class PortChecks:
     def _state(self, instance: Instance, index: int) -> PortState:
         """Return what is known about one port of a task. The first query sends a probe and returns PENDING."""
         host_ports = [port for task in instance.tasks for port in task.ports]
-        number = host_ports[index] if index < len(host_ports) else None
-        if not number or not instance.agent or "tcp" not in ports_of(instance.app)[index].protocol:
+        host_port = host_ports[index] if index < len(host_ports) else None
+        if not host_port or not instance.agent or "tcp" not in ports_of(instance.app)[index].protocol:
             return PortState.UNKNOWN
 
-        trials, now = self._trials.setdefault(instance.app_id, {}), self._clock.monotonic()
-        if trial := trials.get((instance.task_id, index)):
-            trial.asked_at = now
-            return trial.state
+        tests, now = self._trials.setdefault(instance.app_id, {}), self._clock.monotonic()
+        if test := tests.get((instance.task_id, index)):
+            test.asked_at = now
+            return test.state
 
-        trials[instance.task_id, index] = _Trial(now)
+        tests[instance.task_id, index] = _Trial(now)
         probe = Probe(
             purpose=Purpose.PORT,
             task_id=instance.task_id,
             number=index,
             protocol="TCP",
             host=instance.agent.address or instance.agent.host,
-            port=number,
+            port=host_port,
             timeout=_TIMEOUT_SECONDS,
             app_id=instance.app_id,
         )
@@ -180,8 +181,12 @@ class PortChecks:
 
     def _symptom(self, instance: Instance, index: int, has_vip: bool) -> Symptom:
         assert instance.agent
-        inside = getattr(ports_of(instance.app)[index], "containerPort", None)
-        port = f"the container's port {inside}" if inside else f"the port {port_field(instance.app, index)}"
+        container_port = getattr(ports_of(instance.app)[index], "containerPort", None)
+        port = (
+            f"the container's port {container_port}"
+            if container_port
+            else f"the port {port_field(instance.app, index)}"
+        )
 
         return Symptom(
             kind=SymptomKind.NOT_SERVED,

@@ -119,29 +119,32 @@ def _find_expendable(
     if desired.replace:
         # An upgrade gives up an old fallback at the point where it could stop an old instance that serves, and at the
         # latest when it ends. Doing so at its start would cause an outage if no new instance can be launched.
-        present = config_version(desired.app)
-        old = [instance for instance in fallbacks if config_version(instance.app) != present]
-        least, _ = capacity(desired)
-        outdated = select_expendable(old, 0 if is_done else least - serving, view.may_serve)
+        configuration = config_version(desired.app)
+        old = [instance for instance in fallbacks if config_version(instance.app) != configuration]
+        min_serving, _ = capacity(desired)
+        outdated = select_expendable(old, 0 if is_done else min_serving - serving, view.may_serve)
 
-    going = {instance.id for instance in outdated}
-    rest = [instance for instance in fallbacks if instance.id not in going]
+    outdated_ids = {instance.id for instance in outdated}
+    rest = [instance for instance in fallbacks if instance.id not in outdated_ids]
     return outdated + select_expendable(rest, desired.count - serving, view.may_serve)
 
 
 def _reach_state(desired: DesiredState, instances: Sequence[Instance], view: HealthView) -> ReconcileResult:
     """Return the next actions for the instances that are not fallbacks."""
-    present = config_version(desired.app)
-    outdated = {i.id for i in instances if desired.replace and config_version(i.app) != present}
+    configuration = config_version(desired.app)
+    outdated = {
+        instance.id for instance in instances if desired.replace and config_version(instance.app) != configuration
+    }
     # Replaced unreachable instances count if they are outdated, so that they are killed and do not serve again when
     # their agents return.
     staying = [
-        i
-        for i in instances
-        if i.goal is Goal.RUNNING and (i.condition is not Condition.UNREACHABLE_INACTIVE or i.id in outdated)
+        instance
+        for instance in instances
+        if instance.goal is Goal.RUNNING
+        and (instance.condition is not Condition.UNREACHABLE_INACTIVE or instance.id in outdated)
     ]
-    leaving = [i for i in instances if i.goal is not Goal.RUNNING and not i.suspended]
-    old = [i for i in staying if i.id in outdated]
+    leaving = [instance for instance in instances if instance.goal is not Goal.RUNNING and not instance.suspended]
+    old = [instance for instance in staying if instance.id in outdated]
 
     if desired.replace and (old or leaving):
         return _replace(desired, staying, old, leaving, view)
@@ -185,9 +188,9 @@ def _replace(
     `old` are those of the staying instances that must be replaced. As many of them are killed as the minimum of serving
     instances allows, and as many new ones launched as the maximum of existing instances allows.
     """
-    going = {i.id for i in old}
-    new = [i for i in staying if i.id not in going]
-    least, most = capacity(desired)
+    old_ids = {i.id for i in old}
+    new = [i for i in staying if i.id not in old_ids]
+    min_serving, max_existing = capacity(desired)
     ready = sum(view.ready(i) for i in new)
 
     serving: list[Instance] = []
@@ -197,9 +200,9 @@ def _replace(
         serves = instance.condition is Condition.RUNNING and view.healthy(instance) is not False
         (serving if serves else kill).append(instance)
 
-    missing = max(0, least - ready)
+    old_still_needed = max(0, min_serving - ready)
     # Until an instance's checks have been answered, as under a new leader, it is unknown whether it serves.
-    excess = sum(map(view.heard, serving)) - missing if missing else len(serving)
+    excess = sum(map(view.heard, serving)) - old_still_needed if old_still_needed else len(serving)
     surplus_new = len(new) - desired.count
     if excess > 0:
         kill += select(desired.app, serving, excess, desired.kills, view.healthy)
@@ -210,8 +213,8 @@ def _replace(
         kill += select(desired.app, new, surplus_new, desired.kills, view.healthy)
 
     # Tasks that are being killed still hold their resources. Old instances that are only queued hold none.
-    there = sum(i.condition is not Condition.SCHEDULED for i in old) + len(new) + len(leaving)
-    return ReconcileResult(max(0, min(desired.count - len(new), most - there)), tuple(kill), False)
+    existing = sum(i.condition is not Condition.SCHEDULED for i in old) + len(new) + len(leaving)
+    return ReconcileResult(max(0, min(desired.count - len(new), max_existing - existing)), tuple(kill), False)
 
 
 def capacity(desired: DesiredState) -> tuple[int, int]:

@@ -67,8 +67,8 @@ class ReservationFit:
         for name in ("cpus", "mem", "disk", "gpus"):
             self._find_scalar(name, _total(needed, name) - _total(used, name))
 
-        held = {port for task in instance.tasks if not task.condition.terminal for port in task.host_ports}
-        self._find_ports([port for demand in needed for port in demand.ports if port is not None], held)
+        held_ports = {port for task in instance.tasks if not task.condition.terminal for port in task.host_ports}
+        self._find_ports([port for demand in needed for port in demand.ports if port is not None], held_ports)
 
     @property
     def is_short(self) -> bool:
@@ -104,8 +104,8 @@ class ReservationFit:
     def _find_ports(self, needed: Sequence[int], held: set[int]) -> None:
         """Find the needed ports (0 is any) beyond those that the instance's tasks hold, or record them as missing."""
         fixed = set(needed) - {0}
-        arbitrary = needed.count(0) - len(held - fixed)
-        for port in (*sorted(fixed - held), *[0] * arbitrary):
+        any_port_count = needed.count(0) - len(held - fixed)
+        for port in (*sorted(fixed - held), *[0] * any_port_count):
             if self.surplus.ports([port], self._own, self._random):
                 continue
             if taken := self.free.ports([port], _FREE, self._random):

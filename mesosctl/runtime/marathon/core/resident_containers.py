@@ -118,7 +118,11 @@ def _image(app: RunSpec) -> str | None:
 def _parameter(app: RunSpec, *keys: str) -> str | None:
     """Return the value of the app's last Docker parameter that has one of these keys, or None."""
     docker = app.container.docker if isinstance(app, App) and app.container else None
-    return next((given.value for given in reversed(docker.parameters) if given.key in keys), None) if docker else None
+    return (
+        next((parameter.value for parameter in reversed(docker.parameters) if parameter.key in keys), None)
+        if docker
+        else None
+    )
 
 
 def _config(instance: Instance) -> _Config:
@@ -126,5 +130,6 @@ def _config(instance: Instance) -> _Config:
     data = instance.task.status.data if instance.task and instance.task.status else None
     try:
         return msgspec.json.decode(data or b"", type=tuple[_Inspection])[0].config
-    except (msgspec.MsgspecError, UnicodeDecodeError):  # it is not running, or has an executor of its own
+    except (msgspec.MsgspecError, UnicodeDecodeError):
+        # The task is not running, or has an executor of its own.
         return _Config()

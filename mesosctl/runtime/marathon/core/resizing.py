@@ -118,8 +118,8 @@ class Resizer:
         """
         instances = [instance for instance in self._instances.of_app(app_id) if _is_resizable(instance)]
         for instance in instances:
-            known = self._resizes.get(instance.id)
-            if (known or self._differs(instance)) and self._resize(instance) is not known:
+            known_resize = self._resizes.get(instance.id)
+            if (known_resize or self._differs(instance)) and self._resize(instance) is not known_resize:
                 self._want_offers()
 
         if is_deploying:
