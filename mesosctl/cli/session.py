@@ -1,4 +1,28 @@
-"""The common part of all commands that work on hosts: inventory, passwords, questions, progress, exit code."""
+"""The session of a command that works on hosts. It connects the command line to the operations.
+
+A command such as `bootstrap` (`setup/bootstrap.py`) does three things:
+
+1. It creates a `Session`. That reads the inventory, applies --limit and asks for passwords. No host is contacted yet.
+2. It creates an operation, which decides what to change, and a view (`view.py`), which decides what to print.
+3. It passes both to `Session.perform`, and returns the exit code. `perform` calls the runner (`operations/runner.py`),
+   which locks the hosts, gathers their facts, plans, checks, asks and applies.
+
+Operations never print or ask by themselves. They call the methods of `Events`, which the session implements with the
+terminal. A command that only reads has no operation, and uses `Session.run` or `Session.status`.
+
+Errors and Ctrl-C
+-----------------
+A MesosctlError travels up to `main` (`__init__.py`), which prints it and exits with its code.
+
+Ctrl-C undoes nothing, and the exit code is 130. It takes one of two ways:
+
+- While hosts work through their steps, it stops that run, and the run's report says `interrupted`. `bootstrap` returns
+  that report like any other, so its view prints a summary of what was done until then.
+- At any other time, such as at the question, it travels up to `main` as an exception, and `main` prints
+  "mesosctl: interrupted".
+
+Either way the runner releases the locks and completes the audit log. Running the command again continues the work.
+"""
 
 from __future__ import annotations
 
@@ -38,12 +62,15 @@ STAGE_NAMES = tuple(stage.name for stage in STAGES)
 
 
 class Session(Events):
-    """One command's work with a cluster, and its screen.
+    """One command's work with a cluster. Creating it raises InvalidInventory or UsageError for bad input.
 
-    Reads the inventory (its warnings go to standard error), narrows it with --limit, and asks for passwords, all
-    before anything is contacted. `stages` are the names that --limit may give besides hosts and roles; `bundle` is a
-    file to install from instead of the inventory's. Without `uses_proxy` the proxy's password may be missing, and
-    without `copies_secrets` so may the secrets that are only copied to hosts. Raises InvalidInventory and UsageError.
+    Args:
+        inventory: The inventory's file, whose warnings are printed, or a cluster that is already loaded.
+        options: The options that all commands on hosts have, such as --limit.
+        stages: The names of stages that --limit accepts, besides hosts and roles.
+        bundle: A file to install from, instead of the bundle that the inventory names.
+        uses_proxy: If False, the proxy's password may be missing.
+        copies_secrets: If False, the secrets that are only copied to hosts may be missing.
     """
 
     def __init__(
@@ -57,58 +84,21 @@ class Session(Events):
         copies_secrets: bool = True,
     ) -> None:
         self.options = options
-        self._is_named = self._has_caught_up = False
         self._requires_secrets = isinstance(inventory, Path)
         self._uses_proxy = uses_proxy
         self._copies_secrets = copies_secrets
         self._stages = stages
         self._bundle = bundle
-        self._planned: list[Fields] = []
-        self._written: list[Fields] = []
+
+        self._has_printed_name = False
+        self._has_caught_up = False
+        self._dry_run_documents: list[Fields] = []
+        self._real_run_documents: list[Fields] = []
+
         if isinstance(inventory, Path):
             inventory = load(inventory, uses_proxy=uses_proxy, copies_secrets=copies_secrets)
-        self.context = self._context_of(inventory)
+        self.context = self._create_context(inventory)
         ask_passwords(options)
-
-    def reload(self) -> None:
-        """Read the inventory and the cluster's state again, without repeating warnings or questions."""
-        cluster = load_inventory(
-            self.cluster.path,
-            require_secrets=self._requires_secrets,
-            uses_proxy=self._uses_proxy,
-            copies_secrets=self._copies_secrets,
-        )
-        self.context = replace(self._context_of(cluster), open_apis=self.context.open_apis)
-
-    def catch_up(self, *, only_if_behind: bool = False) -> Record | None:
-        """Fetch what other control machines have changed. Operations need not, because their survey does it."""
-        from mesosctl.inspection.catch_up import catch_up, is_behind
-
-        self._leave_namesake()
-        if only_if_behind and (self._has_caught_up or not is_behind(self.cluster)):
-            return None
-        self._has_caught_up = True
-        if newest := catch_up(self.cluster):
-            self.reload()
-        return newest
-
-    def _leave_namesake(self) -> None:
-        from mesosctl.inspection.catch_up import leave_namesake
-
-        if note := leave_namesake(self.cluster):
-            self.warn(f"note: {note}")
-            self.reload()
-
-    def _context_of(self, cluster: Cluster) -> Context:
-        options = self.options
-        if self._bundle:
-            cluster = replace(cluster, bundle=self._bundle)
-        return Context(
-            cluster=cluster,
-            limit=parse(options.limit, cluster, self._stages),
-            options=Options(parallel=options.parallel, host_timeout=options.timeout, step_timeout=options.step_timeout),
-            events=self,
-        )
 
     @property
     def cluster(self) -> Cluster:
@@ -131,36 +121,99 @@ class Session(Events):
         dry_run: bool,
         accepted: Collection[str] = (),
     ) -> ExitCode:
-        """Perform an operation, and show it through a view; see `runner.perform`."""
-        presenter = Presenter(view, dry_run=dry_run, shared_fields=lambda: self._fields(dry_run=dry_run))
+        """Perform an operation, show it through a view, and return the command's exit code.
+
+        With `yes` the operator is not asked, and with `dry_run` only the plan is shown. `accepted` has the ids of the
+        safety checks that --accept overrides. Raises MesosctlError and KeyboardInterrupt.
+        """
+        presenter = Presenter(view, dry_run=dry_run, shared_fields=lambda: self._collect_fields(dry_run=dry_run))
         with presenter.reporting_errors():
+            # A script that lacks --yes should fail now, and not after every host has been contacted.
             if view.needs_operator and not (yes or dry_run):
                 questions.require_operator(f"add {view.yes_option}, or --dry-run")
-            self._identify(dry_run=dry_run)
+            self._identify_cluster(dry_run=dry_run)
 
+            # The runner calls `show` with the checked plan, just before it asks the operator.
             context = replace(self.context, diff=view.diff or dry_run, accepted=Accepted(accepted))
             done = runner.perform(operation, context, dry_run=dry_run, yes=yes, show=presenter.show_plan)
             presenter.show_result(done.plan, done.outcome)
         return presenter.conclude()
 
-    def _identify(self, *, dry_run: bool) -> None:
-        self._leave_namesake()
-        # The survey needs the name and the host keys, which the servers may know.
+    def _identify_cluster(self, *, dry_run: bool) -> None:
+        """Make sure that this machine knows which cluster it works on, and print its name before a real run."""
+        self._separate_from_namesake()
+
+        # Gathering facts needs the cluster's name and the hosts' SSH keys. If they are missing here, the servers may
+        # know them.
         if self.cluster.origins.is_unnamed or not all(host.host_keys for host in self.cluster.hosts):
             self.catch_up(only_if_behind=True)
-        if not dry_run and not self._is_named:
-            self._is_named = True
+
+        if not dry_run and not self._has_printed_name:
+            self._has_printed_name = True
             name_cluster(self.cluster.name, self.cluster.path)
 
-    def _fields(self, *, dry_run: bool) -> Fields:
+    def _collect_fields(self, *, dry_run: bool) -> Fields:
+        """Return the fields that the session adds to the document of --output."""
         fields: Fields = {"cluster": self.cluster.name}
-        # Plans count only in a dry run: otherwise the real run follows.
-        if runs := self._planned if dry_run else self._written:
+
+        # A real command may also make a dry run, for its question. Its document lists only the real runs.
+        runs = self._dry_run_documents if dry_run else self._real_run_documents
+        if runs:
             fields["runs"] = runs
         return fields
 
+    def reload(self) -> None:
+        """Read the inventory and the cluster's state again, without repeating warnings or questions."""
+        cluster = load_inventory(
+            self.cluster.path,
+            require_secrets=self._requires_secrets,
+            uses_proxy=self._uses_proxy,
+            copies_secrets=self._copies_secrets,
+        )
+        self.context = replace(self._create_context(cluster), open_apis=self.context.open_apis)
+
+    def catch_up(self, *, only_if_behind: bool = False) -> Record | None:
+        """Ask the servers what other control machines have changed, and read the inventory again.
+
+        Returns the servers' record of the cluster, or None if they were not asked or did not answer. With
+        `only_if_behind` they are asked at most once, and only if this machine can tell that it lacks something.
+        """
+        from mesosctl.inspection.catch_up import catch_up, is_behind
+
+        self._separate_from_namesake()
+        if only_if_behind and (self._has_caught_up or not is_behind(self.cluster)):
+            return None
+
+        self._has_caught_up = True
+        if newest := catch_up(self.cluster):
+            self.reload()
+        return newest
+
+    def _separate_from_namesake(self) -> None:
+        """Give the cluster its own folder for keys and passwords, if this machine knows another one of its name."""
+        from mesosctl.inspection.catch_up import leave_namesake
+
+        if note := leave_namesake(self.cluster):
+            self.warn(f"note: {note}")
+            self.reload()
+
+    def _create_context(self, cluster: Cluster) -> Context:
+        """Return the object through which an operation reaches the cluster, and this session as its `Events`."""
+        options = self.options
+        if self._bundle:
+            cluster = replace(cluster, bundle=self._bundle)
+        return Context(
+            cluster=cluster,
+            limit=parse(options.limit, cluster, self._stages),
+            options=Options(parallel=options.parallel, host_timeout=options.timeout, step_timeout=options.step_timeout),
+            events=self,
+        )
+
     def ask_for_logins(self) -> None:
-        """Ask now for whatever the selected hosts need, and nothing later: forked processes cannot share answers."""
+        """Log in to the selected hosts, so that every password is asked for now, and turn later prompts off.
+
+        This is for a command that forks, because its processes could not share the answers.
+        """
         prompts = current_prompts()
         if not (prompts.terminal or prompts.typed_ahead):
             return
@@ -174,7 +227,11 @@ class Session(Events):
 
     @contextmanager
     def run(self, action: str) -> Iterator[Run]:
-        """A read-only `Run` on the selected hosts. Ctrl-C ends the body, and the run's report says `interrupted`."""
+        """Open a read-only `Run` on the selected hosts.
+
+        Ctrl-C ends the body without an exception, so that the command can print what it has learned. The run's report
+        then says `interrupted`.
+        """
         self.catch_up(only_if_behind=True)
         with replace(self.context, action=action).run() as run:
             try:
@@ -184,7 +241,7 @@ class Session(Events):
                 run.report.interrupted = True
 
     def look_at_certificates(self) -> None:
-        """For the warning of their expiry, in a command that has no `run` of its own."""
+        """Read when the hosts' certificates expire, so that a command without a `run` can warn of it too."""
         with replace(self.context, action="look at").run() as run:
             look_at_certificates(run)
 
@@ -196,12 +253,16 @@ class Session(Events):
             status = with_disasters(run, gather(run))
         if run.report.interrupted:
             raise KeyboardInterrupt
-        if not self._has_caught_up and self._has_learned_more(status):
+
+        if not self._has_caught_up and self._catch_up_after_status(status):
             return self.status()
         return status
 
-    def _has_learned_more(self, status: ClusterStatus) -> bool:
-        """A colleague may have rotated the secrets, or followed a host to a new address."""
+    def _catch_up_after_status(self, status: ClusterStatus) -> bool:
+        """Catch up if the status suggests that this machine is behind. Returns whether to ask for the status again.
+
+        A colleague may have rotated the secrets, or followed a host to a new address.
+        """
         if status.out_of_date:
             return self.catch_up() is not None
         if status.is_working or not any(host.place for host in self.cluster.hosts):
@@ -211,6 +272,8 @@ class Session(Events):
         self.catch_up()
         return asked_at != [host.address for host in self.cluster.hosts]
 
+    # The methods below implement `Events`. Through them, an operation reaches the terminal.
+
     def watch(
         self, title: str, hosts: Sequence[str], stages: Sequence[Stage], *, quiet: bool
     ) -> AbstractContextManager[ReportListener]:
@@ -218,8 +281,9 @@ class Session(Events):
 
     def ran(self, report: Report, *, writes: bool) -> None:
         if envelope.is_requested():
-            runs = self._written if writes else self._planned
-            runs.append(summary.document(report))  # now, because the operation may add later runs to this report
+            runs = self._real_run_documents if writes else self._dry_run_documents
+            # The document is made now, because the operation may add later runs to this report.
+            runs.append(summary.document(report))
 
     def say(self, text: str) -> None:
         echo(text, wrap=True)
@@ -244,7 +308,7 @@ def ask_passwords(options: RunOptions) -> None:
 def load(
     inventory: Path, *, require_secrets: bool = True, uses_proxy: bool = True, copies_secrets: bool = True
 ) -> Cluster:
-    """The cluster of an inventory, its warnings printed to standard error. Raises InvalidInventory."""
+    """Read an inventory, print its warnings to standard error, and return its cluster. Raises InvalidInventory."""
     loaded = read(inventory, require_secrets=require_secrets, uses_proxy=uses_proxy, copies_secrets=copies_secrets)
     if loaded.cluster is None:
         raise InvalidInventory(inventory, loaded.problems)

@@ -1,4 +1,9 @@
-"""`mesosctl plan`, `bootstrap` and `reset`: all stages of the guide, shown, applied and undone."""
+"""The commands `bootstrap`, `plan` and `reset`, which apply, show and undo all stages of an installation.
+
+Each command turns its options into an operation and a view, and passes both to `Session.perform` (`cli/session.py`,
+which also explains errors and Ctrl-C). The operation `Bootstrap` (`operations/setup/bootstrap.py`) decides what happens
+on the hosts. `BootstrapView` below only prints. The docstring of a command is its text for --help.
+"""
 
 from __future__ import annotations
 
@@ -33,21 +38,6 @@ from mesosctl.operations.upgrade.canary import Upgraded
 from mesosctl.support.text import host_list, versions_text
 
 
-@click.command(short_help="Show what bootstrap would change, as diffs; changes nothing.")
-@inventory_option
-@bundle_option
-@accept_option
-@run_options_with_stages
-def plan(inventory: Path, bundle: Path | None, accepted: tuple[str, ...], options: RunOptions) -> ExitCode:
-    """Show what bootstrap would change, as diffs; changes nothing.
-
-    Exits with 0 if everything is up to date, with 2 if changes are pending, and with 1 if a host failed.
-    """
-    session = Session(inventory, options, stages=STAGE_NAMES, bundle=bundle)
-    view = BootstrapView(session, yes=False, diff=True)
-    return session.perform(Bootstrap("plan"), view, yes=False, dry_run=True, accepted=accepted)
-
-
 @click.command(short_help="Install and configure all hosts as the inventory declares.")
 @inventory_option
 @change_options
@@ -79,62 +69,100 @@ def bootstrap(
     Hosts without internet get packages, tarballs and Docker images from a --bundle; see `mesosctl bundle create`.
     """
     session = Session(inventory, options, stages=STAGE_NAMES, bundle=bundle)
+
+    # Only a person can vouch for the SSH key of a new host. In any other run, such a host is refused.
     is_interactive = not (yes or dry_run)
     if is_interactive:
         require_operator()
         _trust_new_hosts(session)
+
     operation = Bootstrap("plan" if dry_run else "bootstrap", use_canary=not no_canary, preflight=is_interactive)
     view = BootstrapView(session, yes=yes, diff=diff)
     return session.perform(operation, view, yes=yes, dry_run=dry_run, accepted=accepted)
 
 
+@click.command(short_help="Show what bootstrap would change, as diffs; changes nothing.")
+@inventory_option
+@bundle_option
+@accept_option
+@run_options_with_stages
+def plan(inventory: Path, bundle: Path | None, accepted: tuple[str, ...], options: RunOptions) -> ExitCode:
+    """Show what bootstrap would change, as diffs; changes nothing.
+
+    Exits with 0 if everything is up to date, with 2 if changes are pending, and with 1 if a host failed.
+    """
+    session = Session(inventory, options, stages=STAGE_NAMES, bundle=bundle)
+    view = BootstrapView(session, yes=False, diff=True)
+    return session.perform(Bootstrap("plan"), view, yes=False, dry_run=True, accepted=accepted)
+
+
 def _trust_new_hosts(session: Session) -> None:
-    """A key that has changed is never offered: the run refuses that host, and `hosts trust --replace` is the way."""
+    """Show the fingerprints of the hosts whose SSH keys are unknown, and store the keys if the operator agrees.
+
+    A key that has changed is never offered here. That host is refused until `hosts trust --replace` is run.
+    """
     from mesosctl.cli.output import fingerprints
     from mesosctl.operations.access.host_trust import hosts_without_keys, plan_trust
 
     hosts = hosts_without_keys(session.cluster, session.limit.hosts)
     if not hosts:
         return
+
     trust = plan_trust(session.cluster, hosts)
     if trust.unconfirmed:
         fingerprints.show(trust)
         fingerprints.confirm(trust)
         echo()
+
     trust.apply()
     session.reload()
 
 
 @dataclass
 class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
+    """Prints the plan of `bootstrap` and the next step. `ReportView` adds the summary and the exit code."""
+
     yes: bool
 
     def show_plan(self, plan: BootstrapPlan, *, dry_run: bool) -> None:
+        # With --yes nobody would read the list of changes, so it is left out.
         if dry_run or not self.yes:
             super().show_plan(plan, dry_run=dry_run)
         _show_versions(self.cluster, plan)
-        if plan.report and plan.pending and not (dry_run or self.yes):
+
+        will_ask = plan.pending and not (dry_run or self.yes)
+        if will_ask and plan.report:
             summary.show_remarks(plan.report)
-        if plan.exposure:  # last, so that it stands next to the question
+
+        # The warning of an unsecured cluster comes last, so that it stands next to the question.
+        if plan.exposure:
             echo(f"warning: {plan.exposure}", wrap=True, err=True)
 
     def show_advice(self, plan: BootstrapPlan, outcome: Upgraded | None, code: ExitCode) -> None:
         if not outcome:
             return
+
         if failure := outcome.canary_failure:
             echo(f"\n{versions.after_canary_failure(failure, 'bootstrap')}", wrap=True)
             echo("If the inventory has a change that all hosts must make together, add --no-canary.", wrap=True)
         elif code is ExitCode.OK and (loss := plan.lost_data):
             echo(f"\n{loss.title}. Next: {loss.fix}", wrap=True)
         elif code is ExitCode.OK and outcome.report.count(Status.CHANGED):
-            # Services that are enabled but not started belong to a cluster that does not run yet.
-            is_idle = any(result.actions == {Action.ENABLE} for _, result in outcome.report.results())
-            can_undo = plan.upgrade and not plan.upgrade.other_changes
-            undo = "; mesosctl rollback restores the previous version" if can_undo else ""
-            echo(f"\nNext: mesosctl {'start-cluster' if is_idle else 'status'}{undo}", wrap=True)
+            echo(f"\nNext: {_suggest_next_command(plan, outcome)}", wrap=True)
+
+
+def _suggest_next_command(plan: BootstrapPlan, outcome: Upgraded) -> str:
+    """Return the command to run after a bootstrap that has changed something."""
+    # Services that are enabled but not started belong to a cluster that does not run yet.
+    is_idle = any(result.actions == {Action.ENABLE} for _, result in outcome.report.results())
+    command = "mesosctl start-cluster" if is_idle else "mesosctl status"
+
+    can_roll_back = plan.upgrade and not plan.upgrade.other_changes
+    return f"{command}; mesosctl rollback restores the previous version" if can_roll_back else command
 
 
 def _show_versions(cluster: Cluster, plan: BootstrapPlan) -> None:
+    """Print which versions the plan installs and, if it is an upgrade, which hosts try them first."""
     upgrade = plan.upgrade
     if not plan.report:
         return
@@ -149,6 +177,7 @@ def _show_versions(cluster: Cluster, plan: BootstrapPlan) -> None:
         echo(line, wrap=True, always=True)
     if upgrade.finalizes_earlier:
         echo(versions.FINALIZES_EARLIER, wrap=True, always=True)
+
     if upgrade.why_no_canary:
         echo(f"No canary: {upgrade.why_no_canary}. Services will still restart one at a time.", wrap=True, always=True)
     else:
@@ -190,17 +219,23 @@ def reset(
     cluster = session.cluster.name
     if named not in (None, cluster):
         raise RefusedError(f"the cluster of {inventory} is {cluster}, not {named}; nothing was changed")
+
     view = ResetView(session, data, diff=diff)
     return session.perform(Reset(data=data), view, yes=named is not None, dry_run=dry_run, accepted=accepted)
 
 
 @dataclass
 class ResetView(ReportView[ResetPlan, Outcome]):
+    """Adds the tasks that `reset` stops and the volumes that it deletes to the list of changes."""
+
     deletes_data: bool
     yes_option = "--yes-really NAME"
 
     def show_plan(self, plan: ResetPlan, *, dry_run: bool) -> None:
         super().show_plan(plan, dry_run=dry_run)
-        tasks = task_lines(task for agent in plan.holdings for task in agent.tasks)
-        if lines := [*tasks, *(deletion_lines(plan.holdings) if self.deletes_data else ())]:
+
+        lines = list(task_lines(task for agent in plan.holdings for task in agent.tasks))
+        if self.deletes_data:
+            lines += deletion_lines(plan.holdings)
+        if lines:
             echo("\n".join(["", "Tasks and persistent volumes", *lines]), always=True)
