@@ -91,7 +91,7 @@ class Login:
         """The bastions, "" if there are none or `ssh.jump` cannot express the way."""
         jump = self._arguments.get("proxyjump") or _bastion_of(self._arguments.get("proxycommand", ""))
         try:
-            return "" if jump == "none" else formats.jump(jump)
+            return "" if jump == "none" else formats.parse_jump(jump)
         except Wrong:
             return ""
 

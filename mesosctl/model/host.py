@@ -21,7 +21,7 @@ from mesosctl.support.frozen import frozen
 
 
 class Role(StrEnum):
-    """A host's role in the cluster. The guide's word `slave` is accepted for `agent`."""
+    """A host's role in the cluster. The Mesos guide's word `slave` is accepted for `agent`."""
 
     ZOOKEEPER = "zookeeper"
     MASTER = "master"
@@ -30,7 +30,7 @@ class Role(StrEnum):
     MONITORING = "monitoring"
     INGRESS = "ingress"
     NAMES = "names"
-    """Not given to a host: every agent has it if the inventory enables names."""
+    """This role is never listed for a host. Every agent has it if the inventory enables DNS names."""
 
 
 GIVEN_ROLES = tuple(role for role in Role if role is not Role.NAMES)
@@ -125,6 +125,7 @@ class Host:
     certificate: str = ""
     """The host's certificate for the TLS of Mesos, as PEM. It is empty without TLS."""
     key: Secret | None = None
+    """The private key of `certificate`."""
     with_names: bool = False
     """Whether the cluster has DNS names."""
     left_out: frozenset[Role] = frozenset()
@@ -139,7 +140,7 @@ class Host:
 
     @property
     def entry(self) -> str:
-        """Its name or address in the inventory. SSH connects to it unless `ssh.address` is set."""
+        """The host's name or address as the inventory lists it. SSH connects to it unless `ssh.address` is set."""
         return self.place.entry if self.place else self.address
 
     @property
@@ -149,22 +150,23 @@ class Host:
 
     @property
     def aliases(self) -> tuple[str, ...]:
-        """Everything by which people and programs may refer to it."""
+        """All names and addresses by which people and programs may refer to the host."""
         return tuple(dict.fromkeys((self.name, self.address, self.entry)))
 
     @property
     def names_in_cluster(self) -> tuple[str, ...]:
-        """Those of its `aliases` that the other hosts may use. Another way in for SSH changes nothing for them."""
+        """The `aliases` that the other hosts may use. An entry that serves only SSH is not among them."""
         is_resolved = self.place is not None and self.place.kind is PlaceKind.RESOLVED
         return self.aliases if is_resolved else tuple(dict.fromkeys((self.name, self.address)))
 
     def has(self, role: Role) -> bool:
+        """Whether the host has a role, including one that it gets without being listed for it."""
         if role is Role.NAMES:
             return self.with_names and Role.AGENT in self.roles and role not in self.left_out
         return role in self.roles
 
     def origin(self, *setting: str) -> tuple[str, ...]:
-        """The key of the inventory from which its agent has a setting, such as `"flags", "isolation"`."""
+        """Return the path of the key that gives the host's agent a setting, such as `"flags", "isolation"`."""
         return self.origins.get(setting, ("mesos", "agent", *setting))
 
     @property

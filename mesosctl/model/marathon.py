@@ -51,5 +51,5 @@ class MarathonSettings:
 
     @property
     def client_port(self) -> int:
-        """The port of its API and page: `port`, or Marathon's `https_port` if it speaks HTTPS only."""
+        """The port of the API and the web UI: `port`, or Marathon's `https_port` if it speaks only HTTPS."""
         return int(self.flags.get("https_port", "8443")) if self.https_only else self.port

@@ -160,9 +160,9 @@ class Mesos:
 
 @frozen(kw_only=True)
 class SharedLogin:
-    """How far a cluster has left behind the credential that all agents shared in earlier releases."""
+    """The progress of a cluster in replacing the credential that all agents shared in earlier releases."""
 
     accepted: bool | None = None
-    """Whether masters accept it; None: each of them as it does now."""
+    """Whether the masters accept the shared credential. With None, each master keeps doing what it does."""
     agents: frozenset[str] = frozenset()
-    """The hosts that have to use it for now."""
+    """The hosts that still have to use the shared credential."""

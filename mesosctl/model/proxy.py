@@ -114,7 +114,7 @@ class Proxy:
 
     @property
     def authorities(self) -> tuple[str, ...]:
-        """Each certificate of `ca`."""
+        """The CA certificates in `ca`, one PEM block each."""
         return tuple(f"-----BEGIN{rest}" for rest in (self.ca or "").split("-----BEGIN")[1:])
 
     @property

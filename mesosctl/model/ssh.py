@@ -73,7 +73,7 @@ SSH = Section(Ssh)
 
 @frozen(kw_only=True)
 class Keys:
-    """The cluster's SSH keys, created by `keys push`. Empty strings if there are none."""
+    """The cluster's own SSH keys, which `keys push` creates. The texts are empty until it has."""
 
     operator_public: str = ""
     """Public half of the key with which the control machine logs in."""
@@ -83,6 +83,6 @@ class Keys:
     replaced: str = ""
     """Public halves that this control machine has replaced or revoked, one a line: no host may accept them any more."""
     leaves_node_key: bool = False
-    """No master could tell this machine the nodes' key, so hosts keep what they have of it. Set by a run."""
+    """Whether hosts keep the nodes' key that they have. A run sets this if no master could tell it that key."""
     colleagues: tuple[str, ...] = ()
     """The operators' keys that open the servers. A new host gets them too. Set by a run."""

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from mesosctl.settings import nodes
-from mesosctl.settings.kinds import Free, Integer, Kind, MapOf, ScalarKind, Text, Wrong, describe
+from mesosctl.settings.kinds import Free, Integer, Kind, MapOf, ScalarKind, Text, Wrong, describe_node
 from mesosctl.settings.reader import INVALID, KeyPath, SettingsReader
 from mesosctl.settings.references import named_file
 from mesosctl.settings.values import ProxyUrl
@@ -32,14 +32,14 @@ _KEY_TYPES = (
 )
 
 
-def _hostname(text: str) -> str:
+def _check_hostname(text: str) -> str:
     if len(text) > 253 or re.fullmatch(r"[0-9.]+", text):
         raise Wrong
     return text
 
 
-def ip_address(text: str) -> str:
-    """An IPv4 or IPv6 address; IPv6 in its short form."""
+def parse_ip_address(text: str) -> str:
+    """Parse an IPv4 or IPv6 address. An IPv6 address is returned in its short form."""
     import ipaddress
 
     try:
@@ -48,8 +48,8 @@ def ip_address(text: str) -> str:
         raise Wrong from None
 
 
-def address(text: str) -> str:
-    """A host name, IPv4 or IPv6 address; IPv6 in its short form, without brackets."""
+def parse_address(text: str) -> str:
+    """Parse a host name or an IP address. An IPv6 address is returned in its short form, without brackets."""
     bare = text[1:-1] if text.startswith("[") and text.endswith("]") else text
     if ":" in bare or re.fullmatch(r"[0-9.]+", bare):
         import ipaddress
@@ -67,30 +67,31 @@ def address(text: str) -> str:
         if "_" in bare:
             raise Wrong(suggestion=bare.replace("_", "-").strip("-"))
         raise Wrong
-    return _hostname(bare)
+    return _check_hostname(bare)
 
 
-def web_host(text: str) -> str:
-    """`HOST` or `HOST:PORT`, as in the address line of a browser."""
+def parse_web_host(text: str) -> str:
+    """Parse `HOST` or `HOST:PORT`, as in the address line of a browser."""
     if match := re.fullmatch(r"https?://([^/?#]+).*", text):
         raise Wrong("the address of a page, not the name of a host", match[1])
     match = re.fullmatch(r"(\[[^\]]+\]|[^:]+)(?::([0-9]{1,5}))?", text)
     if not match or not 1 <= int(match[2] or 443) <= 65535:
         raise Wrong
-    host = address(match[1])
+    host = parse_address(match[1])
     host = f"[{host}]" if ":" in host else host.lower()
     return f"{host}:{match[2]}" if match[2] else host
 
 
-def domain(text: str) -> str:
-    """A domain, with or without a leading `.` or `*.`; stored without."""
+def parse_domain(text: str) -> str:
+    """Parse a domain, and return it without a leading `.` or `*.`."""
     bare = text.removeprefix("*").removeprefix(".")
     if not re.fullmatch(_HOSTNAME, bare):
         raise Wrong
-    return _hostname(bare)
+    return _check_hostname(bare)
 
 
-def host_network(text: str) -> str:
+def parse_host_network(text: str) -> str:
+    """Parse an IPv4 network of /12 to /24 whose addresses a host can give to itself."""
     import ipaddress
 
     try:
@@ -102,8 +103,8 @@ def host_network(text: str) -> str:
     return str(network)
 
 
-def cidr(text: str) -> str:
-    """A network such as 10.0.0.0/8."""
+def parse_network(text: str) -> str:
+    """Parse a network such as 10.0.0.0/8."""
     import ipaddress
 
     try:
@@ -117,8 +118,8 @@ def cidr(text: str) -> str:
     raise Wrong("the address has host bits set", str(network))
 
 
-def directory(text: str) -> str:
-    """An absolute path on a host, without `.` and `..`, shortened."""
+def parse_directory(text: str) -> str:
+    """Parse an absolute path on a host, and return it without surplus slashes. `.` and `..` are refused."""
     parts = [part for part in text.split("/") if part]
     if not text.startswith("/") or any(part in (".", "..") for part in parts):
         raise Wrong
@@ -127,8 +128,8 @@ def directory(text: str) -> str:
     return "/" + "/".join(parts)
 
 
-def host_key(text: str) -> str:
-    """A public host key as in known_hosts, without host names and comment."""
+def parse_host_key(text: str) -> str:
+    """Parse a public host key, and return its type and base64 text without a comment."""
     kind, _, rest = text.strip().partition(" ")
     encoded = rest.split(" ", 1)[0]
     if kind not in _KEY_TYPES:
@@ -145,39 +146,39 @@ def host_key(text: str) -> str:
     return f"{kind} {encoded}"
 
 
-def jump(text: str) -> str:
-    """`[user@]host[:port]`, or several separated by commas."""
+def parse_jump(text: str) -> str:
+    """Parse `[user@]host[:port]`, or several of these separated by commas."""
     for hop in text.split(","):
         match = re.fullmatch(r"(?:[^@\s:/]+@)?(\[[^\]]+\]|[^@:\s/]+)(?::([0-9]{1,5}))?", hop.strip())
         if not match or not 1 <= int(match[2] or 22) <= 65535:
             raise Wrong
-        address(match[1])
+        parse_address(match[1])
     return ",".join(hop.strip() for hop in text.split(","))
 
 
-def ssh_address(text: str) -> str:
-    """`host[:port]`, where the host may be any alias of an OpenSSH configuration."""
+def parse_ssh_address(text: str) -> str:
+    """Parse `host[:port]`, where the host may be any alias of an OpenSSH configuration."""
     if text.count(":") > 1 and not text.startswith("["):
-        return ip_address(text)
+        return parse_ip_address(text)
     match = re.fullmatch(r"(?:\[([^\]]+)\]|\w[\w.-]*)(?::([0-9]{1,5}))?", text, re.ASCII)
     if not match or not 1 <= int(match[2] or 22) <= 65535:
         raise Wrong("the user belongs in ssh.user" if "@" in text else "")
     if match[1]:
-        ip_address(match[1])
+        parse_ip_address(match[1])
     return text
 
 
-def http_url(text: str) -> str:
-    """An http(s) address, without a slash at its end."""
+def parse_http_url(text: str) -> str:
+    """Parse an http(s) address, and return it without a slash at its end."""
     match = re.fullmatch(r"https?://([^/\s@?#]+)(/[^\s?#]*)?", text)
     if not match:
         raise Wrong(suggestion=f"https://{text}" if re.fullmatch(rf"{_HOSTNAME}(/\S*)?", text) and "." in text else "")
     return text.rstrip("/")
 
 
-def mirror(text: str) -> str:
-    """The address of a registry mirror. Older versions of Docker do not start with one that has a path."""
-    address = http_url(text)
+def parse_mirror(text: str) -> str:
+    """Parse the address of a registry mirror. A path is refused, because older Docker does not start with one."""
+    address = parse_http_url(text)
     server = "/".join(address.split("/")[:3])
     if address != server:
         raise Wrong("the address of a mirror cannot have a path", server)
@@ -186,16 +187,16 @@ def mirror(text: str) -> str:
     return address
 
 
-def tarball(text: str) -> str:
-    """A path or an http(s) address of a tarball."""
+def parse_tarball_location(text: str) -> str:
+    """Parse the path or the http(s) address of a tarball."""
     if "://" in text:
-        return http_url(text)
+        return parse_http_url(text)
     if not re.search(r"\.(tar\.gz|tgz|tar\.xz|tar\.bz2|tar)$", text):
         raise Wrong
     return text
 
 
-def sha256(text: str) -> str:
+def parse_sha256(text: str) -> str:
     if not re.fullmatch(r"[0-9A-Fa-f]{64}", text):
         raise Wrong
     return text.lower()
@@ -230,7 +231,7 @@ class ProxyAddressKind(ScalarKind):
         host_and_port = re.fullmatch(r"(\[[^\]]+\]|[^:\[\]]+)(?::([0-9]{1,5}))?", server)
         if not host_and_port:
             raise Wrong
-        host = address(host_and_port[1])
+        host = parse_address(host_and_port[1])
         if scheme is None and not host_and_port[2]:
             raise Wrong
         scheme = scheme or "http"
@@ -238,14 +239,14 @@ class ProxyAddressKind(ScalarKind):
             raise Wrong(f"a proxy of the scheme {scheme} is not supported")
         if not host_and_port[2] or not 1 <= int(host_and_port[2]) <= 65535:
             raise Wrong("the proxy has no port" if not host_and_port[2] else "the proxy's port is out of range")
-        username, password = _credentials(credentials)
+        username, password = _split_credentials(credentials)
         return ProxyAddress(ProxyUrl(scheme.lower(), host, int(host_and_port[2])), username, password, nodes.Mark(1, 1))
 
     def schema(self) -> dict[str, Any]:
         return {"type": "string", "pattern": r"^([Hh][Tt][Tt][Pp][Ss]?://)?.+:[0-9]+/?$"}
 
 
-def _credentials(text: str | None) -> tuple[str | None, str | None]:
+def _split_credentials(text: str | None) -> tuple[str | None, str | None]:
     if text is None:
         return None, None
     from urllib.parse import unquote
@@ -261,9 +262,9 @@ class _File(ScalarKind):
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         text = super().read(node, path, reader)
-        return INVALID if text is INVALID else self._value(named_file(text, reader), node.mark, reader)
+        return INVALID if text is INVALID else self._read_file(named_file(text, reader), node.mark, reader)
 
-    def _value(self, file: Path, mark: nodes.Mark, reader: SettingsReader) -> Any:
+    def _read_file(self, file: Path, mark: nodes.Mark, reader: SettingsReader) -> Any:
         raise NotImplementedError
 
     def parse(self, text: str) -> str:
@@ -280,7 +281,7 @@ class FilePath(_File):
 
     expected = "a path on this machine"
 
-    def _value(self, file: Path, mark: nodes.Mark, reader: SettingsReader) -> Any:
+    def _read_file(self, file: Path, mark: nodes.Mark, reader: SettingsReader) -> Any:
         if not os.path.isfile(file):  # False for names that no file can have
             reader.warning(mark, f"the file {file} does not exist")
         return file
@@ -291,7 +292,7 @@ class BundleFile(_File):
 
     expected = "a path on this machine"
 
-    def _value(self, file: Path, mark: nodes.Mark, reader: SettingsReader) -> Any:
+    def _read_file(self, file: Path, mark: nodes.Mark, reader: SettingsReader) -> Any:
         return file
 
 
@@ -302,7 +303,7 @@ class FileContent(_File):
         self.expected = expected
         self._check = check
 
-    def _value(self, file: Path, mark: nodes.Mark, reader: SettingsReader) -> Any:
+    def _read_file(self, file: Path, mark: nodes.Mark, reader: SettingsReader) -> Any:
         try:
             content = read_text(file)
             self._check(content)
@@ -326,21 +327,21 @@ def _is_der(file: Path) -> bool:
         return opened.read(2) == b"\x30\x82"
 
 
-def _json_object(content: str) -> None:
+def _check_json_object(content: str) -> None:
     import json
 
     if not isinstance(json.loads(content), dict):
         raise Wrong
 
 
-def certificates(content: str) -> None:
-    """Raises Wrong if a text contains no PEM certificate."""
+def check_certificates(content: str) -> None:
+    """Raise `Wrong` if a text contains no PEM certificate."""
     if "-----BEGIN CERTIFICATE-----" not in content:
         raise Wrong
 
 
-def authorities(content: str) -> str:
-    """The certificates of a PEM file, without whatever else it has, such as a private key. Raises Wrong."""
+def extract_certificates(content: str) -> str:
+    """Return the certificates of a PEM file without its other content, such as a private key. Raise `Wrong` if none."""
     import ssl
 
     from mesosctl.shared import client_tls
@@ -361,7 +362,7 @@ class TarballFile(Text):
     """A tarball: an http(s) address, or an existing file of the control machine, which becomes an absolute path."""
 
     def __init__(self) -> None:
-        super().__init__("a .tar.gz file: a path, or an http or https address", parse=tarball)
+        super().__init__("a .tar.gz file: a path, or an http or https address", parse=parse_tarball_location)
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         text = super().read(node, path, reader)
@@ -379,9 +380,9 @@ class ResourceValue(Kind):
     expected = 'a number, ranges such as "[31000-32000]", or a set such as "{a,b}"'
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
-        text = self._text(node)
+        text = self._convert_to_text(node)
         if text is None:
-            return reader.error(node.mark, f"`{path[-1]}` is {describe(node)}", expected=self.expected)
+            return reader.error(node.mark, f"`{path[-1]}` is {describe_node(node)}", expected=self.expected)
         text = "".join(text.split())
         name = path[-1].partition("(")[0]
         if re.fullmatch(r"[0-9]{1,15}(\.[0-9]{1,3})?", text) and name != "ports":
@@ -397,14 +398,14 @@ class ResourceValue(Kind):
             return text
         if re.fullmatch(r"\{[^{},;]+(,[^{},;]+)*\}", text) and name not in (*_SCALARS, "ports"):
             return text
-        return reader.error(node.mark, f"`{path[-1]}` is not {self._expected_of(name)}")
+        return reader.error(node.mark, f"`{path[-1]}` is not {self._describe_expected(name)}")
 
-    def _expected_of(self, name: str) -> str:
+    def _describe_expected(self, name: str) -> str:
         if name in _SCALARS:
             return "a number"
         return 'ranges such as "[31000-32000]"' if name == "ports" else self.expected
 
-    def _text(self, node: nodes.Node) -> str | None:
+    def _convert_to_text(self, node: nodes.Node) -> str | None:
         if isinstance(node, nodes.Scalar):
             return None if node.null else node.text
         if isinstance(node, nodes.Sequence) and all(isinstance(item, nodes.Scalar) for item in node.items):
@@ -422,33 +423,33 @@ class ResourceValue(Kind):
 _SCALARS = ("cpus", "mem", "disk", "gpus")
 
 PORT = Integer(1, 65535, "a port")
-ADDRESS = Text("a host name or IP address", parse=address)
-IP_ADDRESS = Text("an IP address", parse=ip_address)
-HOST_NAME = Text("a host name: letters, digits, `-` and `.`", _HOSTNAME, _hostname)
+ADDRESS = Text("a host name or IP address", parse=parse_address)
+IP_ADDRESS = Text("an IP address", parse=parse_ip_address)
+HOST_NAME = Text("a host name: letters, digits, `-` and `.`", _HOSTNAME, _check_hostname)
 CLUSTER_NAME = Text("a name of letters, digits, `.`, `_` and `-`, 63 at most", r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
-WEB_HOST = Text("a host name, with its port unless that is 80 or 443", parse=web_host)
-DOMAIN = Text("a domain such as corp.example.com", parse=domain)
-NETWORK = Text("a network such as 10.0.0.0/8", parse=cidr)
-HOST_NETWORK = Text("an IPv4 network of /12 to /24, such as 198.19.240.0/20", parse=host_network)
-DIRECTORY = Text("an absolute path", r"/.*", directory)
+WEB_HOST = Text("a host name, with its port unless that is 80 or 443", parse=parse_web_host)
+DOMAIN = Text("a domain such as corp.example.com", parse=parse_domain)
+NETWORK = Text("a network such as 10.0.0.0/8", parse=parse_network)
+HOST_NETWORK = Text("an IPv4 network of /12 to /24, such as 198.19.240.0/20", parse=parse_host_network)
+DIRECTORY = Text("an absolute path", r"/.*", parse_directory)
 USER = Text("a user name", r"[a-z_][a-z0-9_-]{0,30}\$?")
 LOGIN = Text("a user name", r"[^\s:/,@]{1,64}(@[^\s:/,@]{1,253})?")
 ZK_PATH = Text("a ZooKeeper path such as /mesos", r"(/[A-Za-z0-9._-]+)+")
 ZK_USER = Text("a user name")
 REGISTRY = Text("a registry as it appears in image names, such as registry.example.com:5000", rf"{_HOSTNAME}(:[0-9]+)?")
 REGISTRY_USER = Text("a user name")
-HTTP_URL = Text("an http or https address", parse=http_url)
-MIRROR = Text("an address such as https://mirror.example.com:5000", parse=mirror)
+HTTP_URL = Text("an http or https address", parse=parse_http_url)
+MIRROR = Text("an address such as https://mirror.example.com:5000", parse=parse_mirror)
 PACKAGE = Text("a package name", r"[A-Za-z0-9][A-Za-z0-9.+_:~-]*(=[A-Za-z0-9.+_:~-]+)?")
 REPOSITORY = Text(
     "an http or https address, for apt with suite and components", r"https?://[^\s\[\]]+( [A-Za-z0-9./_-]+)*"
 )
 WORD = Text("a word of letters, digits, `.`, `_` and `-`", r"[A-Za-z0-9][A-Za-z0-9._-]*")
 TARBALL = TarballFile()
-SHA256 = Text("64 hexadecimal digits", parse=sha256)
-HOST_KEY = Text("a public key such as `ssh-ed25519 AAAA…`", parse=host_key)
-JUMP = Text("[USER@]HOST[:PORT], several separated by commas", parse=jump)
-SSH_ADDRESS = Text("HOST[:PORT], or an alias of ~/.ssh/config", parse=ssh_address)
+SHA256 = Text("64 hexadecimal digits", parse=parse_sha256)
+HOST_KEY = Text("a public key such as `ssh-ed25519 AAAA…`", parse=parse_host_key)
+JUMP = Text("[USER@]HOST[:PORT], several separated by commas", parse=parse_jump)
+SSH_ADDRESS = Text("HOST[:PORT], or an alias of ~/.ssh/config", parse=parse_ssh_address)
 COMMAND_WORD = Text("a four-letter word of ZooKeeper, or *", r"[a-z]{4}|\*")
 ATTRIBUTE = Text("a name of letters, digits, `.`, `_` and `-`", r"[A-Za-z0-9][A-Za-z0-9._-]*")
 RESOURCE = Text("a name such as cpus, mem, disk, gpus, ports", r"[A-Za-z][A-Za-z0-9_.-]*(\([A-Za-z0-9_./-]+\))?")
@@ -474,9 +475,9 @@ class AttributeValue(ScalarKind):
 PROXY_ADDRESS = ProxyAddressKind()
 FILE = FilePath()
 BUNDLE = BundleFile()
-ACLS = FileContent("access control lists of Mesos, a JSON object", _json_object)
-AUTHORITIES = FileContent("certificates as PEM", authorities)
-CERTIFICATES = FileContent("certificates as PEM", certificates)
+ACLS = FileContent("access control lists of Mesos, a JSON object", _check_json_object)
+AUTHORITIES = FileContent("certificates as PEM", extract_certificates)
+CERTIFICATES = FileContent("certificates as PEM", check_certificates)
 HOSTS_FILE = Text("a path on this machine, with {host} for the host's name", r".*\S.*")
 PRINCIPAL = Text("a principal, without `:`, spaces or quotes", r"[^\s:\"\\\\]+")
 ATTRIBUTE_VALUE = AttributeValue()

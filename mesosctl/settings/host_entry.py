@@ -105,7 +105,7 @@ def merged(first: HostEntry, second: HostEntry) -> HostEntry:
 
 def _is_ipv6(text: str) -> bool:
     try:
-        return text.count(":") > 1 and bool(form.ip_address(text))
+        return text.count(":") > 1 and bool(form.parse_ip_address(text))
     except Wrong:
         return False
 

@@ -1,7 +1,7 @@
-"""The types of values in an inventory: how each is read from YAML, and how JSON Schema describes it.
+"""The kinds of values in an inventory: how each is read from YAML, and how JSON Schema describes it.
 
-A scalar is read from its text by the expected type, so YAML's own interpretations (`no` as false, `1:30` as 90, `010`
-as 8) never count. A type returns the value, or `INVALID` after it has reported the problem to the reader.
+A scalar is read from its text by the kind of its key, so YAML's own interpretations (`no` as false, `1:30` as 90, `010`
+as 8) never count.
 """
 
 from __future__ import annotations
@@ -20,7 +20,11 @@ _FALSE = frozenset(("false", "no", "off"))
 
 
 class Wrong(Exception):
-    """Raised by a parse function: what is wrong with a text, what was probably meant, and what else was expected."""
+    """The error that a parse function raises for an invalid text.
+
+    Without a `message`, the report says that the value is not what its kind expects. `suggestion` is what was probably
+    meant, and `expected` replaces the kind's own description of a valid value.
+    """
 
     def __init__(self, message: str = "", suggestion: str = "", expected: str = "") -> None:
         self.message = message
@@ -30,25 +34,29 @@ class Wrong(Exception):
 
 
 class Kind:
-    """A type of value."""
+    """A type of value, such as a port, a list of names or a whole section."""
 
     expected: str = ""
-    """Completes "expected: …"."""
+    """What a valid value looks like. It completes "expected: …" in a message."""
     note: str = ""
-    """Range or choices, for the comment above a key."""
+    """The range or the choices, which the reference shows next to a key's description."""
     secret: bool = False
     """Whether the value must not be shown."""
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
+        """Return the value of a node. If it is wrong, report that to `reader` and return `INVALID`.
+
+        `path` is the key that has the value, such as `("zookeeper", "client_port")`.
+        """
         raise NotImplementedError
 
     def schema(self) -> dict[str, Any]:
-        """JSON Schema (draft 2020-12) of the value."""
+        """Return the JSON Schema (draft 2020-12) of the value."""
         raise NotImplementedError
 
 
-def describe(node: nodes.Node) -> str:
-    """A node's type, for a message."""
+def describe_node(node: nodes.Node) -> str:
+    """Return the type of a node for a message, such as "a list"."""
     if isinstance(node, nodes.Mapping):
         return "a mapping"
     if isinstance(node, nodes.Sequence):
@@ -62,7 +70,7 @@ class ScalarKind(Kind):
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         name = f"`{path[-1]}`" if path else "the inventory"
         if not isinstance(node, nodes.Scalar) or node.null:
-            return reader.error(node.mark, f"{name} is {describe(node)}", expected=self.expected)
+            return reader.error(node.mark, f"{name} is {describe_node(node)}", expected=self.expected)
         if any(not c.isprintable() for c in node.text):
             return reader.error(node, f"{name} has a line break or control character", expected=self.expected)
         try:
@@ -73,7 +81,7 @@ class ScalarKind(Kind):
             return reader.error(node, message, expected=expected, suggestion=wrong.suggestion)
 
     def parse(self, text: str) -> Any:
-        """The value of a text; raises Wrong."""
+        """Return the value that a text stands for, or raise `Wrong`."""
         raise NotImplementedError
 
 
@@ -115,6 +123,8 @@ class Free(ScalarKind):
 
 
 class Integer(ScalarKind):
+    """A whole number from `low` to `high`, both included. Messages call it `what`."""
+
     def __init__(self, low: int, high: int, what: str = "a whole number") -> None:
         self.low, self.high = low, high
         self.note = f"{low}-{high}"
@@ -132,6 +142,8 @@ class Integer(ScalarKind):
 
 
 class Number(ScalarKind):
+    """A number from `low` to `high` that may have a fraction."""
+
     def __init__(self, low: float, high: float) -> None:
         self.low, self.high = low, high
         self.note = f"{low:g}-{high:g}"
@@ -149,6 +161,8 @@ class Number(ScalarKind):
 
 
 class Boolean(ScalarKind):
+    """`true` or `false`, also written as `yes` and `no`, or `on` and `off`."""
+
     expected = "true or false"
 
     def parse(self, text: str) -> bool:
@@ -166,7 +180,10 @@ BOOLEAN = Boolean()
 
 
 class Choice(ScalarKind):
-    """One of several words; `synonyms` and capitals are accepted, but not listed."""
+    """One of several words, each of which stands for a value.
+
+    `synonyms` and capital letters are accepted too, but messages do not list them.
+    """
 
     def __init__(self, words: Mapping[str, Any], synonyms: Mapping[str, str] = MappingProxyType({})) -> None:
         self.words = words
@@ -191,7 +208,7 @@ def one_of(*words: str) -> Choice:
 
 
 class Either(ScalarKind):
-    """A fixed word, or a value of another kind."""
+    """A fixed `word`, which stands for `value`, or a value of the `other` kind."""
 
     def __init__(self, word: str, value: Any, other: ScalarKind) -> None:
         self.word, self.value, self.other = word, value, other
@@ -225,6 +242,7 @@ class ListOf(Kind):
             return INVALID
         if len(items) < self.minimum:
             return reader.error(node.mark, f"`{path[-1]}` is empty", expected=self.expected)
+
         values: list[Any] = []
         for index, item in enumerate(items):
             place = (*path, str(index))
@@ -237,14 +255,14 @@ class ListOf(Kind):
         return tuple(values)
 
     def items(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> list[nodes.Node] | None:
-        """The nodes of the values, or None after reporting that this is not a list."""
+        """Return the nodes of the values. If the node is not a list, report that and return None."""
         if isinstance(node, nodes.Sequence):
             return node.items
         if isinstance(node, nodes.Scalar) and not node.null:
             return [node] if self.is_phrase else [*nodes.words(node)]
         if self.secret:
             reader.hide(node.mark)
-        reader.error(node.mark, f"`{path[-1]}` is {describe(node)}", expected=self.expected)
+        reader.error(node.mark, f"`{path[-1]}` is {describe_node(node)}", expected=self.expected)
         return None
 
     def schema(self) -> dict[str, Any]:
@@ -253,7 +271,7 @@ class ListOf(Kind):
 
 
 class MapOf(Kind):
-    """A mapping from names to values, both free within their kinds; read into an immutable mapping."""
+    """A mapping whose names the operator chooses, such as `flags`. It is read into an immutable mapping."""
 
     def __init__(self, name: Text, value: Kind, expected: str = "a mapping of names to values") -> None:
         self.name, self.value = name, value
@@ -263,7 +281,8 @@ class MapOf(Kind):
         if isinstance(node, nodes.Scalar) and node.null:
             return MappingProxyType({})
         if not isinstance(node, nodes.Mapping):
-            return reader.error(node.mark, f"`{path[-1]}` is {describe(node)}", expected=self.expected)
+            return reader.error(node.mark, f"`{path[-1]}` is {describe_node(node)}", expected=self.expected)
+
         values: dict[str, Any] = {}
         for key, value in node.entries.values():
             name = self.name.read(key, (*path, key.text), reader)
@@ -273,6 +292,7 @@ class MapOf(Kind):
             if name in values:
                 reader.error(key, f"`{name}` is given twice under different names")
                 continue
+
             reader.place((*path, name), key.mark)
             read = self.value.read(value, (*path, name), reader)
             if read is INVALID:

@@ -13,7 +13,7 @@ from typing import Any
 from mesosctl.settings import formats as form
 from mesosctl.settings import nodes
 from mesosctl.settings.reader import KeyPath, SettingsReader
-from mesosctl.settings.references import literal
+from mesosctl.settings.references import read_literal_secret
 from mesosctl.settings.values import Secret
 
 LOCAL_HOSTS = ("localhost", "127.0.0.1")
@@ -77,12 +77,12 @@ def finish_proxy(values: dict[str, Any], path: KeyPath, reader: SettingsReader) 
         if _is_new(values, "username", address.username, place, reader):
             values["username"] = address.username
         if address.password is not None and _is_new(values, "password", address.password, place, reader):
-            values["password"] = literal(address.password, address.mark, place, reader, _SEPARATE_LOGIN)
+            values["password"] = read_literal_secret(address.password, address.mark, place, reader, _SEPARATE_LOGIN)
 
     if "password" in values and "username" not in values:
         reader.complain((*path, "password"), "a proxy password without a username", involved=((*path, "username"),))
     if "ca" in values:
-        values["ca"] = form.authorities(values["ca"])
+        values["ca"] = form.extract_certificates(values["ca"])
 
 
 def _is_new(values: dict[str, Any], key: str, value: str, place: KeyPath, reader: SettingsReader) -> bool:

@@ -88,14 +88,15 @@ class SettingsReader:
         return self.given(path) or path in self._cleared
 
     def lines(self) -> dict[KeyPath, int]:
-        """The line of each key that the inventory mentions."""
+        """Return the line of each key that the inventory mentions."""
         return {path: mark.line for path, mark in (self._places | self._cleared).items()}
 
     def broken(self, path: KeyPath) -> bool:
+        """Whether the value at this path was reported as invalid."""
         return path in self._broken
 
     def error(self, at: Mark | Scalar, message: str, *, expected: str = "", suggestion: str = "") -> Invalid:
-        """Report a place in the text."""
+        """Report an error at a place in the text. Return `INVALID`, so that a kind can return the result."""
         mark = at.mark if isinstance(at, Scalar) else at
         if mark not in self._malformed:
             self.findings[UnplacedProblem(Severity.ERROR, mark, message, expected, suggestion)] = None
@@ -119,7 +120,7 @@ class SettingsReader:
         self._broken.add(path)
 
     def where(self, path: KeyPath) -> Mark:
-        """The place of a key, or of the nearest section around it."""
+        """Return the place of a key, or of the nearest section around it."""
         while path not in self._places:
             path = path[:-1]
         return self._places[path]
@@ -134,7 +135,10 @@ class SettingsReader:
         expected: str = "",
         suggestion: str = "",
     ) -> None:
-        """Report the value at a path, unless it, or another one that is involved, was invalid itself."""
+        """Report a problem with the value at a path.
+
+        Nothing is reported if that value, or one at the paths in `involved`, was already reported as invalid.
+        """
         if any(other[:length] in self._broken for other in (path, *involved) for length in range(len(other) + 1)):
             return
         self.findings[UnplacedProblem(severity, self.where(path), message, expected, suggestion)] = None

@@ -12,7 +12,7 @@ from typing import Any, BinaryIO, Protocol
 
 from mesosctl.errors import UsageError
 from mesosctl.settings import nodes
-from mesosctl.settings.kinds import Free, Kind, describe
+from mesosctl.settings.kinds import Free, Kind, describe_node
 from mesosctl.settings.reader import KeyPath, SettingsReader
 from mesosctl.settings.values import Secret
 from mesosctl.support.text import utf16
@@ -38,14 +38,14 @@ class SecretKind(Kind):
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         if not isinstance(node, nodes.Scalar) or node.null or not node.text:
             reader.hide(node.mark)
-            what = describe(node) if not isinstance(node, nodes.Scalar) or node.null else "empty"
+            what = describe_node(node) if not isinstance(node, nodes.Scalar) or node.null else "empty"
             return reader.error(node.mark, f"`{path[-1]}` is {what}", expected=self.expected)
         scheme, _, rest = node.text.partition(":")
         if scheme == "env":
-            return self._environment(rest, node, reader)
+            return self._read_variable(rest, node, reader)
         if scheme == "file":
-            return self._file(rest, node, reader)
-        return literal(node.text, node.mark, path, reader)
+            return self._read_file(rest, node, reader)
+        return read_literal_secret(node.text, node.mark, path, reader)
 
     def schema(self) -> dict[str, Any]:
         return {"type": "string", "minLength": 1}
@@ -53,15 +53,15 @@ class SecretKind(Kind):
     def _is_required(self, reader: SettingsReader) -> bool:
         return reader.require_secrets
 
-    def _environment(self, name: str, node: nodes.Scalar, reader: SettingsReader) -> Any:
+    def _read_variable(self, name: str, node: nodes.Scalar, reader: SettingsReader) -> Any:
         if not re.fullmatch(r"[A-Za-z_][A-Za-z0-9_]*", name):
             return reader.error(node, "`env:` needs the name of a variable", expected="env:NAME")
         value = os.environ.get(name) or None
         if value is None and self._is_required(reader):
             return reader.error(node, f"the environment variable {name} is not set", expected=f"export {name}=…")
-        return self._checked(f"env:{name}", value, node, reader)
+        return self._create_secret(f"env:{name}", value, node, reader)
 
-    def _file(self, text: str, node: nodes.Scalar, reader: SettingsReader) -> Any:
+    def _read_file(self, text: str, node: nodes.Scalar, reader: SettingsReader) -> Any:
         reference = f"file:{text}"
         if not text or not text.isprintable():
             return reader.error(node, "`file:` needs a path", expected="file:PATH")
@@ -70,7 +70,7 @@ class SecretKind(Kind):
             with path.open("rb") as file:
                 if os.fstat(file.fileno()).st_mode & 0o077:
                     reader.warning(node, f"{path} can be read by others", expected=f"chmod 600 {path}")
-                value = _text(file)
+                value = _read_text(file)
         except (OSError, ValueError) as error:
             if not self._is_required(reader):
                 return Secret(reference, None)
@@ -81,10 +81,10 @@ class SecretKind(Kind):
             return reader.error(node, f"the secret file {path} is empty")
         if len(value) > MAX_SIZE:
             return reader.error(node, f"the secret file {path} is larger than {MAX_SIZE // 1024} KiB")
-        return self._checked(reference, value or None, node, reader)
+        return self._create_secret(reference, value or None, node, reader)
 
-    def _checked(self, reference: str, value: str | None, node: nodes.Scalar, reader: SettingsReader) -> Any:
-        if value is not None and not _one_line(value):
+    def _create_secret(self, reference: str, value: str | None, node: nodes.Scalar, reader: SettingsReader) -> Any:
+        if value is not None and not _is_one_line(value):
             return reader.error(node, f"the secret of {reference} has more than one line of text")
         return Secret(reference, value)
 
@@ -97,7 +97,7 @@ class LoginSecretKind(SecretKind):
 
 
 class ProxyPasswordKind(SecretKind):
-    """It may be missing for a command that neither writes the proxy's settings nor tries it."""
+    """The proxy's password. It may be missing for a command that neither writes the proxy's settings nor tests it."""
 
     def _is_required(self, reader: SettingsReader) -> bool:
         return reader.require_secrets and reader.uses_proxy
@@ -119,13 +119,12 @@ PROXY_PASSWORD = ProxyPasswordKind()
 class PemSecretKind(CopiedSecretKind):
     """A secret of several lines."""
 
-    def _checked(self, reference: str, value: str | None, node: nodes.Scalar, reader: SettingsReader) -> Any:
+    def _create_secret(self, reference: str, value: str | None, node: nodes.Scalar, reader: SettingsReader) -> Any:
         return Secret(reference, value)
 
 
 class MarathonFlagValue(Free):
-    """The value of a flag of Marathon, which for some flags is a reference to a secret. The path's last part is the
-    flag."""
+    """The value of a flag of Marathon. For the flags in `MARATHON_SECRETS` it is a reference to a secret."""
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         if path[-1] not in MARATHON_SECRETS:
@@ -143,12 +142,12 @@ def holds_secret(name: str, value: str) -> bool:
     return _SECRET_WORD.search(name) is not None and not re.fullmatch(r"/.*|file://.*|true|false|[0-9]*", value)
 
 
-def literal(
+def read_literal_secret(
     value: str, mark: nodes.Mark, path: KeyPath, reader: SettingsReader, expected: str = SecretKind.expected
 ) -> Any:
-    """A secret that is written in the inventory itself."""
+    """Return a secret that is written in the inventory itself, and warn that it is in plain text."""
     reader.hide(mark)
-    if not _one_line(value):
+    if not _is_one_line(value):
         return reader.error(mark, f"`{path[-1]}` has more than one line of text", expected=SecretKind.expected)
     reader.warning(mark, PLAIN_TEXT, expected=expected)
     if _SHELL_VARIABLE.fullmatch(value):
@@ -164,13 +163,13 @@ def secret(reference: str, *, option: str | None = None) -> Secret:
     elif scheme == "file" and rest:
         try:
             with resolve(rest, Path()).open("rb") as file:
-                value = _text(file)[:MAX_SIZE].removesuffix("\n").removesuffix("\r")
+                value = _read_text(file)[:MAX_SIZE].removesuffix("\n").removesuffix("\r")
         except (OSError, UnicodeDecodeError) as error:
             reason = error.strerror if isinstance(error, OSError) else "it is not UTF-8 text"
             raise UsageError(f"the secret {reference} cannot be read: {reason}") from None
     else:
         raise UsageError(f"write a secret as a reference: {SecretKind.expected}", where=option)
-    if not value or not _one_line(value):
+    if not value or not _is_one_line(value):
         raise UsageError(f"the secret {reference} is empty, or more than one line of text")
     return Secret(reference, value)
 
@@ -186,7 +185,7 @@ def resolve(text: str, folder: Path) -> Path:
 
 
 def named_file(text: str, reader: SettingsReader) -> Path:
-    """The path of a file that the inventory names, and that a copy of the inventory needs as well."""
+    """Return the path of a file that the inventory refers to, and note that a copy of the inventory needs it too."""
     path = resolve(text, reader.folder)
     reader.files[path] = None
     return path
@@ -199,7 +198,7 @@ class HasSecrets(Protocol):
 
 
 def masks(cluster: HasSecrets) -> tuple[str, ...]:
-    """Texts that must be masked: every secret value, and each line of a key, the longest first."""
+    """Return the texts that must be masked, the longest first: every secret's value, and each line of a key."""
     texts: set[str] = set()
     for secret in cluster.list_secrets():
         if secret.value:
@@ -208,12 +207,14 @@ def masks(cluster: HasSecrets) -> tuple[str, ...]:
     return tuple(sorted(texts, key=lambda text: (-len(text), text)))
 
 
-def _text(file: BinaryIO) -> str:
-    """The text of a secret's file; more than MAX_SIZE characters if it is too large. A byte-order mark of UTF-8 stays:
-    it is part of passwords and passphrases that are in use."""
+def _read_text(file: BinaryIO) -> str:
+    """Return the text of a secret's file. It has more than MAX_SIZE characters if the file is too large.
+
+    A byte-order mark of UTF-8 is kept, because it is part of passwords and passphrases that are in use.
+    """
     data = file.read(4 * (MAX_SIZE + 4))
     return data.decode("utf-16" if utf16(data) else "utf-8")
 
 
-def _one_line(value: str) -> bool:
+def _is_one_line(value: str) -> bool:
     return not any(character in "\r\n\0" for character in value)

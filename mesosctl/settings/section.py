@@ -10,7 +10,7 @@ from typing import Any
 
 from mesosctl.settings import nodes
 from mesosctl.settings.fields import Key, collect_keys
-from mesosctl.settings.kinds import Choice, Kind, describe
+from mesosctl.settings.kinds import Choice, Kind, describe_node
 from mesosctl.settings.problem import nearest
 from mesosctl.settings.reader import INVALID, KeyPath, SettingsReader
 
@@ -43,34 +43,40 @@ class Section(Kind):
         return self.model(**{self.keys[name].field_name or name: value for name, value in values.items()})
 
     def values(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> dict[str, Any] | None:
-        """The valid values by key, or None if the node is not a mapping."""
+        """Read a mapping, and return its valid values by key. Return None if the node is not a mapping."""
         if isinstance(node, nodes.Scalar) and node.null:
             node = nodes.Mapping(node.mark)
         if not isinstance(node, nodes.Mapping):
             name = f"`{path[-1]}`" if path else "the inventory"
-            reader.error(node.mark, f"{name} is {describe(node)}", expected=self.expected)
+            reader.error(node.mark, f"{name} is {describe_node(node)}", expected=self.expected)
             return None
+
         values: dict[str, Any] = {}
-        seen: dict[str, str] = {}
-        for word, (mark, value) in node.entries.items():
+        spellings: dict[str, str] = {}  # For each key that is present, the word with which it is written.
+        for word, (word_node, value_node) in node.entries.items():
             key = self._by_word.get(word)
             if key is None:
-                meant = self._unknown(word, mark, value, path, reader)
-                seen.setdefault(meant, word)
+                # The key that was probably meant counts as present, so that one typo causes one message.
+                meant = self._report_unknown_key(word, word_node, value_node, path, reader)
+                spellings.setdefault(meant, word)
                 reader.invalidate((*path, meant))
-            elif key.name in seen and seen[key.name] in self._by_word:
-                reader.error(mark, f"`{word}` and `{seen[key.name]}` mean the same; remove one")
+            elif key.name in spellings and spellings[key.name] in self._by_word:
+                reader.error(word_node, f"`{word}` and `{spellings[key.name]}` mean the same; remove one")
             else:
-                seen[key.name] = word
-                self._value(key, value, (*path, key.name), reader, values)
+                spellings[key.name] = word
+                self._read_key(key, value_node, (*path, key.name), reader, values)
+
         for key in self.keys.values():
-            if key.required and key.name not in seen:
+            if key.required and key.name not in spellings:
                 where = f"`{'.'.join(path)}`" if path else "the inventory"
                 reader.error(node.mark, f"{where} lacks the key `{key.name}`", expected=key.kind.expected)
                 reader.invalidate((*path, key.name))
         return values
 
-    def _value(self, key: Key, node: nodes.Node, path: KeyPath, reader: SettingsReader, values: dict[str, Any]) -> None:
+    def _read_key(
+        self, key: Key, node: nodes.Node, path: KeyPath, reader: SettingsReader, values: dict[str, Any]
+    ) -> None:
+        """Read the value of one key, and add it to `values` if it is valid."""
         if key.optional and isinstance(node, nodes.Scalar) and node.null:
             reader.clear(path, node.mark)
             return
@@ -81,9 +87,12 @@ class Section(Kind):
         else:
             values[key.name] = value
 
-    def _unknown(self, word: str, mark: nodes.Scalar, value: nodes.Node, path: KeyPath, reader: SettingsReader) -> str:
-        """Report unknown keys. Returns the name of the key that was probably meant, or ""."""
+    def _report_unknown_key(
+        self, word: str, mark: nodes.Scalar, value: nodes.Node, path: KeyPath, reader: SettingsReader
+    ) -> str:
+        """Report an unknown key. Return the name of the key that was probably meant, or "" if there is none."""
         where = f" in `{'.'.join(path)}`" if path else ""
+
         # Messages and the manual call a nested key `proxy.username`, so people write it that way.
         outer, _, inner = word.partition(".")
         section = self._by_word[outer].kind if outer in self._by_word else None
@@ -94,6 +103,7 @@ class Section(Kind):
                 expected=f"`{outer}` as a mapping with the keys {', '.join(section.keys)}",
             )
             return ""
+
         meant = nearest(word, self._by_word)
         reader.error(
             mark,
@@ -101,6 +111,7 @@ class Section(Kind):
             expected="one of " + ", ".join(self.keys),
             suggestion=meant or reader.elsewhere(word),
         )
+        # The message shows the line, and a misspelled `password` still has a password on it.
         if meant and self._by_word[meant].kind.secret:
             reader.hide(value.mark)
         return self._by_word[meant].name if meant else ""
@@ -111,9 +122,10 @@ class Section(Kind):
             described = key.kind.schema()
             if key.optional:
                 described = {"anyOf": [described, {"type": "null"}]}
-            properties[key.name] = {"description": key.doc, **described, **_shown(key)}
+            properties[key.name] = {"description": key.doc, **described, **_describe_default_and_example(key)}
             for synonym in key.synonyms:
                 properties[synonym] = {"description": f"Same as {key.name}.", "deprecated": True, **described}
+
         required = [key.name for key in self.keys.values() if key.required]
         return {
             "type": "object" if required else ["object", "null"],
@@ -124,7 +136,7 @@ class Section(Kind):
 
 
 class Overrides(Kind):
-    """A section whose values are later laid over another instance of it; read into a dictionary."""
+    """A section that is read into a dictionary of only the given keys, to be laid over other values later."""
 
     def __init__(self, section: Section) -> None:
         self.section = section
@@ -141,7 +153,11 @@ class Overrides(Kind):
 
 
 class Abbreviated(Section):
-    """A section that can also be written as text or as a list. `expand` returns the mapping that this stands for."""
+    """A section that can also be written in a short form, as text or as a list.
+
+    `expand` returns the mapping that the short form stands for. `short_types` are the JSON types of that form, and
+    `note` describes it to operators.
+    """
 
     def __init__(
         self,
@@ -160,7 +176,8 @@ class Abbreviated(Section):
 
     def values(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> dict[str, Any] | None:
         is_short = isinstance(node, nodes.Sequence) or (isinstance(node, nodes.Scalar) and not node.null)
-        return super().values((is_short and self._expand(node)) or node, path, reader)
+        expanded = self._expand(node) if is_short else None
+        return super().values(expanded or node, path, reader)
 
     def schema(self) -> dict[str, Any]:
         schema = super().schema()
@@ -168,18 +185,18 @@ class Abbreviated(Section):
 
 
 class Variants(Kind):
-    """One of several words, or one of several mappings, which differ by their first key."""
+    """A value that is either one of several words, or one of several sections, told apart by their first keys."""
 
     def __init__(self, words: Choice, *sections: Section) -> None:
         self.words = words
         self.sections = sections
-        self._first = {next(iter(section.keys)): section for section in sections}
-        self.note = f"{words.note}, or a mapping with {' or '.join(self._first)}"
-        self.expected = f"{words.expected}, or a mapping with the key {' or '.join(self._first)}"
+        self._by_first_key = {next(iter(section.keys)): section for section in sections}
+        self.note = f"{words.note}, or a mapping with {' or '.join(self._by_first_key)}"
+        self.expected = f"{words.expected}, or a mapping with the key {' or '.join(self._by_first_key)}"
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         if isinstance(node, nodes.Mapping):
-            for word, section in self._first.items():
+            for word, section in self._by_first_key.items():
                 if word in node.entries:
                     return section.read(node, path, reader)
         elif isinstance(node, nodes.Scalar) and not node.null:
@@ -190,9 +207,9 @@ class Variants(Kind):
         return {"anyOf": [self.words.schema(), *(section.schema() for section in self.sections)]}
 
 
-def _shown(key: Key) -> dict[str, Any]:
-    """Default and example of a key, as JSON."""
-    import yaml
+def _describe_default_and_example(key: Key) -> dict[str, Any]:
+    """Return the entries `default` and `examples` of a key's JSON Schema."""
+    import yaml  # only here: commands that read no inventory import this module too
 
     shown: dict[str, Any] = {}
     if key.default is None or isinstance(key.default, (str, int, float)):

@@ -46,7 +46,7 @@ def authorities(cluster: Cluster, facts: Facts) -> list[Resource]:
 @once_per_cluster
 def _certificates(cluster: Cluster) -> dict[str, str]:
     """By path. The operator's file may also hold a private key, which must not reach the hosts."""
-    pems = {registry: formats.authorities(text) for registry, text in cluster.docker.authorities.items()}
+    pems = {registry: formats.extract_certificates(text) for registry, text in cluster.docker.authorities.items()}
     # With containerd's image store, the default since Docker 29, a mirror is verified with Docker Hub's authorities.
     for_hub = (HUB, *(urlsplit(mirror).netloc for mirror in cluster.docker.mirrors))
     if trusted := dict.fromkeys(pems[registry] for registry in for_hub if registry in pems):
@@ -63,7 +63,7 @@ def untrusted_for_tokens(cluster: Cluster, engine: DockerFacts) -> list[str]:
         return []
     in_system = "".join(cluster.proxy.authorities)
     files = cluster.docker.authorities
-    return [registry for registry, text in files.items() if formats.authorities(text) not in in_system]
+    return [registry for registry, text in files.items() if formats.extract_certificates(text) not in in_system]
 
 
 def mirrors(cluster: Cluster, facts: Facts) -> list[Resource]:

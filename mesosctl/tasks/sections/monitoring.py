@@ -45,14 +45,14 @@ class WebhookKind(CopiedSecretKind):
 def _is_url(text: str) -> bool:
     try:
         url = urlsplit(text)
-        form.address(url.hostname or "")
+        form.parse_address(url.hostname or "")
         return bool(_URL.fullmatch(text)) and url.port != 0 and not _BROKEN_ESCAPE.search(text)
     except (ValueError, Wrong):
         return False
 
 
 def _parse_server(text: str) -> str:
-    server = form.web_host(text)
+    server = form.parse_web_host(text)
     if not re.search(r":[0-9]+$", server):
         raise Wrong("the mail server has no port", f"{server}:587")
     return server
