@@ -1,4 +1,9 @@
-"""Decides what HAProxy serves. Whatever it cannot have is left out and reported, so that the rest works."""
+"""Decides what the ingress's HAProxy serves, from Marathon's routes and the host's settings.
+
+A "route" is one published port of an app, with its host names and its service port. Whatever cannot be served is left
+out of the plan and reported as a fault, so that everything else still works. That applies to a port that is in use or
+not allowed, and to a route or certificate that HAProxy refuses.
+"""
 
 from __future__ import annotations
 
@@ -22,22 +27,30 @@ from mesosctl.shared.marathon_model.ingress import IngressRoute
 _replace = msgspec.structs.replace
 
 IssuedChains = Callable[[Iterable[str], AcmeSettings | None], dict[str, str]]
-"""Given the served host names, returns the chains from ACME by name."""
+"""A function that takes the served host names, and returns the certificate chains from ACME by host name."""
 
 
 class Planner:
+    """Makes plans, and remembers between them what HAProxy has refused and which ports are occupied."""
+
     def __init__(self, issued_chains: IssuedChains) -> None:
         self._issued_chains = issued_chains
         self.refused: dict[IngressRoute | ServerCertificate, str] = {}
-        """What HAProxy does not load, with its reason. Routes are without their tasks."""
+        """The routes (without their tasks) and certificates that HAProxy refuses to load, each with its reason."""
         self.port_holders: dict[int, str] = {}
-        """The other programs that have ports which the ingress wants."""
+        """The other programs that occupy ports which the ingress needs, by port."""
 
     def plan(self, settings: IngressSettings, fed: FedRoutes, running: ProxyPlan | None) -> ProxyPlan:
+        """Return the plan for the routes in `fed`: ports, backends, certificates, and what had to be left out.
+
+        `running` is the plan that HAProxy serves now. Its ports do not count as occupied, and its tasks keep their
+        server slots.
+        """
         listening = running.listening if running else set()
         ports, port_troubles = self._web_ports(settings, running.ports if running else WebPorts(), listening)
         present_slots = {backend.name: backend.slots for backend in (running.backends if running else ())}
         facts, fed_routes = settings.facts, {(route.app, route.index): route for route in fed.routes}
+
         backends, served, faults = [], [], {}
         for member in members(filter(facts.serves, fed.routes)):
             route = member.route
@@ -50,6 +63,7 @@ class Planner:
                 served.append(fed_routes[route.app, route.index])
             if of_route:
                 faults[route_key(route.app, route.index)] = of_route
+
         certificates, certificate_troubles = self._certificates(settings, backends)
         return ProxyPlan(
             settings=settings,
@@ -65,18 +79,23 @@ class Planner:
     def _servable_part(
         self, member: GroupMember, settings: IngressSettings, listening: set[int]
     ) -> tuple[IngressRoute | None, list[RouteFault]]:
-        """A route without its tasks and without what cannot be served, and the reasons for that."""
+        """Return the part of a route that can be served, without its tasks, and the faults that explain the rest.
+
+        A service port that is not available is removed. The route is None if HAProxy refuses it altogether.
+        """
         layout = _replace(member.own_part, instances=0, upstreams=())
         faults = []
         if member.route.port and (fault := self._port_fault(settings, member.route.port, listening)):
             layout = _replace(layout, port=None)
             faults.append(fault)
+
         if self.refused and layout in self.refused:
             message = f"HAProxy refuses the port with the index {layout.index} ({self.refused[layout]})"
             return None, [*faults, RouteFault(reason=UrlReason.REFUSED, message=message)]
         return layout, faults
 
     def _port_fault(self, settings: IngressSettings, port: int, listening: set[int]) -> RouteFault | None:
+        """Return why a service port cannot be opened, or None if it can."""
         if not settings.allows(port):
             message = f"port {port} is not a free one of ingress.service_ports"
             return RouteFault(reason=UrlReason.PORT_NOT_ALLOWED, message=message, port=port)
@@ -87,7 +106,10 @@ class Planner:
     def _web_ports(
         self, settings: IngressSettings, present: WebPorts, listening: set[int]
     ) -> tuple[WebPorts, list[str]]:
-        """While another program has a port, the previous one stays open, if there is one."""
+        """Return the HTTP and HTTPS ports to listen on, and a message for each one that another program occupies.
+
+        If a newly configured port is occupied, the previous one in `current` stays open instead, if there is one.
+        """
         wanted = WebPorts(settings.http_port, settings.https_port if settings.has_https else None)
         ports, troubles = [], []
         for port, previous in zip(wanted, present, strict=True):
@@ -99,7 +121,7 @@ class Planner:
         return WebPorts(*ports), troubles
 
     def _occupation(self, settings: IngressSettings, port: int, listening: set[int]) -> str:
-        """Says which other program has a port; "" if none has."""
+        """Return a message that names the other program which occupies a port, or "" if none does."""
         if port in listening or not listeners.is_busy(settings.addresses, port):
             self.port_holders.pop(port, None)
             return ""
@@ -110,7 +132,7 @@ class Planner:
     def _certificates(
         self, settings: IngressSettings, backends: list[ProxyBackend]
     ) -> tuple[CertificateChoice, list[str]]:
-        """The choice, and why certificates are left out of it."""
+        """Return the certificate for each host name, and messages about the certificates that cannot be used."""
         troubles: list[str] = []
 
         def is_loadable(certificate: ServerCertificate) -> bool:
@@ -119,10 +141,13 @@ class Planner:
             return certificate not in self.refused
 
         files = list(filter(is_loadable, _read_certificates(settings.certificates, troubles)))
+
+        # Only a certificate file that can be used may keep ACME from ordering a certificate for its names.
         acme = settings.acme
         if acme:
             usable = {certificate.source for certificate in files}
             acme = _replace(acme, own_certificates=tuple(path for path in acme.own_certificates if path in usable))
+
         chains = self._issued_chains((host for backend in backends for host in backend.route.hosts), acme)
         from_acme = {name: certificate_list.from_acme(name, chain) for name, chain in chains.items()}
         issued = {name: certificate for name, certificate in from_acme.items() if is_loadable(certificate)}
@@ -130,6 +155,7 @@ class Planner:
 
 
 def _faults_of_host_names(route: IngressRoute, port_troubles: list[str]) -> list[RouteFault]:
+    """Return a fault for each host name of a route and each web port that is occupied."""
     return [
         RouteFault(reason=UrlReason.PORT_IN_USE, message=trouble, host_name=host)
         for trouble in port_troubles
@@ -138,7 +164,7 @@ def _faults_of_host_names(route: IngressRoute, port_troubles: list[str]) -> list
 
 
 def _read_certificates(paths: Iterable[str], troubles: list[str]) -> list[ServerCertificate]:
-    """Adds to `troubles`."""
+    """Return the certificates in the given files. For each file that fails, append a message to `troubles`."""
     certificates = []
     for path in paths:
         try:

@@ -1,6 +1,8 @@
-"""Tries host names as a client does: with a handshake and a request to the running HAProxy.
+"""Tests the ingress's host names as a client would, with a TLS handshake and a request to the running HAProxy.
 
-The controller does that after each change, without troubling any task. `--probe` also reaches a task of each name.
+Each test request (a "probe") carries a secret token that HAProxy recognizes. After each change, the controller checks
+that every host name gets the right certificate and the right backend. HAProxy answers these probes itself, so no task
+is disturbed. The option `--probe` goes further, and also reaches one task behind each name.
 """
 
 from __future__ import annotations
@@ -26,18 +28,24 @@ PROBE_HEADER, ROUTE_HEADER = "mesosctl-probe", "mesosctl-route"
 _ANSWER_SECONDS = 8.0
 _PARALLEL_PROBES = 32
 _PAUSES = (0.05, 0.5)
-"""Before further tries: just after a reload, the previous worker may still accept a connection."""
+"""The pauses before a failed probe is repeated. Just after a reload, HAProxy's old worker may still accept the
+connection.
+"""
 _LOOPBACK = {"0.0.0.0": "127.0.0.1", "::": "::1"}
 
 
 class ProbeDepth(StrEnum):
+    """How far a probe travels."""
+
     ROUTE = "route"
-    """HAProxy answers, from the backend that it has chosen."""
+    """HAProxy answers by itself, from the backend that it has chosen."""
     TASK = "task"
-    """A task gets `OPTIONS /`, and any answer counts."""
+    """A task receives `OPTIONS /`, and any response counts as success."""
 
 
 class ProofFault(StrEnum):
+    """The step at which a probe has failed."""
+
     CONNECTION = "connection"
     CERTIFICATE = "certificate"
     ROUTE = "route"
@@ -46,23 +54,25 @@ class ProofFault(StrEnum):
 
 
 class Disproof(NamedTuple):
+    """Describes why a host name failed its test."""
+
     fault: ProofFault
     message: str
     is_taken: bool = False
-    """Whether another app gets the requests. Then the apps' labels are to blame, not this host."""
+    """Whether the requests go to another app. In that case the apps' labels are to blame, and not this host."""
 
 
 class ServedName(msgspec.Struct, frozen=True, kw_only=True):
-    """What a client must get for a host name and a path."""
+    """A host name and a path, with the app, port index and certificate that a client must get for them."""
 
     app: str
     index: int
     host: str
     path: str
     certificate: str
-    """Its SHA-256; "" without HTTPS."""
+    """The SHA-256 of the certificate, or "" without HTTPS."""
     certified: bool
-    """Whether that certificate has the name."""
+    """Whether that certificate is valid for the host name."""
 
     @property
     def url(self) -> str:
@@ -70,23 +80,26 @@ class ServedName(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ServedNames(msgspec.Struct, frozen=True, kw_only=True):
-    """The content of `SERVED_FILE`. Only root may read it, because of the token."""
+    """Everything needed to probe the ingress. It is saved as `SERVED_FILE`, for root only because of the token."""
 
     address: str
     ports: WebPorts
     token: str
     names: list[ServedName]
     without_tasks: list[str]
-    """Routes, by `route_key`."""
+    """The `route_key` of each route that has no tasks."""
 
 
 class _HeadOfAnswer(NamedTuple):
+    """The HTTP status of a probe, the key of the route that answered, and the SHA-256 of the certificate."""
+
     status: int
     route: str
     certificate: str
 
 
 def served_names(plan: ProxyPlan, token: str) -> ServedNames:
+    """Return every host name and path that `plan` serves, with the address and token for probing them."""
     has_https, certificates = plan.ports.https is not None, plan.certificates
     names = [
         ServedName(
@@ -101,6 +114,7 @@ def served_names(plan: ProxyPlan, token: str) -> ServedNames:
         for host in route.hosts
         for path in route.paths or ["/"]
     ]
+
     idle = (backend.route for backend in plan.backends if not any(backend.slots))
     address = plan.settings.addresses[0]
     return ServedNames(
@@ -113,7 +127,10 @@ def served_names(plan: ProxyPlan, token: str) -> ServedNames:
 
 
 async def disprove_route(served: ServedNames, name: ServedName) -> Disproof | None:
-    """None if the name has the right certificate and backend at each open port."""
+    """Return why a name does not get its certificate and backend at every open port, or None if it does.
+
+    A failed probe is repeated twice before it counts.
+    """
     for pause in _PAUSES:
         if not await _wrong_route(served, name):
             return None
@@ -122,7 +139,10 @@ async def disprove_route(served: ServedNames, name: ServedName) -> Disproof | No
 
 
 async def probe_all(served: ServedNames) -> list[dict[str, object]]:
-    """Each name with the result of a request to one of its tasks."""
+    """Probe every name all the way to one of its tasks, and return a dict for each.
+
+    It has the fields of the `ServedName`, plus `fault` and `message`, which are empty on success.
+    """
     turns, idle = asyncio.Semaphore(_PARALLEL_PROBES), set(served.without_tasks)
 
     async def probe(name: ServedName) -> dict[str, object]:
@@ -138,6 +158,7 @@ async def probe_all(served: ServedNames) -> list[dict[str, object]]:
 
 
 async def _wrong_route(served: ServedNames, name: ServedName) -> Disproof | None:
+    """Probe a name once at each open port, and return the first failure, or None."""
     for port in filter(None, served.ports):
         try:
             answer = await _request(served, port, name, ProbeDepth.ROUTE)
@@ -156,6 +177,7 @@ async def _wrong_route(served: ServedNames, name: ServedName) -> Disproof | None
 
 
 async def _silent_tasks(served: ServedNames, name: ServedName) -> Disproof | None:
+    """Send a probe to a task behind a name, and return the failure if none answers."""
     if not (port := served.ports.https or served.ports.http):
         return Disproof(ProofFault.CONNECTION, "the ports of HTTP and HTTPS are closed")
     try:
@@ -166,9 +188,10 @@ async def _silent_tasks(served: ServedNames, name: ServedName) -> Disproof | Non
 
 
 async def _request(served: ServedNames, port: int, name: ServedName, depth: ProbeDepth) -> _HeadOfAnswer:
-    """Raises OSError."""
+    """Send one probe to HAProxy at `port`, and return its response. Raises OSError if there is none."""
     tls, server_name = (client_context(), name.host) if port == served.ports.https else (None, None)
     lines = (f"OPTIONS {name.path} HTTP/1.1", f"host: {name.host}", f"{PROBE_HEADER}: {depth}-{served.token}")
+
     async with asyncio.timeout(_ANSWER_SECONDS):
         reader, writer = await asyncio.open_connection(served.address, port, ssl=tls, server_hostname=server_name)
         with contextlib.closing(writer):
@@ -178,6 +201,7 @@ async def _request(served: ServedNames, port: int, name: ServedName, depth: Prob
                 head = (await reader.readuntil(b"\r\n\r\n")).decode(errors="replace")
             except (asyncio.IncompleteReadError, asyncio.LimitOverrunError):
                 head = ""
+
     if not (status := re.match(r"HTTP/1\.[01] (\d{3})", head)):
         raise ConnectionError("no answer in HTTP")
     route = re.search(rf"(?im)^{ROUTE_HEADER}: (\S+)", head)
@@ -186,7 +210,10 @@ async def _request(served: ServedNames, port: int, name: ServedName, depth: Prob
 
 @functools.cache
 def client_context() -> ssl.SSLContext:
-    """It verifies nothing, because the caller compares the certificate itself with the chosen one."""
+    """Return the TLS context for probes.
+
+    It verifies nothing, because the caller compares the certificate itself with the one that was chosen.
+    """
     return client_tls.create_unverified_context()
 
 

@@ -1,6 +1,7 @@
-"""Finds out whether this host can talk to a task. Marathon's health checks do not tell: they take another way.
+"""Tests whether this ingress host can connect to a task, and whether the task speaks the expected protocol.
 
-A verdict can roll a release back. So a task that is merely slow or silent passes.
+Marathon's health checks do not show that, because they take another path through the network. A failed test can make
+Marathon roll a release back, so the test is lenient: a task that accepts the connection but is slow or silent passes.
 """
 
 from __future__ import annotations
@@ -21,21 +22,22 @@ _MOST_BYTES = 65536
 _EMPTY_SETTINGS = b"\0\0\0\x04\0\0\0\0\0"
 _HTTP2_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + _EMPTY_SETTINGS
 _HTTP2_ANSWER = re.compile(rb"...[\x04\x07].\0\0\0\0", re.DOTALL)
-"""The head of a SETTINGS or GOAWAY frame."""
+"""Matches the header of an HTTP/2 SETTINGS or GOAWAY frame."""
 _USUAL_HTTP1_ANSWER = re.compile(rb"HTTP/1\.[01] (?!400)")
-"""400 is what many servers answer to plain HTTP at a port with TLS."""
+"""Matches an HTTP/1 status line other than 400, which is what many TLS servers answer to plain HTTP."""
 
 
 class TaskContact(NamedTuple):
-    """A task's port, and what HAProxy speaks to it."""
+    """The address of a task's port, and the protocol and host name with which HAProxy talks to it."""
 
     address: TaskAddress
     protocol: str = ""
-    """`http1` or `h2`; "" if a connection is all that is tried."""
+    """`http1` or `h2`, or "" to test only that a connection can be opened."""
     host_name: str = ""
 
 
 async def contact_error(contact: TaskContact) -> str | None:
+    """Test a task, and return a short description of what is wrong, or None if it passes."""
     try:
         if contact.protocol == "h2":
             return await _http2_error(contact)
@@ -50,6 +52,7 @@ async def contact_error(contact: TaskContact) -> str | None:
 
 
 async def _http2_error(contact: TaskContact) -> str | None:
+    """Return an error if the task answers the HTTP/2 preface with something that is not HTTP/2."""
     answer = await _exchange(contact.address, _HTTP2_PREFACE, enough=len(_EMPTY_SETTINGS))
     if answer is None or _HTTP2_ANSWER.match(answer):
         return None
@@ -57,25 +60,35 @@ async def _http2_error(contact: TaskContact) -> str | None:
 
 
 async def _http1_error(contact: TaskContact) -> str | None:
-    """An app may refuse or drop this one request, so only another protocol that works counts against it."""
+    """Return an error if the task turns out to speak TLS or HTTP/2 instead of plain HTTP/1.
+
+    An app may refuse or drop this one test request. A bad response alone is therefore no error. It only becomes one if
+    another protocol works.
+    """
     request = (
         f"OPTIONS / HTTP/1.1\r\nHost: {contact.host_name}\r\nUser-Agent: mesos-ingress\r\nConnection: close\r\n\r\n"
     )
     answer = await _exchange(contact.address, request.encode(), enough=_MOST_BYTES)
     if answer is None or _USUAL_HTTP1_ANSWER.match(answer):
         return None
+
     if await _speaks_tls(contact):
         return "TLS instead of plain HTTP"
     if answer.startswith(b"HTTP/"):
         return None
+
     answer = await _exchange(contact.address, _HTTP2_PREFACE, enough=len(_EMPTY_SETTINGS))
     return "HTTP/2 instead of HTTP/1" if answer and _HTTP2_ANSWER.match(answer) else None
 
 
 async def _exchange(address: TaskAddress, message: bytes, *, enough: int) -> bytes | None:
-    """Send a message and return the reply, or None if the task stays silent. Raises OSError if connecting fails."""
+    """Send `message` and return the reply, once it has `enough` bytes or the connection or the time has ended.
+
+    Returns None if the task stays silent. Raises OSError if the connection cannot be opened.
+    """
     async with asyncio.timeout(_CONNECT_SECONDS):
         reader, writer = await asyncio.open_connection(*address)
+
     answer = b""
     with contextlib.closing(writer):
         writer.write(message)

@@ -1,4 +1,7 @@
-"""Tells Marathon what this host serves: at once after a change, and regularly as a sign of life."""
+"""Sends Marathon the report of what this ingress host serves.
+
+It is sent at once after each change, and repeated regularly so that Marathon knows that the host is alive.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ _TIMEOUT = aiohttp.ClientTimeout(total=REPORT_SECONDS)
 
 
 class IngressReporter:
-    """Uses the connection of a follower, which has found a Marathon that answers."""
+    """Posts the latest report, over the connection to Marathon that `follower` has found to work."""
 
     def __init__(self, follower: MarathonFollower) -> None:
         self._follower = follower
@@ -28,12 +31,13 @@ class IngressReporter:
         self._failure = ""
 
     def offer(self, report: IngressReport | None) -> None:
-        """None if there is nothing to say: an older Marathon takes no reports."""
+        """Replace the report to send. None means that nothing is sent, because an older Marathon accepts no reports."""
         if report != self._report:
             self._report = report
             self._changed.set()
 
     async def run(self) -> None:
+        """Send the report whenever it changes, and every REPORT_SECONDS. The same failure is logged only once."""
         while True:
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self._changed.wait(), REPORT_SECONDS)
@@ -47,7 +51,7 @@ class IngressReporter:
 
 
 async def _send(session: aiohttp.ClientSession, url: str, report: IngressReport) -> str:
-    """Returns why it has failed, or ""."""
+    """Post a report to the Marathon at `url`. Return the reason if that fails, and "" otherwise."""
     body, headers = msgspec.json.encode(report), {"Content-Type": "application/json"}
     try:
         async with session.post(f"{url}/v2/ingress/reports", data=body, headers=headers, timeout=_TIMEOUT) as answer:

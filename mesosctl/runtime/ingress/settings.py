@@ -1,4 +1,8 @@
-"""The file of settings, which the toolkit writes. It is read again when it changes."""
+"""The settings of the ingress controller, and the functions that read them.
+
+`mesosctl bootstrap` writes three JSON files: the settings, `policy.json` and `identity.json`. The controller reads them
+again while it runs, so a change needs no restart.
+"""
 
 from __future__ import annotations
 
@@ -13,48 +17,57 @@ from mesosctl.shared.marathon_model.ingress import IngressFacts
 
 
 class AcmeSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
+    """How certificates are ordered. `directory` is the URL of the ACME server's directory."""
+
     directory: str
     email: str = ""
     authorities: str = ""
-    """That verify the server, as PEM; otherwise those of the system."""
+    """The CA certificates that verify the ACME server, as PEM. If empty, the system's CAs are used."""
     domains: tuple[str, ...] = ()
     own_certificates: tuple[str, ...] = ()
-    """Paths of certificates whose names are not ordered."""
+    """The paths of the user's own certificates. No certificate is ordered for their names."""
     peers: tuple[str, ...] = ()
-    """URLs of the other ingress hosts."""
+    """The URLs of the other ingress hosts."""
     environment: dict[str, str] = {}
-    """The client's proxy variables."""
+    """The proxy variables for the ACME client."""
     program: str = "/usr/bin/dehydrated"
 
     def allows(self, name: str) -> bool:
+        """Check whether a certificate may be ordered for a host name."""
         return may_order(name, self.domains)
 
 
 class IngressPolicy(msgspec.Struct, frozen=True, kw_only=True):
-    """`policy.json`, next to the settings. It is a file of its own because earlier releases refuse new settings."""
+    """The content of `policy.json`, which lies next to the settings file.
+
+    It is a separate file because earlier releases refuse a settings file with unknown keys.
+    """
 
     trusted_proxies: tuple[str, ...] = ()
-    """The networks whose `X-Forwarded-` headers are believed."""
+    """The networks whose `X-Forwarded-` headers are trusted."""
     private_ports: bool = False
     """Whether a service port is public only if the port's own labels ask for that."""
     strict_headers: bool = False
-    """Whether all forwarding headers of other clients are removed."""
+    """Whether all forwarding headers are removed from requests that do not come from a trusted proxy."""
     strict_paths: bool = False
-    """Whether a path prefix ends at a slash, and `..` is refused below it."""
+    """Whether a path prefix matches only whole segments, and paths with `..` are refused below it."""
     cookie_per_app: bool = False
+    """Whether each app has its own cookie for sticky sessions."""
 
 
 class IngressSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
+    """The content of the settings file, which `read_settings` completes with the policy and the host's address."""
+
     marathons: tuple[str, ...]
-    """URLs."""
+    """The URLs of the Marathon servers."""
     login: str = ""
-    """`name:password`."""
+    """The credentials for Marathon, as `name:password`."""
     authorities: str = ""
-    """That verify Marathon, as PEM."""
+    """The CA certificates that verify Marathon, as PEM."""
     work_dir: str
-    """Keeps the last routes for the next start."""
+    """The directory that keeps the latest routes for the next start."""
     run_dir: str
-    """For HAProxy's configuration and sockets, and `status.json`."""
+    """The directory for HAProxy's configuration and sockets, and for `status.json`."""
     haproxy: str = "/usr/sbin/haproxy"
     user: str = "haproxy"
     """The account of the processes that handle requests."""
@@ -62,28 +75,28 @@ class IngressSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, k
     http_port: int = 80
     https_port: int = 443
     certificates: tuple[str, ...] = ()
-    """Paths of files with a chain and its key. The first one is for clients that name no known host."""
+    """The paths of files with a certificate chain and its key. The first is for clients that name no known host."""
     acme: AcmeSettings | None = None
     service_ports: tuple[tuple[int, int], ...] = ()
-    """The ranges in which apps may listen."""
+    """The first and last port of each range in which apps may have service ports."""
     reserved_ports: tuple[tuple[int, int], ...] = ()
     groups: tuple[str, ...] = ("external",)
-    """Those that everybody may reach."""
+    """The ingress groups whose apps are public."""
     internal_networks: tuple[str, ...] = ()
     timeout: int = 30
     """Seconds that a client or a task may be silent during an HTTP request."""
     policy: IngressPolicy = IngressPolicy()
     own_address: str = ""
-    """At which the other hosts reach this one. `read_settings` takes it from the identity."""
+    """The address at which the other hosts reach this one. `read_settings` takes it from the identity."""
 
     @property
     def facts(self) -> IngressFacts:
-        """Answers who reaches a route, as it does for Marathon."""
+        """The rules for who may reach a route, in the form that Marathon also uses."""
         return IngressFacts(public_groups=frozenset(self.groups), private_ports=self.policy.private_ports)
 
     @property
     def acme_dir(self) -> Path:
-        """Keeps the account and the certificates."""
+        """The directory that keeps the ACME account and the certificates."""
         return Path(self.work_dir, "acme")
 
     @property
@@ -91,16 +104,20 @@ class IngressSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, k
         return bool(self.certificates or self.acme)
 
     def allows(self, port: int) -> bool:
+        """Check whether an app may use `port` as its service port."""
         own = ((self.http_port, self.http_port), (self.https_port, self.https_port))
         return _within(port, self.service_ports) and not _within(port, (*self.reserved_ports, *own))
 
 
 class IngressIdentity(msgspec.Struct, frozen=True, kw_only=True):
-    """`identity.json`, next to the settings. It is a file of its own because earlier releases refuse new settings."""
+    """The content of `identity.json`, which lies next to the settings file and describes this ingress host.
+
+    It is a separate file because earlier releases refuse a settings file with unknown keys.
+    """
 
     name: str
     address: str
-    """At which clients reach this host."""
+    """The address at which clients reach this host."""
     hosts: tuple[str, ...] = ()
     """The names of all ingress hosts."""
     ip: str = ""
@@ -108,12 +125,16 @@ class IngressIdentity(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def read_settings(file: Path) -> IngressSettings:
-    """With the policy, and with the addresses that this host has. Raises OSError and MsgspecError."""
+    """Read the settings file, and add the policy and this host's own address from the files next to it.
+
+    Listening addresses that this host cannot use are removed. Raises OSError or MsgspecError.
+    """
     settings = msgspec.json.decode(file.read_bytes(), type=IngressSettings)
     try:
         policy = msgspec.json.decode(file.with_name("policy.json").read_bytes(), type=IngressPolicy)
     except FileNotFoundError:
         policy = settings.policy
+
     addresses = tuple(filter(listeners.is_available, settings.addresses))
     identity = read_identity(file, settings)
     own_address = identity.ip or identity.address
@@ -121,7 +142,10 @@ def read_settings(file: Path) -> IngressSettings:
 
 
 def read_identity(settings_file: Path, settings: IngressSettings) -> IngressIdentity:
-    """Raises OSError and MsgspecError."""
+    """Read `identity.json`, or derive the identity from the settings if that file is missing.
+
+    Raises OSError or MsgspecError.
+    """
     try:
         return msgspec.json.decode(settings_file.with_name("identity.json").read_bytes(), type=IngressIdentity)
     except FileNotFoundError:

@@ -1,4 +1,8 @@
-"""Tries things in the background: each until it succeeds once, and again only when it is doubted."""
+"""Runs the ingress's tests of host names and tasks in the background, and keeps their results.
+
+The thing that is tested is called a "subject". Each subject is tried again and again until it succeeds once. After that
+it is left alone, unless the caller asks for a new test because it doubts the result.
+"""
 
 from __future__ import annotations
 
@@ -15,29 +19,40 @@ Failure = TypeVar("Failure")
 _PARALLEL_ATTEMPTS = 32
 _QUICK_RETRIES = 120
 _QUICK_SECONDS, _SLOW_SECONDS = 0.5, 5.0
-"""Between attempts: while a task may be starting, and after that."""
+"""The seconds between attempts: short at first, while a task may be starting, and longer after `_QUICK_RETRIES`."""
 
 
 class Trials(Generic[Subject, Failure]):
+    """Tests a changing set of subjects, and sets the event `changed` when there are new results.
+
+    `attempt` tests one subject. It returns a failure, or None on success.
+    """
+
     def __init__(self, attempt: Callable[[Subject], Awaitable[Failure | None]], changed: asyncio.Event) -> None:
         self._attempt = attempt
         self._changed = changed
         self.untried: set[Subject] = set()
+        """The subjects whose first attempt has not finished yet."""
         self.failures: dict[Subject, Failure] = {}
-        """Those of the last attempts."""
+        """The failure of each subject whose latest attempt has failed."""
         self._watched: set[Subject] = set()
         self._running: dict[Subject, asyncio.Task[None]] = {}
-        # Separate, so that old failures do not delay the verdict on something new.
+        # First attempts have their own limit, so that retries of old failures do not delay the result for something
+        # new.
         self._first_attempts = asyncio.Semaphore(_PARALLEL_ATTEMPTS)
         self._retries = asyncio.Semaphore(_PARALLEL_ATTEMPTS)
 
     def watch(self, subjects: set[Subject], *, doubted: Collection[Subject] = ()) -> None:
-        """Try new subjects, and `doubted` ones again. All others are forgotten."""
+        """Set the subjects to test. New ones are tested, and so are those in `doubted`.
+
+        Subjects that are no longer in the set are forgotten.
+        """
         for subject in self._watched - subjects:
             if running := self._running.pop(subject, None):
                 running.cancel()
             self.untried.discard(subject)
             self.failures.pop(subject, None)
+
         new = subjects - self._watched
         self.untried |= new
         self._watched = subjects
@@ -64,6 +79,8 @@ class Trials(Generic[Subject, Failure]):
             self.failures[subject] = failure
         else:
             self.failures.pop(subject, None)
-        # The controller looks every second anyway. Waking it for each of thousands of results would be quadratic.
+
+        # The controller polls every second anyway. Waking it for each of thousands of results would take quadratic
+        # time.
         if is_news and len(self.untried) < _PARALLEL_ATTEMPTS:
             self._changed.set()

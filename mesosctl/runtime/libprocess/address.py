@@ -1,4 +1,4 @@
-"""The address of a libprocess process: `id@host:port`."""
+"""The address of an actor in libprocess, the protocol of libmesos' drivers. It is written `id@host:port`."""
 
 from __future__ import annotations
 
@@ -10,6 +10,8 @@ _MAX_PORT = 65535
 
 
 class Pid(NamedTuple):
+    """A libprocess address, which libprocess calls a PID. It has nothing to do with Unix process ids."""
+
     id: str
     host: str
     """An IP address, or a name."""
@@ -20,10 +22,11 @@ class Pid(NamedTuple):
 
 
 def parse_pid(text: str) -> Pid:
-    """Raises ValueError."""
+    """Parse an address such as `scheduler(1)@10.0.0.5:40123`. Raises ValueError if it is malformed."""
     identifier, at, address = text.strip().partition("@")
     host, colon, port = address.rpartition(":")
     host = host.removeprefix("[").removesuffix("]")
+
     is_port = port.isascii() and port.isdigit() and 0 < int(port) <= _MAX_PORT
     if not (identifier and at and colon and host and is_port) or any(
         character <= " " for character in identifier + host

@@ -1,4 +1,8 @@
-"""Opens connections to the senders of messages."""
+"""Opens the connection back to a libmesos driver that has sent a message.
+
+In libprocess, the drivers' protocol, a reply does not travel on the connection of the request. A master or an agent
+must connect to the address that the sender gave.
+"""
 
 from __future__ import annotations
 
@@ -11,10 +15,13 @@ from mesosctl.runtime.tls import Client
 
 
 class Dialer:
-    def __init__(self, advertised: str | None = None, tls: Client | None = None) -> None:
-        """`advertised`: this program's address (ip:port) for others, if that is not the one at which they reach it.
+    """Connects to the senders of messages, with this server's own address and TLS settings."""
 
-        `tls`: for connections to programs that use TLS themselves.
+    def __init__(self, advertised: str | None = None, tls: Client | None = None) -> None:
+        """Remember how to connect.
+
+        `advertised` is the ip:port that this program gives as its own. By default it is the address at which the
+        message arrived. `tls` is used for senders that used TLS themselves.
         """
         self._advertised = advertised
         self._tls = tls
@@ -26,15 +33,17 @@ class Dialer:
         hostname: str | None = None,
         ended: Callable[[], None] = lambda: None,
     ) -> Link:
-        """Connect to the sender of a message. Raises OSError, which says what to do.
+        """Connect to the sender of `message`, and return the link. Raises OSError with advice for the user.
 
-        `process`: the id of the process that connects, if it did not receive the message itself. `hostname`: that of
-        the sender, for its certificate. `ended`: called once, when the connection has ended on either side.
+        `process` is the libprocess id to send from, by default the one that received the message. `hostname` is the
+        sender's host name, for checking its certificate. `ended` is called once, when either side has ended the
+        connection.
         """
         own = f"{process or message.receiver}@{self._advertised or address_text(*message.reached)}"
         context, name = None, None
         if message.secure and self._tls:
             context, name = self._tls.context, self._tls.name(hostname)
+
         try:
             return await connect(message.sender, own, ended, context, name)
         except OSError as error:

@@ -1,7 +1,8 @@
-"""Reads the messages that other processes send, on the port that also serves HTTP.
+"""Reads the libprocess messages that libmesos' drivers send to the HTTP port of a master or an agent.
 
-Messages are HTTP requests, but an HTTP server would lose some, because senders do not wait for answers and may close
-the connection right after the last message. So a connection that begins with a message is read here to its end.
+These messages are HTTP requests, but an ordinary HTTP server would lose some: a sender does not wait for responses, and
+may close the connection right after its last message. So `FirstLine` looks at the start of each connection. If it is a
+message, an `Inbox` reads the connection to its end. Otherwise the HTTP server gets it.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ MAX_BODY_BYTES = 32 * 2**20
 MAX_HEAD_BYTES = 16 * 2**10
 _MAX_LINE_BYTES = 1024
 _MAX_WAITING = 1000
-"""Messages of a connection that wait to be handled. If there are more, or more than MAX_BODY_BYTES, reading pauses."""
+"""Reading pauses when more messages than this, or more than MAX_BODY_BYTES, wait to be handled on a connection."""
 _FIRST_LINE = re.compile(rb"POST /[^/ ]+/mesos\.[\w.]+ HTTP/1\.[01]\r?\n")
 _START = b"POST /"
 _SENDER = "libprocess/"
@@ -35,16 +36,16 @@ _REFUSED = b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\nConnection: close\
 
 
 class Incoming(msgspec.Struct, frozen=True):
-    """A message as it came in."""
+    """A received message, whose body is not decoded yet."""
 
     sender: Pid
     receiver: str
-    """The id of the process that it is for."""
+    """The libprocess id to which the message is addressed."""
     name: str
-    """`mesos.internal.PingSlaveMessage`, for example."""
+    """The message's type, such as `mesos.internal.PingSlaveMessage`."""
     body: bytes
     peer: str
-    """The IP address that it came from, which may differ from the one in `sender`."""
+    """The IP address that the message came from, which may differ from the one in `sender`."""
     reached: tuple[str, int]
     """The address at which the sender reached this program."""
     secure: bool
@@ -52,11 +53,13 @@ class Incoming(msgspec.Struct, frozen=True):
 
 
 Receive = Callable[[Incoming], Awaitable[bool | None]]
-"""Handles a message, and returns whether its sender has proven itself. Those of a connection are handled in order."""
+"""A function that handles a message, and returns True if its sender is authenticated. The messages of one connection
+are handled in order.
+"""
 
 
 class Admission(Protocol):
-    """The limits on a server's connections."""
+    """The part of `http.connections.Connections` that admits a connection and lifts its limits."""
 
     def admits(self, transport: asyncio.BaseTransport | None, *, is_executor: bool) -> bool: ...
 
@@ -68,7 +71,7 @@ class MessageError(ValueError):
 
 
 class FirstLine(asyncio.Protocol):
-    """A new connection. Its first line decides whether `Inbox` or the HTTP server reads it."""
+    """Reads the first line of a new connection, and then hands the connection to an `Inbox` or the HTTP server."""
 
     def __init__(self, http: Callable[[], asyncio.Protocol], receive: Receive, admission: Admission) -> None:
         self._http = http
@@ -86,11 +89,13 @@ class FirstLine(asyncio.Protocol):
         start = self._data[: len(_START)]
         if _START.startswith(start) and b"\n" not in self._data and len(self._data) < _MAX_LINE_BYTES:
             return
+
         assert self._transport
         is_message = _FIRST_LINE.match(self._data)
         if is_message and not self._admission.admits(self._transport, is_executor=True):
             self._transport.close()
             return
+
         reader = Inbox(self._receive, partial(self._admission.trust, self._transport)) if is_message else self._http()
         self._transport.set_protocol(reader)
         reader.connection_made(self._transport)
@@ -98,11 +103,13 @@ class FirstLine(asyncio.Protocol):
 
 
 class Inbox(asyncio.Protocol):
-    """A connection on which another program sends messages. All messages that have arrived are handled, even after
-    its end."""
+    """A connection on which a driver sends messages.
+
+    Every message that has arrived is handled, even if the connection has been closed meanwhile.
+    """
 
     def __init__(self, receive: Receive, trust: Callable[[], None] = lambda: None) -> None:
-        """`trust` lifts the limits of an anonymous connection from this one."""
+        """Create the protocol. `trust` is called to lift the limits for unauthenticated connections from this one."""
         self._trust = trust
         self._receive = receive
         self._buffer = bytearray()
@@ -122,6 +129,7 @@ class Inbox(asyncio.Protocol):
         next(self._reading)
 
     def data_received(self, data: bytes) -> None:
+        """Parse the messages that are now complete, start handling them, and pause reading if too many wait."""
         assert self._transport
         self._buffer += data
         try:
@@ -130,13 +138,16 @@ class Inbox(asyncio.Protocol):
             log.warning("Closing the connection of a driver at %s: %s", self._peer, error)
             self._transport.write(_REFUSED)
             self._transport.close()
+
         if self._waiting and self._handling is None:
             self._handling = keep_running(self._handle)
+
         is_full = len(self._waiting) > _MAX_WAITING or self._waiting_bytes > MAX_BODY_BYTES
         if is_full and not self._transport.is_closing():
             self._transport.pause_reading()
 
     async def _handle(self) -> None:
+        """Handle the waiting messages in order, and then resume reading."""
         while self._waiting:
             message = self._waiting.popleft()
             self._waiting_bytes -= len(message.body)
@@ -145,12 +156,16 @@ class Inbox(asyncio.Protocol):
                     self._trust()
             except Exception as error:
                 log.error("Cannot handle %s from %s: %r", message.name, message.sender, error)
+
         self._handling = None
         if self._transport and not self._transport.is_closing():
             self._transport.resume_reading()
 
     def _read(self) -> Generator[None, None, None]:
-        """Extract messages from the buffer. Yields if it does not contain a complete one. Raises MessageError."""
+        """Parse messages from the buffer forever, and queue them. Raises MessageError.
+
+        This generator, like its helpers, yields whenever it needs more data. `data_received` then resumes it.
+        """
         yield
         while True:
             head = yield from self._until(b"\r\n\r\n", MAX_HEAD_BYTES)
@@ -160,6 +175,7 @@ class Inbox(asyncio.Protocol):
             }
             if not _FIRST_LINE.match(line.encode("latin-1") + b"\n"):
                 raise MessageError(f"'{line[:200]}' is not a message")
+
             if "chunked" in headers.get("transfer-encoding", "").lower():
                 body = yield from self._chunks()
             else:
@@ -167,8 +183,11 @@ class Inbox(asyncio.Protocol):
             self._accept(line.split(" ")[1], headers, body)
 
     def _accept(self, path: str, headers: dict[str, str], body: bytes) -> None:
+        """Check the headers of a parsed request, queue it as a message, and respond with 202. Raises MessageError."""
+        # Only browsers send these headers. A web page must not be able to pose as a driver.
         if "origin" in headers or "sec-fetch-site" in headers:
             raise MessageError("it was sent by a web page")
+
         sender = headers.get("libprocess-from")
         if sender is None:
             agent = headers.get("user-agent", "")
@@ -179,6 +198,7 @@ class Inbox(asyncio.Protocol):
             pid = parse_pid(sender)
         except ValueError as error:
             raise MessageError(f"the sender of a message is not valid: {error}") from None
+
         receiver, _, name = path.removeprefix("/").partition("/")
         assert self._transport
         secure = self._transport.get_extra_info("sslcontext") is not None
@@ -191,11 +211,13 @@ class Inbox(asyncio.Protocol):
             reached=self._reached,
             secure=secure,
         )
+
         self._waiting.append(message)
         self._waiting_bytes += len(body)
         self._transport.write(_ACCEPTED)
 
     def _chunks(self) -> Generator[None, None, bytes]:
+        """Read a body in HTTP's chunked encoding, and return its content."""
         body = bytearray()
         while size := _size((yield from self._until(b"\r\n", _MAX_LINE_BYTES)).decode("latin-1").partition(";")[0], 16):
             if len(body) + size > MAX_BODY_BYTES:
@@ -207,7 +229,7 @@ class Inbox(asyncio.Protocol):
         return bytes(body)
 
     def _until(self, end: bytes, limit: int) -> Generator[None, None, bytes]:
-        """Remove and return everything before `end`, and remove `end`."""
+        """Consume the buffer up to and including `end`, and return what came before it, at most `limit` bytes."""
         while (position := self._buffer.find(end, 0, limit + len(end))) < 0:
             if len(self._buffer) >= limit + len(end):
                 raise MessageError("a message that cannot be read")

@@ -1,4 +1,7 @@
-"""Outgoing connections to another libprocess process."""
+"""The outgoing connection over which a master or an agent sends libprocess messages to a libmesos driver.
+
+Messages travel in one direction only. Those from the driver arrive on another connection (see `inbox`).
+"""
 
 from __future__ import annotations
 
@@ -18,14 +21,17 @@ log = logging.getLogger(__name__)
 CONNECT_SECONDS = 10.0
 MAX_WAITING_BYTES = 64 * 2**20
 MAX_CLOSING_SECONDS = 60.0
-"""Time for the other side to read the waiting messages when a link is closed."""
+"""How long the other side has to read the queued messages after a link is closed."""
 
 
 class Link(asyncio.Protocol):
-    """A lasting connection. Its end means that the other side is gone."""
+    """A long-lived connection to `peer`. When it ends, the peer is considered gone."""
 
     def __init__(self, peer: Pid, own: str, ended: Callable[[], None]) -> None:
-        """`own`: the address of the sender. `ended`: called once, when the connection has ended on either side."""
+        """Create the protocol.
+
+        `own` is the libprocess address to send from. `ended` is called once, when either side has ended the connection.
+        """
         self.peer = peer
         self.own = own
         self._ended = ended
@@ -41,7 +47,7 @@ class Link(asyncio.Protocol):
             )  # a host that lost power does not close its connections
 
     def data_received(self, data: bytes) -> None:
-        """Ignore answers: they only confirm that a message arrived."""
+        """Ignore the responses, which only confirm that a message has arrived."""
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._transport = None
@@ -58,6 +64,7 @@ class Link(asyncio.Protocol):
         self.send_encoded(full_name(message), encode(message, MediaType.PROTOBUF))
 
     def send_encoded(self, name: str, body: bytes) -> None:
+        """Send a message that is already encoded. A peer that has stopped reading is disconnected instead."""
         transport = self._transport
         if transport is None or transport.is_closing():
             return
@@ -68,7 +75,7 @@ class Link(asyncio.Protocol):
         transport.write(request(self.peer.id, self.own, name, body))
 
     def close(self) -> None:
-        """End the link after the waiting messages, if they are read in time. May be repeated."""
+        """Close the link after the queued messages, provided that the peer reads them in time. Idempotent."""
         if self._transport and not self._transport.is_closing():
             self._transport.close()
             self._last_moment = asyncio.get_running_loop().call_later(MAX_CLOSING_SECONDS, self._transport.abort)
@@ -81,7 +88,10 @@ async def connect(
     tls: SSLContext | None = None,
     name: str | None = None,
 ) -> Link:
-    """Open a link. `name`: the name that the peer's certificate must have. Raises OSError, which says what failed."""
+    """Open a link to `peer`. Raises OSError with the reason if that fails.
+
+    With `tls`, `name` is the name that the peer's certificate must have. `Link` explains `own` and `ended`.
+    """
     try:
         async with asyncio.timeout(CONNECT_SECONDS):
             _, link = await asyncio.get_running_loop().create_connection(
@@ -91,13 +101,14 @@ async def connect(
         raise OSError(f"no answer within {CONNECT_SECONDS:g} seconds") from None
     except UnicodeError:
         raise OSError(f"'{peer.host}' is not a host name") from None
+
     if not link.is_open:
         raise OSError("it closed the connection")
     return link
 
 
 def request(receiver: str, sender: str, name: str, body: bytes) -> bytes:
-    """Encode a message."""
+    """Return the HTTP request that carries a message of type `name` from `sender` to `receiver`."""
     lines = [
         f"POST /{receiver}/{name} HTTP/1.1",
         f"User-Agent: libprocess/{sender}",

@@ -1,4 +1,9 @@
-"""The messages between drivers, masters and agents that the HTTP APIs do not have, with libmesos' names and numbers."""
+"""The protobuf messages that libmesos' scheduler and executor drivers exchange with masters and agents.
+
+Only those that Mesos' HTTP APIs do not have are defined here. The number in each annotation is the protobuf field
+number. Field numbers and class names must match those of libmesos, because a message's class name is its type on the
+wire.
+"""
 
 from __future__ import annotations
 
@@ -15,20 +20,21 @@ from mesosctl.runtime.protocol.wire import Int32, WireMessage
 
 CALL = "mesos.scheduler.Call"
 INTERNAL = "mesos.internal."
-"""The prefix of all names."""
+"""The prefix of a message's type name on the wire."""
 
 
 def full_name(message: WireMessage) -> str:
+    """Return the type name under which a message is sent, such as `mesos.internal.KillTaskMessage`."""
     return INTERNAL + type(message).__name__
 
 
 class SubscribeCall(WireMessage):
-    """The part of a `Call` in which SUBSCRIBE differs from the HTTP API."""
+    """The fields of a scheduler's `Call` that are needed for SUBSCRIBE, where drivers differ from the HTTP API."""
 
     class Subscribe(WireMessage):
         framework_info: Annotated[FrameworkInfo, 1]
         force: Annotated[bool | None, 2] = None
-        """Take the framework over from another driver, if there is one."""
+        """Whether to take the framework over from another driver, if there is one."""
         suppressed_roles: Annotated[tuple[str, ...], 3] = ()
         offer_constraints: Annotated[OfferConstraints | None, 4] = None
 
@@ -60,7 +66,7 @@ class FrameworkReregisteredMessage(WireMessage):
 class ResourceOffersMessage(WireMessage):
     offers: Annotated[tuple[Offer, ...], 1] = ()
     pids: Annotated[tuple[str, ...], 2] = ()
-    """One for each offer: to whom the driver sends messages for executors of that agent."""
+    """For each offer, the address to which the driver sends messages for the executors on that agent."""
 
 
 class RescindResourceOfferMessage(WireMessage):
@@ -109,7 +115,7 @@ class DeactivateFrameworkMessage(WireMessage):
 
 
 class AuthenticateMessage(WireMessage):
-    """Begins a login. `pid` is the scheduler's, which then has the principal."""
+    """Begins the authentication of a scheduler. On success, the scheduler at `pid` has the principal."""
 
     pid: Annotated[str, 1]
 
@@ -132,11 +138,11 @@ class AuthenticationCompletedMessage(WireMessage):
 
 
 class AuthenticationFailedMessage(WireMessage):
-    """Ends the driver."""
+    """Rejects a driver's credentials, which makes the driver stop."""
 
 
 class AuthenticationErrorMessage(WireMessage):
-    """The driver tries again later."""
+    """Reports an error during authentication, after which the driver tries again later."""
 
     error: Annotated[str | None, 1] = None
 
@@ -148,7 +154,7 @@ class RegisterFrameworkMessage(WireMessage):
 class ReregisterFrameworkMessage(WireMessage):
     framework: Annotated[FrameworkInfo, 2]
     failover: Annotated[bool, 3]
-    """Like `force` of `SubscribeCall`."""
+    """The same as `force` in `SubscribeCall.Subscribe`."""
 
 
 class UnregisterFrameworkMessage(WireMessage):
@@ -161,7 +167,7 @@ class ReviveOffersMessage(WireMessage):
 
 
 class LaunchTasksMessage(WireMessage):
-    """Without tasks it declines the offers."""
+    """Launches tasks on offers. Without tasks, it declines the offers."""
 
     framework_id: Annotated[FrameworkID, 1]
     tasks: Annotated[tuple[TaskInfo, ...], 3] = ()
@@ -170,7 +176,7 @@ class LaunchTasksMessage(WireMessage):
 
 
 class KillTaskMessage(WireMessage):
-    """From a scheduler, or to an executor."""
+    """Asks for a task to be killed. A scheduler sends it to the master, and an agent to an executor."""
 
     framework_id: Annotated[FrameworkID, 1]
     task_id: Annotated[TaskID, 2]
@@ -203,7 +209,7 @@ class RegisterExecutorMessage(WireMessage):
 
 
 class ReregisterExecutorMessage(WireMessage):
-    """The answer to a `ReconnectExecutorMessage`, with what the agent has not acknowledged."""
+    """An executor's reply to `ReconnectExecutorMessage`, with the tasks and updates not yet acknowledged."""
 
     executor_id: Annotated[ExecutorID, 1]
     framework_id: Annotated[FrameworkID, 2]
@@ -220,7 +226,7 @@ class ExecutorRegisteredMessage(WireMessage):
 
 
 class ReconnectExecutorMessage(WireMessage):
-    """The first message of a restarted agent."""
+    """The first message that a restarted agent sends to an executor."""
 
     agent_id: Annotated[AgentID, 1]
 
@@ -234,9 +240,9 @@ class RunTaskMessage(WireMessage):
     framework: Annotated[FrameworkInfo, 2]
     task: Annotated[TaskInfo, 4]
     framework_id: Annotated[FrameworkID | None, 1] = None
-    """Older executors require it, like `pid`."""
+    """Older executors require this field, and also `pid`."""
     pid: Annotated[str | None, 3] = None
-    """The scheduler's address. Empty: messages for it go through the agent."""
+    """The scheduler's address. If it is empty, messages for the scheduler go through the agent."""
 
 
 class ShutdownExecutorMessage(WireMessage):

@@ -1,6 +1,8 @@
-"""Answers HTTP-01 challenges, which HAProxy passes to a socket in its chroot.
+"""Answers the HTTP-01 challenges with which an ACME server verifies that the ingress controls a host name.
 
-DNS may send the ACME server to any ingress host. A host that does not know the token asks the others.
+HAProxy forwards these requests to a Unix socket in its chroot, where `ChallengeServer` listens. DNS may send the ACME
+server to any ingress host, not only to the one that placed the order. A host that does not know the challenge's token
+therefore asks the other ingress hosts.
 """
 
 from __future__ import annotations
@@ -19,17 +21,24 @@ from mesosctl.runtime.ingress.configuration import CHALLENGE_PATH, CHALLENGE_SOC
 from mesosctl.runtime.ingress.settings import IngressSettings
 
 _FROM_PEER = "from-peer"
-"""The query of a request that must not be passed on again."""
+"""The query string that marks a request from another ingress host. Such a request is not passed on again."""
 _TIMEOUT = aiohttp.ClientTimeout(total=5, sock_connect=2)
 
 
 class ChallengeServer:
+    """A small HTTP server for ACME challenges.
+
+    `own_answer` takes a host name and a token, and returns the response if this host placed that order, or else empty
+    bytes.
+    """
+
     def __init__(self, settings: Callable[[], IngressSettings], own_answer: Callable[[str, str], bytes]) -> None:
         self._settings = settings
         self._own_answer = own_answer
 
     @contextlib.asynccontextmanager
     async def listening(self) -> AsyncIterator[None]:
+        """Serve challenges at the socket in HAProxy's chroot while the `async with` block runs."""
         settings = self._settings()
         socket = Path(settings.run_dir, "empty", CHALLENGE_SOCKET)
         runner = web.ServerRunner(web.Server(self._handle, access_log=None), shutdown_timeout=1)
@@ -43,24 +52,32 @@ class ChallengeServer:
             await runner.cleanup()
 
     async def _handle(self, request: web.BaseRequest) -> web.Response:
+        """Respond with the answer that this host or one of its peers has for a challenge, or with 404."""
         acme, name = self._settings().acme, request.host.partition(":")[0].lower()
         token, answer = request.path.removeprefix(CHALLENGE_PATH), b""
         if acme and acme.allows(name) and re.fullmatch(CHALLENGE_TOKEN, token):
             answer = _checked(self._own_answer(name, token), token)
             if not answer and _FROM_PEER not in request.query:
                 answer = await _ask_peers(acme.peers, name, token)
+
         if not answer:
             return web.Response(status=404, text="No ingress host has this challenge.\n")
         return web.Response(body=answer, content_type="text/plain")
 
 
 def _checked(answer: bytes, token: str) -> bytes:
-    """Only a key authorization leaves the host."""
+    """Return `answer` if it is a key authorization for `token`, and empty bytes otherwise.
+
+    This makes sure that no other data can leave the host through a challenge.
+    """
     return answer if re.fullmatch(rb"%s\.[\w-]{43}" % token.encode(), answer) else b""
 
 
 async def _ask_peers(peers: tuple[str, ...], name: str, token: str) -> bytes:
-    """All at once, so that a host that is down delays nothing."""
+    """Return the first valid answer that another ingress host has for a challenge, or empty bytes.
+
+    All peers are asked at once, so that one that is down causes no delay.
+    """
 
     async def ask(peer: str) -> bytes:
         with contextlib.suppress(aiohttp.ClientError, OSError):

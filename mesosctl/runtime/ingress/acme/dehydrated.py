@@ -1,7 +1,8 @@
-"""Orders a certificate with the system's dehydrated.
+"""Orders a TLS certificate from an ACME server by running `dehydrated`, the ACME client installed on the host.
 
-It runs as HAProxy's user in a temporary folder, and reads nothing of `/etc/dehydrated`. It gets the host name only
-inside a signing request, and never sees the certificate's key.
+dehydrated is a shell script, so it is given as little as possible. It runs as HAProxy's user in a temporary folder, and
+reads nothing from `/etc/dehydrated`. It gets the host name only inside a signing request, and never sees the
+certificate's private key.
 """
 
 from __future__ import annotations
@@ -29,16 +30,24 @@ _LONGEST_REASON = 400
 _VALIDATION_ERRORS = ("connection", "dns", "incorrectResponse", "tls", "unauthorized")
 _LINK = re.compile(r"https://\S{1,2000}")
 _TEMPORARY_FILES = "/tmp"
-"""HAProxy's user must be able to enter every folder of the path, because the Rust `mktemp` makes it absolute."""
+"""The parent of the temporary folders. HAProxy's user must be able to enter every folder on the way, because the Rust
+version of `mktemp` makes paths absolute.
+"""
 _QUIET_OPENSSL = """\
 quiet_openssl() { if [[ "$1 ${2-}" == "req -verify" ]]; then openssl "$@" >/dev/null; else openssl "$@"; fi; }
 OPENSSL=quiet_openssl
 """
-"""From 3.2 on, OpenSSL prints its verdict on a request, and dehydrated before 0.7.2 takes the words for host names."""
+"""A workaround for dehydrated's configuration. From 3.2 on, OpenSSL prints the result of verifying a request, and
+dehydrated before 0.7.2 mistakes those words for host names.
+"""
 
 
 class OrderError(Exception):
-    """`kind` is `validation`, `rate-limit`, `unreachable`, `refused` or `host`."""
+    """An order has failed.
+
+    `kind` is `validation`, `rate-limit`, `unreachable`, `refused`, or `host` for a problem of this host. `retry_after`
+    is the least number of seconds to wait before the next attempt.
+    """
 
     def __init__(self, kind: str, reason: str, retry_after: int = 0) -> None:
         super().__init__(_shortened(" ".join(reason.split())))
@@ -46,7 +55,10 @@ class OrderError(Exception):
 
 
 def _shortened(reason: str) -> str:
-    """A link stays whole: Let's Encrypt resumes the orders for a paused name only once somebody has followed it."""
+    """Cut a message to about `_LONGEST_REASON` characters, but keep the first link that would be cut.
+
+    Let's Encrypt resumes orders for a paused name only after somebody has followed the link in its message.
+    """
     for link in _LINK.finditer(reason):
         if link.end() > _LONGEST_REASON:
             beginning = reason[: min(link.start(), _LONGEST_REASON)]
@@ -55,29 +67,39 @@ def _shortened(reason: str) -> str:
 
 
 class Dehydrated:
+    """Runs dehydrated for orders, and supplies the answers to the challenges of the orders in progress."""
+
     def __init__(self) -> None:
         self._folders: dict[str, Path] = {}
-        """Those of the orders in progress, by host name."""
+        """The temporary folder of each order in progress, by host name."""
         self._registering = asyncio.Lock()
 
     async def order(self, name: str, settings: IngressSettings, acme: AcmeSettings) -> str:
-        """A new chain with its key. Raises OrderError and OSError."""
+        """Order a certificate for a host name, and return its chain followed by its new private key.
+
+        The ACME account is registered first, if it does not exist yet. Raises OrderError or OSError.
+        """
         request, key = pem.signing_request(name)
         user = pwd.getpwnam(settings.user)
+
         with _order_folder() as folder:
-            async with self._registering:  # two orders would each create the account
+            # Without the lock, two concurrent orders would each create the account.
+            async with self._registering:
                 files = {"config": _configuration(acme, folder), "request.pem": request, "ca.pem": acme.authorities}
                 files["account.pem"] = await _account_key(settings.acme_dir, acme)
                 for file, content in files.items():
                     (folder / file).write_text(content)
                 for path in (*folder.iterdir(), folder):
                     os.chown(path, user.pw_uid, user.pw_gid)
-                await _run(folder, user, acme, "--register", "--accept-terms")  # finds an existing account too
+                # Registering also succeeds if the account exists already.
+                await _run(folder, user, acme, "--register", "--accept-terms")
+
             self._folders[name] = folder
             try:
                 output = await _run(folder, user, acme, "--signcsr", "request.pem")
             finally:
                 del self._folders[name]
+
         blocks = re.findall(r"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----", output)
         chain = "\n".join((*blocks, key))
         if not pem.is_usable(chain, name):
@@ -85,9 +107,10 @@ class Dehydrated:
         return chain
 
     def challenge_answer(self, name: str, token: str) -> bytes:
-        """The answer to a challenge of an order in progress; empty if there is none."""
+        """Return the answer to a challenge of an order in progress, or empty bytes if there is none."""
         with contextlib.suppress(KeyError, OSError):
-            flags = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK  # the folder is not root's
+            # HAProxy's user owns the folder, so do not follow a link or block on a FIFO that it has put there.
+            flags = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK
             with open(os.open(self._folders[name] / token, flags), "rb") as file:
                 return file.read(512) or b""
         return b""
@@ -95,7 +118,10 @@ class Dehydrated:
 
 @contextlib.contextmanager
 def _order_folder() -> Iterator[Path]:
-    """A private folder to hand to the user. The one around it stays root's, so the user cannot replace it by a link."""
+    """Create a private temporary folder that can be handed to HAProxy's user.
+
+    Its parent stays root's, so that the user cannot replace the folder with a link.
+    """
     with tempfile.TemporaryDirectory(prefix="mesos-ingress-", dir=_TEMPORARY_FILES) as outer:
         folder = Path(outer, "order")
         folder.mkdir(mode=0o700)
@@ -104,7 +130,7 @@ def _order_folder() -> Iterator[Path]:
 
 
 async def _account_key(folder: Path, acme: AcmeSettings) -> str:
-    """Another server or mail address gets another account."""
+    """Return the key of the ACME account, creating it if necessary. Each server and email address has its own."""
     digest = hashlib.sha256(f"{acme.directory} {acme.email}".encode()).hexdigest()
     file = folder / f"account-{digest[:16]}.key"
     if not file.exists():
@@ -113,7 +139,7 @@ async def _account_key(folder: Path, acme: AcmeSettings) -> str:
 
 
 def _configuration(acme: AcmeSettings, folder: Path) -> str:
-    """A bash script, which dehydrated sources."""
+    """Return dehydrated's configuration file, which is a bash script that it sources."""
     options = "--proto =https --show-error --connect-timeout 20 --max-time 60"
     if acme.authorities:
         options += f" --cacert {folder / 'ca.pem'}"
@@ -128,7 +154,11 @@ def _configuration(acme: AcmeSettings, folder: Path) -> str:
 
 
 async def _run(folder: Path, user: pwd.struct_passwd, acme: AcmeSettings, *arguments: str) -> str:
-    """Its output. Raises OrderError and OSError."""
+    """Run dehydrated as `user` with these arguments, and return its standard output.
+
+    A run that fails because of a rejected nonce is repeated (see `may_repeat`). One that takes too long is killed.
+    Raises OrderError or OSError.
+    """
     failed_runs: list[str] = []
     while True:
         process = await asyncio.create_subprocess_exec(
@@ -143,6 +173,7 @@ async def _run(folder: Path, user: pwd.struct_passwd, acme: AcmeSettings, *argum
             extra_groups=(),
             start_new_session=True,
         )
+
         try:
             async with asyncio.timeout(RUN_SECONDS):
                 output, messages = (text.decode(errors="replace") for text in await process.communicate())
@@ -153,6 +184,7 @@ async def _run(folder: Path, user: pwd.struct_passwd, acme: AcmeSettings, *argum
                 with contextlib.suppress(ProcessLookupError):
                     os.killpg(process.pid, signal.SIGKILL)
                 await process.wait()
+
         if process.returncode == 0:
             return output
         failed_runs.append(messages)
@@ -161,32 +193,40 @@ async def _run(folder: Path, user: pwd.struct_passwd, acme: AcmeSettings, *argum
 
 
 def may_repeat(failed_runs: Sequence[str]) -> bool:
-    """Whether to run dehydrated again at once, by the messages of its runs so far.
+    """Check whether to run dehydrated again at once, given the error output of each failed run so far.
 
-    A server may reject any nonce and expects the client to try again, but dehydrated gives up. A run that came as far
-    as the request for the certificate may have counted against the rate limit, so only one of those is repeated.
+    An ACME server may reject any nonce and expects the client to try again, but dehydrated gives up. A run that got as
+    far as requesting the certificate may have counted against the rate limit, so only one such run is repeated.
     """
     late_failures = sum("Requesting certificate..." in messages for messages in failed_runs)
     return "acme:error:badNonce" in failed_runs[-1] and len(failed_runs) < _MOST_RUNS and late_failures < 2
 
 
 def failure(messages: str) -> OrderError:
-    """The reason in dehydrated's messages, which quote the server's problem document as JSON, or a value a line."""
+    """Return an OrderError with the kind and the reason of failure that dehydrated's error output shows.
+
+    If the ACME server refused something, the output quotes its problem document, either as JSON or with one value per
+    line. Otherwise the failure is one of the network or of this host.
+    """
     problem = re.search(r"urn:ietf:params:acme:error:(\w+)", messages)
     detail = re.search(r'"detail"\s*[]:]\s*("(?:[^"\\]|\\.)*")', messages)
+
     if problem:
         reason = problem[1]
         with contextlib.suppress(ValueError):
             reason = json.loads(detail[1], strict=False) if detail else reason
         reason = re.sub(r"/\.well-known/acme-challenge/[\w-]+", "/...", reason)  # the token means nothing to a reader
+
         if problem[1] == "rateLimited":
             kind = "rate-limit"
         elif problem[1] in _VALIDATION_ERRORS and "Challenge is invalid" in messages:
             kind = "validation"
         else:
             kind = "refused"
+
         wait = re.search(r"(?mi)^retry-after: *([0-9]{1,9})\s*$", messages)
         return OrderError(kind, reason, int(wait[1]) if wait else 0)
+
     if request := re.search(r"(?m)^curl: .*|An error occurred while sending .*|Problem retrieving ACME.*", messages):
         return OrderError("unreachable", request[0])
     if external := re.search(r"This CA requires an external account", messages):

@@ -1,4 +1,8 @@
-"""Decides which certificates are ordered and when. Each name has a record on disk, so a restart orders nothing."""
+"""Decides when the ingress orders and renews the ACME certificates of its host names.
+
+A certificate is renewed when a third of its lifetime is left, and a failed order is retried with a growing delay. Each
+host name has a record on disk with its certificate and its failed attempts, so a restart causes no new orders.
+"""
 
 from __future__ import annotations
 
@@ -29,18 +33,19 @@ _replace = msgspec.structs.replace
 
 
 class CertificateRecord(msgspec.Struct, frozen=True):
-    """The certificate of a host name, and the attempts to replace it. Times are seconds since the epoch."""
+    """The certificate of a host name, and the attempts to replace it. Times are in seconds since the epoch."""
 
     chain: str = ""
-    """With its key."""
+    """The certificate chain and its private key, as PEM."""
     directory: str = ""
-    """Of the server that issued it."""
+    """The directory URL of the ACME server that issued the certificate."""
     until: float = 0
+    """When the certificate expires."""
     renew_at: float = 0
     attempts: int = 0
-    """Since the last success."""
+    """The number of attempts since the last success."""
     attempted_with: str = ""
-    """A digest of the settings. Changed settings may repair the failure, so they end the wait."""
+    """A digest of the ACME settings of the last attempt. New settings may fix a failure, so they end the wait."""
     retry_at: float = 0
     failure: str = ""
     """The `kind` of the last OrderError."""
@@ -48,13 +53,18 @@ class CertificateRecord(msgspec.Struct, frozen=True):
 
 
 def backoff(attempts: int) -> int:
-    """Seconds until the next attempt. Let's Encrypt allows five failed validations of a name an hour."""
+    """Return the seconds to wait after this many failed attempts.
+
+    The delays respect Let's Encrypt's limit of five failed validations per name and hour.
+    """
     if attempts < 4:
         return (MINUTE, 4 * MINUTE, 16 * MINUTE)[attempts - 1]
     return HOUR if attempts < 48 else 4 * HOUR
 
 
 class CertificateRenewal:
+    """Keeps the ACME certificates of the served host names, and orders those that are missing or due."""
+
     def __init__(
         self,
         folder: Path,
@@ -62,10 +72,17 @@ class CertificateRenewal:
         changed: asyncio.Event,
         clock: Callable[[], float] = time.time,
     ) -> None:
+        """Load the records in `folder`.
+
+        `order` obtains a certificate chain for a host name. `changed` is set whenever an order has ended.
+        """
         self._folder, self._order, self._changed, self._clock = folder, order, changed, clock
         self._records: dict[str, CertificateRecord] = {}
         self._names: list[str] = []
+        """The served host names that need a certificate from ACME."""
         self._orders: dict[str, asyncio.Task[None]] = {}
+        """The orders in progress, by host name."""
+
         for file in folder.glob("*.json"):
             try:
                 record = msgspec.json.decode(file.read_bytes(), type=CertificateRecord)
@@ -76,7 +93,11 @@ class CertificateRenewal:
                 log.warning("ignoring %s, which cannot be read: %s", file, error)
 
     def select(self, hosts: Iterable[str], acme: AcmeSettings | None) -> dict[str, str]:
-        """Note which of the served host names need a certificate. Returns the chains that they have, by name."""
+        """Remember which of the served host names need an ACME certificate, and return their chains by name.
+
+        A name needs one if the settings allow it, and none of the user's own certificates covers it. Names that have no
+        certificate yet are missing from the result.
+        """
         chains = (Path(path).read_text() for path in (acme.own_certificates if acme else ()))
         covered = {name for chain in chains for name in pem.names(chain)}
         allowed = {name for name in hosts if acme and acme.allows(name)}
@@ -84,9 +105,10 @@ class CertificateRenewal:
         return {name: chain for name in self._names if (chain := self._record(name).chain)}
 
     def start_orders(self, settings: IngressSettings) -> None:
-        """Order what is due, names that keep failing last. HAProxy must already pass on challenges.
+        """Start the orders that are due, a few at a time, and delete the records that are no longer needed.
 
-        Raises OSError if the records cannot follow a changed `work_dir`.
+        Names that keep failing come last. HAProxy must already be forwarding challenges. If `work_dir` has changed, the
+        records are moved there first, and OSError is raised if that fails.
         """
         if self._folder != settings.acme_dir and self._folder.exists():
             shutil.copytree(self._folder, settings.acme_dir, dirs_exist_ok=True)
@@ -94,20 +116,24 @@ class CertificateRenewal:
         self._folder = settings.acme_dir
         if not (acme := settings.acme):
             return
+
         self._orders = {name: task for name, task in self._orders.items() if not task.done()}
         now, digest = self._clock(), _digest(acme)
         due = [name for name in self._names if name not in self._orders and self._is_due(name, acme, digest, now)]
         due.sort(key=lambda name: (self._record(name).attempts, not self._record(name).chain))
         for name in due[: _PARALLEL_ORDERS - len(self._orders)]:
             self._orders[name] = start_one_off(self._obtain(name, settings, acme))
+
         for name in self._records.keys() - self._names - self._orders.keys():
-            # An app that returns gets its certificate back, or continues its wait.
+            # A record is kept for a while, so that an app that comes back gets its certificate again, or continues its
+            # wait.
             if max(self._records[name].until, self._records[name].retry_at) + _LONGEST_WAIT < now:
                 del self._records[name]
                 with contextlib.suppress(OSError):
                     (self._folder / f"{name}.json").unlink()
 
     def retry_now(self) -> None:
+        """End the wait of all failed orders, so that they are tried again at once."""
         self._records = {name: _replace(record, attempted_with="") for name, record in self._records.items()}
         self._changed.set()
 
@@ -117,7 +143,7 @@ class CertificateRenewal:
         await asyncio.gather(*self._orders.values(), return_exceptions=True)
 
     def report(self) -> list[dict[str, object]]:
-        """For `status.json`."""
+        """Return the state of each name's certificate, for `status.json`."""
         records = {name: self._record(name) for name in self._names}
         return [
             {
@@ -131,7 +157,7 @@ class CertificateRenewal:
         ]
 
     def failures(self) -> dict[str, str]:
-        """Why the last order has failed, by host name; short enough for the report to Marathon."""
+        """Return the reason of each failed order by host name, shortened for the report to Marathon."""
         records = {name: self._record(name) for name in self._names}
         return {name: record.reason[:_LONGEST_REPORTED] for name, record in records.items() if record.failure}
 
@@ -139,22 +165,30 @@ class CertificateRenewal:
         return self._records.get(name) or CertificateRecord()
 
     def _is_due(self, name: str, acme: AcmeSettings, digest: str, now: float) -> bool:
+        """Check whether a certificate should be ordered now. `digest` identifies the current ACME settings."""
         record = self._record(name)
         if record.directory == acme.directory and now < record.renew_at:
-            if record.attempts:  # they were made at another server, which the settings no longer name
+            # The certificate is good, so the failed attempts were made at another server, which the settings no longer
+            # name.
+            if record.attempts:
                 self._records[name] = _replace(record, attempts=0, retry_at=0, failure="", reason="")
             return False
-        is_waiting = 0 < record.retry_at - now <= _LONGEST_WAIT  # any longer, and the clock was set back
+        # A longer wait can only mean that the clock was set back.
+        is_waiting = 0 < record.retry_at - now <= _LONGEST_WAIT
         return not is_waiting or record.attempted_with != digest
 
     async def _obtain(self, name: str, settings: IngressSettings, acme: AcmeSettings) -> None:
+        """Order a certificate for a host name, and store either the certificate or the failure in its record."""
         record, digest = self._record(name), _digest(acme)
         attempts = record.attempts + 1 if record.attempted_with == digest else 1
         record = _replace(record, attempts=attempts, attempted_with=digest, retry_at=self._clock() + backoff(attempts))
+
         try:
-            self._store(name, record)  # first, so that neither a crash nor a full disk repeats the order
+            # Record the attempt first, so that neither a crash nor a full disk makes the order repeat at once.
+            self._store(name, record)
             log.info("ordering a certificate for %s from %s", name, acme.directory)
             chain = await self._order(name, settings, acme)
+
             begin, end = pem.validity(chain)
             renew_at = end - (end - begin) / 3
             if renew_at > self._clock():
@@ -168,9 +202,11 @@ class CertificateRenewal:
         except (OSError, ValueError) as error:
             record = self._failed(name, record, OrderError("host", str(error)))
         except Exception as error:
-            # Nobody awaits this task. A bug will not heal in a minute, and each attempt may use up a certificate.
+            # Nobody awaits this task, so log the error here. Wait for a day, because a bug will not go away by itself,
+            # and each attempt may use up a certificate.
             log.exception("the order for %s has ended unexpectedly", name)
             record = self._failed(name, record, OrderError("host", f"unexpected error: {error!r}", DAY))
+
         try:
             self._store(name, record)
         except OSError as error:
@@ -178,9 +214,11 @@ class CertificateRenewal:
         self._changed.set()
 
     def _failed(self, name: str, record: CertificateRecord, error: OrderError) -> CertificateRecord:
+        """Log a failed order, and return the record with that failure and the time of the next attempt."""
         wait = min(max(backoff(record.attempts), error.retry_after), _LONGEST_WAIT)
         log.warning("the order for %s failed, next attempt in %d min: %r", name, wait // MINUTE, str(error))
-        record = _replace(record, attempted_with=self._records[name].attempted_with)  # `retry_now` may have cleared it
+        # `retry_now` may have cleared the digest while the order was running.
+        record = _replace(record, attempted_with=self._records[name].attempted_with)
         return _replace(record, retry_at=self._clock() + wait, failure=error.kind, reason=str(error))
 
     def _store(self, name: str, record: CertificateRecord) -> None:
