@@ -48,21 +48,21 @@ class Planner:
         """
         listening = running.listening if running else set()
         ports, port_troubles = self._web_ports(settings, running.ports if running else WebPorts(), listening)
-        present_slots = {backend.name: backend.slots for backend in (running.backends if running else ())}
+        current_slots = {backend.name: backend.slots for backend in (running.backends if running else ())}
         facts, fed_routes = settings.facts, {(route.app, route.index): route for route in fed.routes}
 
         backends, served, faults = [], [], {}
         for member in members(filter(facts.serves, fed.routes)):
             route = member.route
-            layout, of_route = self._servable_part(member, settings, listening)
-            of_route += _faults_of_host_names(route, port_troubles)
-            if layout and (layout.port or layout.hosts):
-                slots = assign_slots(route, present_slots.get(backend_name(route), ()))
-                backends.append(ProxyBackend(layout, facts.is_public(route), slots))
-            if layout and (layout.port or layout.hosts or member.shared):
+            servable, route_faults = self._servable_part(member, settings, listening)
+            route_faults += _faults_of_host_names(route, port_troubles)
+            if servable and (servable.port or servable.hosts):
+                slots = assign_slots(route, current_slots.get(backend_name(route), ()))
+                backends.append(ProxyBackend(servable, facts.is_public(route), slots))
+            if servable and (servable.port or servable.hosts or member.shared):
                 served.append(fed_routes[route.app, route.index])
-            if of_route:
-                faults[route_key(route.app, route.index)] = of_route
+            if route_faults:
+                faults[route_key(route.app, route.index)] = route_faults
 
         certificates, certificate_troubles = self._certificates(settings, backends)
         return ProxyPlan(
@@ -83,38 +83,38 @@ class Planner:
 
         A service port that is not available is removed. The route is None if HAProxy refuses it altogether.
         """
-        layout = _replace(member.own_part, instances=0, upstreams=())
+        servable = _replace(member.own_part, instances=0, upstreams=())
         faults = []
         if member.route.port and (fault := self._port_fault(settings, member.route.port, listening)):
-            layout = _replace(layout, port=None)
+            servable = _replace(servable, port=None)
             faults.append(fault)
 
-        if self.refused and layout in self.refused:
-            message = f"HAProxy refuses the port with the index {layout.index} ({self.refused[layout]})"
+        if self.refused and servable in self.refused:
+            message = f"HAProxy refuses the port with the index {servable.index} ({self.refused[servable]})"
             return None, [*faults, RouteFault(reason=UrlReason.REFUSED, message=message)]
-        return layout, faults
+        return servable, faults
 
     def _port_fault(self, settings: IngressSettings, port: int, listening: set[int]) -> RouteFault | None:
         """Return why a service port cannot be opened, or None if it can."""
         if not settings.allows(port):
             message = f"port {port} is not a free one of ingress.service_ports"
             return RouteFault(reason=UrlReason.PORT_NOT_ALLOWED, message=message, port=port)
-        if occupation := self._occupation(settings, port, listening):
-            return RouteFault(reason=UrlReason.PORT_IN_USE, message=occupation, port=port)
+        if conflict := self._occupation(settings, port, listening):
+            return RouteFault(reason=UrlReason.PORT_IN_USE, message=conflict, port=port)
         return None
 
     def _web_ports(
-        self, settings: IngressSettings, present: WebPorts, listening: set[int]
+        self, settings: IngressSettings, current: WebPorts, listening: set[int]
     ) -> tuple[WebPorts, list[str]]:
         """Return the HTTP and HTTPS ports to listen on, and a message for each one that another program occupies.
 
         If a newly configured port is occupied, the previous one in `current` stays open instead, if there is one.
         """
-        wanted = WebPorts(settings.http_port, settings.https_port if settings.has_https else None)
+        configured = WebPorts(settings.http_port, settings.https_port if settings.has_https else None)
         ports, troubles = [], []
-        for port, previous in zip(wanted, present, strict=True):
+        for port, previous in zip(configured, current, strict=True):
             if port and (occupation := self._occupation(settings, port, listening)):
-                ports.append(None if previous in wanted else previous)
+                ports.append(None if previous in configured else previous)
                 troubles.append(occupation)
             else:
                 ports.append(port)

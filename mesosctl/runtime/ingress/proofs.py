@@ -115,14 +115,14 @@ def served_names(plan: ProxyPlan, token: str) -> ServedNames:
         for path in route.paths or ["/"]
     ]
 
-    idle = (backend.route for backend in plan.backends if not any(backend.slots))
+    routes_without_tasks = (backend.route for backend in plan.backends if not any(backend.slots))
     address = plan.settings.addresses[0]
     return ServedNames(
         address=_LOOPBACK.get(address, address),
         ports=plan.ports,
         token=token,
         names=names,
-        without_tasks=[route_key(route.app, route.index) for route in idle],
+        without_tasks=[route_key(route.app, route.index) for route in routes_without_tasks],
     )
 
 
@@ -143,15 +143,15 @@ async def probe_all(served: ServedNames) -> list[dict[str, object]]:
 
     It has the fields of the `ServedName`, plus `fault` and `message`, which are empty on success.
     """
-    turns, idle = asyncio.Semaphore(_PARALLEL_PROBES), set(served.without_tasks)
+    semaphore, routes_without_tasks = asyncio.Semaphore(_PARALLEL_PROBES), set(served.without_tasks)
 
     async def probe(name: ServedName) -> dict[str, object]:
-        async with turns:
-            disproof = await disprove_route(served, name)
-            if not disproof and route_key(name.app, name.index) in idle:
-                disproof = Disproof(ProofFault.NO_TASK, f"{name.url} has no ready task")
-            disproof = disproof or await _silent_tasks(served, name)
-        fault, message = (disproof.fault, disproof.message) if disproof else ("", "")
+        async with semaphore:
+            failure = await disprove_route(served, name)
+            if not failure and route_key(name.app, name.index) in routes_without_tasks:
+                failure = Disproof(ProofFault.NO_TASK, f"{name.url} has no ready task")
+            failure = failure or await _silent_tasks(served, name)
+        fault, message = (failure.fault, failure.message) if failure else ("", "")
         return {**msgspec.structs.asdict(name), "fault": fault, "message": message}
 
     return await asyncio.gather(*map(probe, served.names))
@@ -161,15 +161,15 @@ async def _wrong_route(served: ServedNames, name: ServedName) -> Disproof | None
     """Probe a name once at each open port, and return the first failure, or None."""
     for port in filter(None, served.ports):
         try:
-            answer = await _request(served, port, name, ProbeDepth.ROUTE)
+            response = await _request(served, port, name, ProbeDepth.ROUTE)
         except OSError as error:
             return Disproof(ProofFault.CONNECTION, f"{name.url} fails at port {port}: {_reason(error)}")
-        if port == served.ports.https and answer.certificate != name.certificate:
+        if port == served.ports.https and response.certificate != name.certificate:
             return Disproof(ProofFault.CERTIFICATE, f"{name.host} gets another certificate than the one chosen for it")
-        if not answer.route:
-            return Disproof(ProofFault.ROUTE, f"requests for {name.url} reach no app (status {answer.status})")
-        if answer.route != route_key(name.app, name.index):
-            app, _, index = answer.route.rpartition(":")
+        if not response.route:
+            return Disproof(ProofFault.ROUTE, f"requests for {name.url} reach no app (status {response.status})")
+        if response.route != route_key(name.app, name.index):
+            app, _, index = response.route.rpartition(":")
             return Disproof(
                 ProofFault.ROUTE, f"requests for {name.url} go to {app} (port index {index})", is_taken=True
             )
@@ -190,13 +190,13 @@ async def _silent_tasks(served: ServedNames, name: ServedName) -> Disproof | Non
 async def _request(served: ServedNames, port: int, name: ServedName, depth: ProbeDepth) -> _HeadOfAnswer:
     """Send one probe to HAProxy at `port`, and return its response. Raises OSError if there is none."""
     tls, server_name = (client_context(), name.host) if port == served.ports.https else (None, None)
-    lines = (f"OPTIONS {name.path} HTTP/1.1", f"host: {name.host}", f"{PROBE_HEADER}: {depth}-{served.token}")
+    request_lines = (f"OPTIONS {name.path} HTTP/1.1", f"host: {name.host}", f"{PROBE_HEADER}: {depth}-{served.token}")
 
     async with asyncio.timeout(_ANSWER_SECONDS):
         reader, writer = await asyncio.open_connection(served.address, port, ssl=tls, server_hostname=server_name)
         with contextlib.closing(writer):
             certificate = writer.get_extra_info("ssl_object").getpeercert(binary_form=True) if tls else b""
-            writer.write("".join(f"{line}\r\n" for line in (*lines, "connection: close", "")).encode())
+            writer.write("".join(f"{line}\r\n" for line in (*request_lines, "connection: close", "")).encode())
             try:
                 head = (await reader.readuntil(b"\r\n\r\n")).decode(errors="replace")
             except (asyncio.IncompleteReadError, asyncio.LimitOverrunError):

@@ -54,7 +54,7 @@ async def _send(session: aiohttp.ClientSession, url: str, report: IngressReport)
     """Post a report to the Marathon at `url`. Return the reason if that fails, and "" otherwise."""
     body, headers = msgspec.json.encode(report), {"Content-Type": "application/json"}
     try:
-        async with session.post(f"{url}/v2/ingress/reports", data=body, headers=headers, timeout=_TIMEOUT) as answer:
-            return "" if answer.ok else f"status {answer.status}"
+        async with session.post(f"{url}/v2/ingress/reports", data=body, headers=headers, timeout=_TIMEOUT) as response:
+            return "" if response.ok else f"status {response.status}"
     except (aiohttp.ClientError, OSError) as error:
         return str(error) or "no answer in time"

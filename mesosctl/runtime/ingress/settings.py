@@ -105,8 +105,8 @@ class IngressSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, k
 
     def allows(self, port: int) -> bool:
         """Check whether an app may use `port` as its service port."""
-        own = ((self.http_port, self.http_port), (self.https_port, self.https_port))
-        return _within(port, self.service_ports) and not _within(port, (*self.reserved_ports, *own))
+        web_ports = ((self.http_port, self.http_port), (self.https_port, self.https_port))
+        return _within(port, self.service_ports) and not _within(port, (*self.reserved_ports, *web_ports))
 
 
 class IngressIdentity(msgspec.Struct, frozen=True, kw_only=True):

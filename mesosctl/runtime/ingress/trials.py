@@ -53,10 +53,10 @@ class Trials(Generic[Subject, Failure]):
             self.untried.discard(subject)
             self.failures.pop(subject, None)
 
-        new = subjects - self._watched
-        self.untried |= new
+        new_subjects = subjects - self._watched
+        self.untried |= new_subjects
         self._watched = subjects
-        for subject in (new | subjects.intersection(doubted)) - self._running.keys():
+        for subject in (new_subjects | subjects.intersection(doubted)) - self._running.keys():
             self._running[subject] = keep_running(partial(self._try_until_success, subject))
 
     async def _try_until_success(self, subject: Subject) -> None:

@@ -28,8 +28,7 @@ def parse_pid(text: str) -> Pid:
     host = host.removeprefix("[").removesuffix("]")
 
     is_port = port.isascii() and port.isdigit() and 0 < int(port) <= _MAX_PORT
-    if not (identifier and at and colon and host and is_port) or any(
-        character <= " " for character in identifier + host
-    ):
+    is_complete = identifier and at and colon and host and is_port
+    if not is_complete or any(character <= " " for character in identifier + host):
         raise ValueError(f"'{text[:200]}' is not an address like scheduler(1)@10.0.0.5:40123")
     return Pid(identifier, host, int(port))

@@ -39,13 +39,13 @@ class Dialer:
         sender's host name, for checking its certificate. `ended` is called once, when either side has ended the
         connection.
         """
-        own = f"{process or message.receiver}@{self._advertised or address_text(*message.reached)}"
-        context, name = None, None
+        own_address = f"{process or message.receiver}@{self._advertised or address_text(*message.reached)}"
+        context, tls_name = None, None
         if message.secure and self._tls:
-            context, name = self._tls.context, self._tls.name(hostname)
+            context, tls_name = self._tls.context, self._tls.name(hostname)
 
         try:
-            return await connect(message.sender, own, ended, context, name)
+            return await connect(message.sender, own_address, ended, context, tls_name)
         except OSError as error:
             raise OSError(
                 f"cannot connect to {message.sender}: {error}. Set LIBPROCESS_IP in the framework's environment to an"

@@ -87,8 +87,9 @@ class FirstLine(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         self._data += data
         start = self._data[: len(_START)]
-        if _START.startswith(start) and b"\n" not in self._data and len(self._data) < _MAX_LINE_BYTES:
-            return
+        may_become_message = _START.startswith(start) and b"\n" not in self._data and len(self._data) < _MAX_LINE_BYTES
+        if may_become_message:
+            return  # wait for the rest of the line
 
         assert self._transport
         is_message = _FIRST_LINE.match(self._data)
@@ -169,18 +170,19 @@ class Inbox(asyncio.Protocol):
         yield
         while True:
             head = yield from self._until(b"\r\n\r\n", MAX_HEAD_BYTES)
-            line, *lines = head.decode("latin-1").split("\r\n")
+            request_line, *header_lines = head.decode("latin-1").split("\r\n")
             headers = {
-                name.strip().lower(): value.strip() for name, _, value in (header.partition(":") for header in lines)
+                name.strip().lower(): value.strip()
+                for name, _, value in (header.partition(":") for header in header_lines)
             }
-            if not _FIRST_LINE.match(line.encode("latin-1") + b"\n"):
-                raise MessageError(f"'{line[:200]}' is not a message")
+            if not _FIRST_LINE.match(request_line.encode("latin-1") + b"\n"):
+                raise MessageError(f"'{request_line[:200]}' is not a message")
 
             if "chunked" in headers.get("transfer-encoding", "").lower():
                 body = yield from self._chunks()
             else:
                 body = yield from self._exactly(_size(headers.get("content-length", "0"), 10))
-            self._accept(line.split(" ")[1], headers, body)
+            self._accept(request_line.split(" ")[1], headers, body)
 
     def _accept(self, path: str, headers: dict[str, str], body: bytes) -> None:
         """Check the headers of a parsed request, queue it as a message, and respond with 202. Raises MessageError."""
@@ -190,10 +192,10 @@ class Inbox(asyncio.Protocol):
 
         sender = headers.get("libprocess-from")
         if sender is None:
-            agent = headers.get("user-agent", "")
-            if not agent.startswith(_SENDER):
+            user_agent = headers.get("user-agent", "")
+            if not user_agent.startswith(_SENDER):
                 raise MessageError("a message without 'Libprocess-From'")
-            sender = agent.removeprefix(_SENDER)
+            sender = user_agent.removeprefix(_SENDER)
         try:
             pid = parse_pid(sender)
         except ValueError as error:

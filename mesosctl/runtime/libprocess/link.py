@@ -42,9 +42,8 @@ class Link(asyncio.Protocol):
         assert isinstance(transport, asyncio.Transport)
         self._transport = transport
         if connection := transport.get_extra_info("socket"):
-            connection.setsockopt(
-                socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1
-            )  # a host that lost power does not close its connections
+            # A host that has lost power does not close its connections, so let the kernel detect that.
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
 
     def data_received(self, data: bytes) -> None:
         """Ignore the responses, which only confirm that a message has arrived."""
@@ -68,8 +67,8 @@ class Link(asyncio.Protocol):
         transport = self._transport
         if transport is None or transport.is_closing():
             return
-        if (waiting := transport.get_write_buffer_size()) > MAX_WAITING_BYTES:
-            log.warning("Disconnecting %s, which is not reading: %d bytes are queued for it", self.peer, waiting)
+        if (queued_bytes := transport.get_write_buffer_size()) > MAX_WAITING_BYTES:
+            log.warning("Disconnecting %s, which is not reading: %d bytes are queued for it", self.peer, queued_bytes)
             transport.abort()
             return
         transport.write(request(self.peer.id, self.own, name, body))

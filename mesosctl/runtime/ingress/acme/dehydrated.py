@@ -79,16 +79,20 @@ class Dehydrated:
 
         The ACME account is registered first, if it does not exist yet. Raises OrderError or OSError.
         """
-        request, key = pem.signing_request(name)
+        signing_request, key = pem.signing_request(name)
         user = pwd.getpwnam(settings.user)
 
         with _order_folder() as folder:
             # Without the lock, two concurrent orders would each create the account.
             async with self._registering:
-                files = {"config": _configuration(acme, folder), "request.pem": request, "ca.pem": acme.authorities}
+                files = {
+                    "config": _configuration(acme, folder),
+                    "request.pem": signing_request,
+                    "ca.pem": acme.authorities,
+                }
                 files["account.pem"] = await _account_key(settings.acme_dir, acme)
-                for file, content in files.items():
-                    (folder / file).write_text(content)
+                for file_name, content in files.items():
+                    (folder / file_name).write_text(content)
                 for path in (*folder.iterdir(), folder):
                     os.chown(path, user.pw_uid, user.pw_gid)
                 # Registering also succeeds if the account exists already.
@@ -224,11 +228,13 @@ def failure(messages: str) -> OrderError:
         else:
             kind = "refused"
 
-        wait = re.search(r"(?mi)^retry-after: *([0-9]{1,9})\s*$", messages)
-        return OrderError(kind, reason, int(wait[1]) if wait else 0)
+        retry_after = re.search(r"(?mi)^retry-after: *([0-9]{1,9})\s*$", messages)
+        return OrderError(kind, reason, int(retry_after[1]) if retry_after else 0)
 
-    if request := re.search(r"(?m)^curl: .*|An error occurred while sending .*|Problem retrieving ACME.*", messages):
-        return OrderError("unreachable", request[0])
+    if network_error := re.search(
+        r"(?m)^curl: .*|An error occurred while sending .*|Problem retrieving ACME.*", messages
+    ):
+        return OrderError("unreachable", network_error[0])
     if external := re.search(r"This CA requires an external account", messages):
         return OrderError("refused", external[0])
     lines = re.findall(r"ERROR: (.*)", messages) or messages.strip().splitlines()[-1:] or ["no message"]

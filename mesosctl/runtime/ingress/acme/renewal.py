@@ -215,11 +215,11 @@ class CertificateRenewal:
 
     def _failed(self, name: str, record: CertificateRecord, error: OrderError) -> CertificateRecord:
         """Log a failed order, and return the record with that failure and the time of the next attempt."""
-        wait = min(max(backoff(record.attempts), error.retry_after), _LONGEST_WAIT)
-        log.warning("the order for %s failed, next attempt in %d min: %r", name, wait // MINUTE, str(error))
+        wait_seconds = min(max(backoff(record.attempts), error.retry_after), _LONGEST_WAIT)
+        log.warning("the order for %s failed, next attempt in %d min: %r", name, wait_seconds // MINUTE, str(error))
         # `retry_now` may have cleared the digest while the order was running.
         record = _replace(record, attempted_with=self._records[name].attempted_with)
-        return _replace(record, retry_at=self._clock() + wait, failure=error.kind, reason=str(error))
+        return _replace(record, retry_at=self._clock() + wait_seconds, failure=error.kind, reason=str(error))
 
     def _store(self, name: str, record: CertificateRecord) -> None:
         self._records[name] = record
