@@ -1,8 +1,10 @@
-"""The frameworks, executors and tasks of an agent.
+"""Keeps the records of an agent's frameworks, executors and tasks, and applies every change of a task's state.
 
-Every change of a task's state goes through here: it is checkpointed, counted, and sent as a reliable status update.
-Executors stay until their container is gone and all updates of their tasks are acknowledged, frameworks until their
-executors are gone.
+Each change is checkpointed, counted for the metrics, and sent to the scheduler as a reliable status update
+(`updates.py`). The `Agent` in `core.py` decides which changes to make.
+
+An executor is "retired" to its framework's history once its container is gone and all updates of its tasks have been
+acknowledged. A framework is retired once it has no executors left.
 """
 
 from __future__ import annotations
@@ -31,22 +33,24 @@ log = logging.getLogger(__name__)
 
 MAX_COMPLETED_FRAMEWORKS = 50
 HISTORY_TASKS = 100
-"""The most tasks in one message of `TaskRegistry.history`."""
+"""The largest number of tasks in one message from `TaskRegistry.make_history_messages`."""
 
 
 class TaskRegistry:
+    """The current and the recently completed records of one agent. `forward` sends a status update to the master."""
+
     def __init__(
         self, clock: Clock, forward: Forward, ip: str, max_completed_executors: int, checkpoint: CheckpointWriter
     ) -> None:
         self.agent_id: AgentID | None = None
-        """Set at the first registration, before any task comes."""
+        """Set at the first registration, before any task arrives."""
         self.frameworks: dict[str, FrameworkRecord] = {}
         self.completed_frameworks: dict[str, FrameworkRecord] = {}
         self.counters: Counter[str] = Counter()
-        """Since the start, by the name after `slave/` in `/metrics/snapshot`."""
+        """Counts since the agent started, by the name that follows `slave/` in `/metrics/snapshot`."""
         self.updates = StatusUpdates(clock, forward)
         self.is_host_stopping = False
-        """See `host_shutdown`. From then on, the statuses give that as the reason."""
+        """Set when the host begins to shut down (see `host_shutdown.py`). Statuses then give that as their reason."""
         self._clock = clock
         self._networks = (NetworkInfo(ip_addresses=(NetworkInfo.IPAddress(ip_address=ip),)),)
         self._max_completed_executors = max_completed_executors
@@ -56,7 +60,10 @@ class TaskRegistry:
     # Records
 
     def framework(self, info: FrameworkInfo) -> FrameworkRecord:
-        """Return the record of a framework, created or updated with this info. A terminating one is not updated."""
+        """Return the record of a framework, after creating it or updating its info.
+
+        A framework that is being shut down is not updated. One that had been retired gets its history back.
+        """
         assert info.id is not None
         framework = self.frameworks.get(info.id.value)
         if framework is None:
@@ -66,6 +73,7 @@ class TaskRegistry:
             )
             self.frameworks[framework.id] = framework
             self._checkpoint.framework(info)
+
         if not framework.terminating and framework.info != info:
             framework.info = info
             self._checkpoint.framework(info)
@@ -76,7 +84,7 @@ class TaskRegistry:
         self.enter(framework, executor)
 
     def enter(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
-        """Add an executor that is checkpointed already."""
+        """Add an executor without checkpointing it, because it is in the checkpoint already."""
         framework.executors[executor.id] = executor
         self._by_container[executor.container_id] = (framework, executor)
 
@@ -86,10 +94,11 @@ class TaskRegistry:
         return (framework, executor) if framework and executor else None
 
     def find_task(self, framework_id: FrameworkID, task_id: TaskID) -> tuple[FrameworkRecord, ExecutorRecord] | None:
-        """Find the executor of a task that has not ended, or whose end is not acknowledged."""
+        """Return the framework and executor of a task, or None once its terminal status has been acknowledged."""
         framework = self.frameworks.get(framework_id.value)
         if framework is None:
             return None
+
         own = framework.executors.get(task_id.value)  # a command executor has the id of its task
         if own and own.find(task_id.value):
             return framework, own
@@ -112,10 +121,11 @@ class TaskRegistry:
         return [executor.directory for _, executor in self.executors()]
 
     def history(self) -> Iterator[agent_protocol.History]:
-        """Report to a new master what has ended here, in messages of a bounded size."""
+        """Yield the messages that tell a new master about the frameworks and tasks that have ended on this agent."""
         over = tuple(completed.info for completed in self.completed_frameworks.values() if completed.terminating)
         if over:
             yield agent_protocol.History(over=over)
+
         ended = self._ended()
         while tasks := tuple(islice(ended, HISTORY_TASKS)):
             yield agent_protocol.History(tasks)
@@ -137,7 +147,10 @@ class TaskRegistry:
     def record(
         self, framework: FrameworkRecord, executor: ExecutorRecord, task: TaskRecord, status: TaskStatus
     ) -> None:
-        """Record the new status of a task, and send it to the scheduler."""
+        """Record the new status of a task: checkpoint it, queue it for the scheduler, and update the task's record.
+
+        Fields that the sender left out are filled in. A duplicate, or a status after a terminal one, is ignored.
+        """
         status = replace(
             status,
             agent_id=self.agent_id,
@@ -147,10 +160,12 @@ class TaskRegistry:
         )
         if not self.updates.is_new(framework.info_id, status):
             return
+
         if self.is_host_stopping:
             status = _during_shutdown(status, framework)
         reason = f" ({status.message})" if status.message else ""
         log.info("Task %s of framework %s: %s%s", task.id, framework.id, status.state, reason)
+
         self._checkpoint.update(framework, executor, status)
         self.updates.add(framework.info_id, status)
         task.add(status)
@@ -163,13 +178,13 @@ class TaskRegistry:
     def end_task(
         self, framework: FrameworkRecord, executor: ExecutorRecord, task: TaskRecord, state: TaskState, ending: Ending
     ) -> None:
-        """End a task with a status that the agent makes itself."""
+        """Record a status that the agent creates itself, usually a terminal one, instead of the task's executor."""
         self.record(framework, executor, task, self._agent_status(task.info, state, ending))
 
     def drop(self, framework: FrameworkRecord, executor: ExecutorRecord, known: Set[str], message: str) -> bool:
-        """End the tasks that were sent to an executor but never reached it. Returns whether there are any.
+        """End the tasks that were sent to an executor but never reached it. Returns whether there were any.
 
-        Those are the tasks without a status that are not `known` to the executor.
+        These are the tasks that have no status yet, and whose ids are not among those `known` to the executor.
         """
         lost = [task for task in executor.launched.values() if not task.statuses and task.id not in known]
         ending = Ending(TaskStatus.Reason.REASON_AGENT_RESTARTED, message)
@@ -180,7 +195,7 @@ class TaskRegistry:
     def report_rejected(
         self, framework: FrameworkRecord, task: TaskInfo, executor: ExecutorInfo, state: TaskState, ending: Ending
     ) -> None:
-        """Report the end of a task that never got an executor. It is not recorded."""
+        """Send the terminal status of a task that was rejected before it got an executor. The task gets no record."""
         status = self._agent_status(task, state, ending)
         executor_id = executor.executor_id
         status = replace(status, agent_id=self.agent_id, executor_id=executor_id, timestamp=self._clock.now())
@@ -190,24 +205,30 @@ class TaskRegistry:
         self.counters[state.lower().replace("task_", "tasks_")] += 1
 
     def acknowledge(self, framework_id: FrameworkID, task_id: TaskID, acknowledged: bytes) -> None:
+        """Handle a scheduler's acknowledgement of the status update with the uuid `acknowledged`.
+
+        If that was the task's terminal status, the task is completed, and its executor may be retired.
+        """
         owners = self.find_task(framework_id, task_id)
         if owners and self.updates.awaits(framework_id, task_id, acknowledged):
             self._checkpoint.acknowledged(*owners, task_id.value, acknowledged)
         status = self.updates.acknowledge(framework_id, task_id, acknowledged)
         if status is None or status.state not in TERMINAL or owners is None:
             return
+
         framework, executor = owners
         executor.completed.append(executor.terminated.pop(task_id.value))
         self.retire_if_done(framework, executor)
 
     def retire_if_done(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
-        """Complete an executor if its container is gone and all updates are acknowledged."""
+        """Retire an executor if its container is gone and all updates of its tasks have been acknowledged."""
         if executor.state is not ExecutorState.TERMINATED:
             return
         if framework.terminating:
             self._end_unreported(framework, executor)
         if executor.terminated:
             return
+
         del framework.executors[executor.id]
         del self._by_container[executor.container_id]
         self._checkpoint.completed(framework, executor)
@@ -215,6 +236,7 @@ class TaskRegistry:
         self.retire_framework_if_idle(framework)
 
     def retire_framework_if_idle(self, framework: FrameworkRecord) -> None:
+        """Retire a framework if it has no executors. That of mesosctl's own test tasks is not kept in the history."""
         if not framework.executors and framework.id in self.frameworks:
             del self.frameworks[framework.id]
             if framework.info.name == probe_names.FRAMEWORK:
@@ -224,7 +246,7 @@ class TaskRegistry:
                 del self.completed_frameworks[next(iter(self.completed_frameworks))]
 
     def _end_unreported(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
-        """End the tasks of a framework that a master has ended. Nobody waits for their updates."""
+        """Complete the tasks of a framework that was shut down, without status updates, since nobody waits for them."""
         ending = Ending(TaskStatus.Reason.REASON_FRAMEWORK_REMOVED, f"Framework {framework.id} removed")
         for task in executor.tasks():
             status = self._agent_status(task.info, TaskState.TASK_KILLED, ending)
@@ -246,7 +268,7 @@ class TaskRegistry:
         )
 
     def _container_status(self, executor: ExecutorRecord, given: ContainerStatus | None) -> ContainerStatus:
-        """Fill in what the executor's status of its container leaves out."""
+        """Return the container status that an executor has reported, with the missing fields filled in."""
         status = given or ContainerStatus()
         return ContainerStatus(
             container_id=status.container_id or ContainerID(executor.container_id),
@@ -257,12 +279,17 @@ class TaskRegistry:
 
 
 def _during_shutdown(status: TaskStatus, framework: FrameworkRecord) -> TaskStatus:
-    """Return the status as schedulers get it while the host shuts down."""
+    """Return a status as schedulers should get it while the host shuts down.
+
+    It gets the label `HOST_SHUTDOWN`, and if the task is being stopped, a message that says why.
+    """
     state = status.state
     if state is TaskState.TASK_FAILED:
-        state = TaskState.TASK_KILLED  # most likely it has lost a neighbour that was stopped a moment earlier
+        # The task has most likely failed because a service that it needs was stopped a moment earlier.
+        state = TaskState.TASK_KILLED
     elif state is TaskState.TASK_RUNNING and framework.knows_killing:
-        state = TaskState.TASK_KILLING  # a late result of a check must not bring back its requests
+        # A late result of a health check must not make load balancers send requests to the task again.
+        state = TaskState.TASK_KILLING
 
     labels = (*(status.labels.labels if status.labels else ()), Label(HOST_SHUTDOWN, "true"))
     status = replace(status, state=state, labels=Labels(labels))
@@ -270,5 +297,5 @@ def _during_shutdown(status: TaskStatus, framework: FrameworkRecord) -> TaskStat
         return status
 
     message = f"The host is shutting down: {status.message}" if status.message else "The host is shutting down"
-    # Marathon concludes from the reasons of a failed launch that a volume is untouched, so they stay.
+    # An existing reason is kept, because Marathon concludes from that of a failed launch that a volume is untouched.
     return replace(status, message=message, reason=status.reason or TaskStatus.Reason.REASON_AGENT_DRAINING)

@@ -21,7 +21,7 @@ _HEADER = {"alg": "HS256", "typ": "JWT"}
 
 
 class Tokens:
-    """The tokens of one agent. Implements `Authenticator`."""
+    """Issues and verifies the tokens of one agent. Implements `Authenticator`."""
 
     scheme = "Bearer"
 
@@ -34,6 +34,7 @@ class Tokens:
         return f"{signed}.{_encode(self._signature(signed))}"
 
     def principal(self, value: str) -> Principal | None:
+        """Return the executor that a token identifies, or None if the token is malformed or its signature is wrong."""
         signed, _, signature = value.rpartition(".")
         try:
             if not hmac.compare_digest(_decode(signature), self._signature(signed)):
@@ -46,9 +47,10 @@ class Tokens:
             return None
 
     def process(self, container_id: str) -> str:
-        """Return a name of the agent's process that only it and the executor know.
+        """Return a secret name for the agent's libprocess process, which only the executor in this container is told.
 
-        Executors on libmesos' driver cannot show a token, but send everything to this name.
+        An executor that uses libmesos' driver cannot present a token. It proves who it is by addressing its messages to
+        this name.
         """
         return f"{PROCESS}-{_encode(self._signature(f'{PROCESS} {container_id}'))}"
 
@@ -57,7 +59,7 @@ class Tokens:
 
 
 def agent_process(tokens: Tokens | None, container_id: str) -> str:
-    """Return the name under which the executor in a container knows the agent's process."""
+    """Return the libprocess name by which the executor in a container addresses the agent. With tokens it is secret."""
     return tokens.process(container_id) if tokens else PROCESS
 
 

@@ -1,17 +1,20 @@
-"""Keeps the data of destroyed persistent volumes for a while, on the disk where they were.
+"""The agent's trash, which keeps the data of destroyed persistent volumes for a while, so that it can be restored.
 
-    WORK_DIR/volumes/trash/ID.STATE     the record of an entry; the suffix is its `EntryState`
-    DISK/volumes/trash/ID/              its data; DISK is the work directory, or the root of a PATH disk
-    MOUNT/.trash-ID/                    its data, if the volume was a whole file system (a MOUNT disk)
+Each "entry" of the trash has a small record, and its data stays on the disk where the volume was:
 
-Data are only renamed, never copied. The record says what is about to happen, so the next agent can finish any step that
-a crash interrupted. Earlier releases ignore these files.
+    WORK_DIR/volumes/trash/ID.STATE     the record; the suffix is its `EntryState`
+    DISK/volumes/trash/ID/              the data; DISK is the work directory, or the root of a PATH disk
+    MOUNT/.trash-ID/                    the data, if the volume was a whole file system (a MOUNT disk)
 
-Data come back through a *claim*: the next volume on that disk whose persistence id begins with the claim starts with
-them. This is the only way for a MOUNT disk, which gets no other volume while it holds trash.
+Data is only renamed, never copied. The record is written before each step, so that a restarted agent can finish any
+step that a crash has interrupted. Earlier releases ignore these files.
 
-Data from elsewhere take the same way. They are *received* into an entry that only the agent's user can reach, and
-restored once they are complete.
+Data is restored through a "claim", which is a prefix of a persistence id. The next volume on the same disk whose id
+begins with that prefix starts with the entry's data. For a MOUNT disk this is the only way, because no other volume
+can be created on such a disk while it holds trash.
+
+Data from another host is imported in the same way. It is "received" into an entry that only the agent's user can reach,
+and restored once it is complete. `volume_keeper.py` decides when each of these steps happens.
 """
 
 from __future__ import annotations
@@ -43,34 +46,41 @@ log = logging.getLogger(__name__)
 TRASH = "volumes/trash"
 _INSIDE = ".trash-"
 _RECEIVING_SECONDS = 7 * 86400.0
-"""How long data may take to arrive. An agent without a trash also keeps the data that they replace for that long."""
+"""How long imported data may take to arrive.
+
+If the agent is configured to keep no trash, the data that an import replaces is also kept for this long.
+"""
 
 
 class EntryState(StrEnum):
     MOVING = "moving"
-    """The volume is being destroyed. Some or all of its data are still in its directory."""
+    """The volume is being destroyed. Some or all of its data is still in the volume's directory."""
     KEPT = "kept"
     RESTORING = "restoring"
     PURGING = "purging"
-    """It is being deleted, so its data may be incomplete."""
+    """The entry is being deleted, so its data may be incomplete."""
     RECEIVING = "receiving"
-    """Data for the volume are being written into it, so they may be incomplete."""
+    """Data for the volume is being written into the entry, and may be incomplete."""
 
 
 class TrashRecord(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What is stored of an entry. Times are in seconds since the epoch."""
+    """The stored part of an entry. Times are in seconds since the epoch."""
 
     volume: Resource = field(name="volume")
     trashed: float = field(name="trashed")
     expires: float = field(name="expires")
-    """Fixed when the volume is destroyed, so that a changed flag deletes nothing."""
+    """When the entry is deleted. It is fixed when the volume is destroyed, so that changing the flag deletes nothing.
+    """
     inside: bool = field(name="inside", default=False)
-    """The volume was a whole file system, so the data stay inside its directory."""
+    """The volume was a whole file system, so the data stays in a hidden folder inside the volume's directory."""
     claim: str = field(name="claim", default="")
+    """The prefix of the persistence id of the volume that should get this data. Empty if there is no claim."""
 
 
 @dataclass(eq=False)
 class Entry:
+    """One destroyed volume in the trash, or one import in progress."""
+
     id: str
     record: TrashRecord
     state: EntryState
@@ -80,16 +90,22 @@ class Entry:
     """The directory of the data in the trash."""
     disk: Path
     is_stuck: bool = False
-    """Its volume is destroyed, but the data could not be moved."""
+    """Its volume is destroyed, but the data could not be moved, and is still in `origin`."""
     _used: Amount | None = None
 
     @property
     def inbox(self) -> Path:
-        """Where data are received. They may give it any owner and mode, so its parent is what keeps others out."""
+        """The directory into which imported data is written.
+
+        The import may give it any owner and mode, so it is the parent directory that keeps other users out.
+        """
         return self.path / self.path.name if self.record.inside else self.path
 
     def used(self) -> Amount:
-        """Measure the data. That is done once, because they no longer change."""
+        """Return the space that the data takes up, or zero if it cannot be read.
+
+        The result is cached once the entry is in the state KEPT, because its data no longer changes then.
+        """
         if self._used is not None:
             return self._used
         is_kept = self.state is EntryState.KEPT
@@ -102,7 +118,7 @@ class Entry:
 
 
 class Trash:
-    """The trash of all disks of an agent. Methods raise OSError. Only `erase` may be called from another thread."""
+    """The trash on all disks of an agent. The methods raise OSError. Only `erase` may be called from another thread."""
 
     def __init__(self, work_dir: str, now: Callable[[], float]) -> None:
         self._work_dir = work_dir
@@ -113,12 +129,12 @@ class Trash:
         self._entries = {entry.id: entry for entry in self._read()}
 
     def entries(self, *states: EntryState) -> list[Entry]:
-        """Return the entries in these states, in the order in which they give way: oldest first, claimed ones last."""
+        """Return the entries in these states, in the order in which to delete them: oldest first, claimed ones last."""
         selected = (entry for entry in list(self._entries.values()) if entry.state in states)
         return sorted(selected, key=lambda entry: (bool(entry.record.claim), entry.record.trashed))
 
     def disposable(self) -> list[Entry]:
-        """Return the entries that take up space, and of which it is certain that their volume is destroyed."""
+        """Return the entries that could be deleted to free space, because their volume is certainly destroyed."""
         return [
             entry
             for entry in self.entries(EntryState.MOVING, EntryState.KEPT)
@@ -126,18 +142,19 @@ class Trash:
         ]
 
     def is_young(self, entry: Entry) -> bool:
-        """Whether an entry is so new that somebody may not have noticed the loss of its volume yet."""
+        """Check whether an entry is so new that the loss of its volume may not have been noticed yet."""
         return self._now() - entry.record.trashed < YOUNG_TRASH_SECONDS
 
     def announce(self, volume: Resource, retention: float) -> Entry:
-        """Record that a volume is about to be destroyed. Its data stay in place until `move_in`."""
+        """Record that a volume is about to be destroyed. Its data stays in place until `move_in` is called."""
         return self._add(volume, retention, EntryState.MOVING)
 
     def receive(self, volume: Resource) -> Entry:
-        """Create an entry whose inbox takes new data for a live volume. An earlier attempt is given up."""
+        """Create an entry whose `inbox` takes imported data for an existing volume. An earlier import is abandoned."""
         for earlier in self.entries(EntryState.RECEIVING):
             if earlier.origin == volume_path(self._work_dir, volume):
                 self.condemn(earlier)
+
         entry = self._add(volume, _RECEIVING_SECONDS, EntryState.RECEIVING)
         entry.inbox.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         entry.inbox.mkdir()
@@ -145,7 +162,7 @@ class Trash:
         return entry
 
     def complete(self, entry: Entry) -> None:
-        """All data of an entry have been received, so it can be restored."""
+        """Mark an import as complete, so that its entry can be restored."""
         if entry.record.inside:
             _move_content(entry.inbox, _own(entry.path))
             _copy_rights(entry.inbox, entry.origin)
@@ -153,7 +170,7 @@ class Trash:
         self._enter(entry, EntryState.KEPT)
 
     def abandon_receiving(self, live: Iterable[Resource]) -> None:
-        """Give up the data that were arriving for volumes that no longer exist."""
+        """Abandon the imports for volumes that are not among the `live` ones any more."""
         ids = {persistence_id(volume) for volume in live}
         for entry in self.entries(EntryState.RECEIVING):
             if persistence_id(entry.record.volume) not in ids:
@@ -168,15 +185,16 @@ class Trash:
         return entry
 
     def withdraw(self, entry: Entry) -> None:
-        """Forget an entry, and leave the directory of its volume as it is."""
+        """Delete an entry, but leave the directory of its volume as it is."""
         self._enter(entry, EntryState.PURGING)
         self.erase(entry)
 
     def move_in(self, entry: Entry) -> None:
-        """Move the data of an announced volume to the trash, or delete them if there is no reason to keep them."""
+        """Move the data of an announced volume to the trash. If it is empty or has already expired, delete it."""
         if entry.record.expires <= self._now() or not (has_data(entry.origin) or has_data(entry.path)):
             self.purge(entry)
             return
+
         log.info("Moving the persistent volume %s to %s", entry.origin, entry.path)
         if entry.record.inside:
             entry.path.mkdir(mode=0o700, exist_ok=True)
@@ -187,14 +205,21 @@ class Trash:
         self._enter(entry, EntryState.KEPT)
 
     def claim(self, entry: Entry, prefix: str) -> None:
-        """Let the next volume on the entry's disk whose id begins with `prefix` start with its data."""
+        """Let the next volume on the entry's disk whose id begins with `prefix` start with the entry's data.
+
+        Any other entry on that disk with the same claim loses it.
+        """
         for other in self.entries(EntryState.KEPT):
             if other is not entry and (other.disk, other.record.claim) == (entry.disk, prefix):
                 self._set_claim(other, "")
         self._set_claim(entry, prefix)
 
     def claimed_for(self, volume: Resource) -> Entry | None:
-        """Return the entry whose data wait for this volume."""
+        """Return the entry whose data this volume should start with, or None.
+
+        The entry must have a matching claim and be on the volume's disk, and the volume must not have data of its own
+        yet. If several match, the longest claim wins.
+        """
         path, disk = volume_path(self._work_dir, volume), disk_root(self._work_dir, volume)
         claimed = [
             entry
@@ -208,24 +233,29 @@ class Trash:
         return max(claimed, key=lambda entry: len(entry.record.claim), default=None)
 
     def in_the_way_of(self, volume: Resource) -> Entry | None:
-        """Return an entry whose data lie in the directory of a new volume, and are not meant for it."""
+        """Return an entry whose data lies in the directory of a new volume but is not meant for it, or None."""
         path, claimed = volume_path(self._work_dir, volume), self.claimed_for(volume)
         return next((entry for entry in self._in_place() if entry.origin == path and entry is not claimed), None)
 
     def occupied_disks(self) -> set[Path]:
-        """Return the MOUNT disks that hold trash. One with a claim is left out: its volume has yet to be created."""
+        """Return the MOUNT disks that hold trash, and therefore should not be offered.
+
+        A disk whose entry has a claim is left out, because the volume that will get the data still has to be created
+        there.
+        """
         return {entry.disk for entry in self.disposable() if entry.record.inside and not entry.record.claim}
 
     def _in_place(self) -> list[Entry]:
-        """Return the entries that are worth keeping, and whose data are still within the directory of their volume."""
+        """Return the entries that have not expired, and whose data is still within the directory of their volume."""
         moving = [entry for entry in self.entries(EntryState.MOVING) if has_data(entry.origin) or has_data(entry.path)]
         inside = [entry for entry in self.entries(EntryState.KEPT) if entry.record.inside]
         return [entry for entry in moving + inside if entry.record.expires > self._now()]
 
     def hand_over(self, volume: Resource) -> None:
-        """Give a live volume the data that are claimed for it, and delete expired entries in its directory."""
+        """Move the data that is claimed for an existing volume into it, and delete expired entries in its directory."""
         if claimed := self.claimed_for(volume):
             self._move_out(claimed, volume_path(self._work_dir, volume))
+
         for entry in self.entries(*EntryState):
             is_over = entry.state is EntryState.PURGING or entry.record.expires <= self._now()
             is_within = entry.record.inside or entry.state is EntryState.MOVING
@@ -233,7 +263,7 @@ class Trash:
                 self.purge(entry)
 
     def settle(self, live: Iterable[Resource]) -> None:
-        """Correct the records that an interrupted step has left behind. `live` are volumes of the checkpoint."""
+        """Correct the records that an interrupted step has left behind. `live` are the volumes in the checkpoint."""
         paths = {volume_path(self._work_dir, volume) for volume in live}
         for entry in self.entries(EntryState.MOVING):
             if entry.origin not in paths:
@@ -242,13 +272,18 @@ class Trash:
                 self._enter(entry, EntryState.KEPT)
             else:  # it was not destroyed after all, or an earlier release has granted the disk again
                 self.withdraw(entry)
+
         for entry in self.entries(EntryState.KEPT):
-            # If the parent is missing too, the disk may just not be mounted.
+            # Forget an entry whose data is gone. But if its parent folder is missing too, the disk may just not be
+            # mounted.
             if not entry.record.inside and entry.path.parent.exists() and not entry.path.exists():
                 self.withdraw(entry)
 
     def condemn(self, entry: Entry) -> None:
-        """Take an entry out of the trash for good. `erase` then frees its space."""
+        """Mark an entry for deletion, after which it cannot be restored. `erase` then frees its space.
+
+        Data that is still in the directory of a destroyed volume is deleted at once.
+        """
         if entry.state is EntryState.MOVING and os.path.isdir(entry.origin):
             log.info("Removing the persistent volume %s", entry.origin)
             for path in _content(entry.origin) if entry.record.inside else [entry.origin]:
@@ -274,6 +309,7 @@ class Trash:
         return [entry for entry in entries if entry.record.expires <= self._now()]
 
     def _move_out(self, entry: Entry, volume: Path) -> None:
+        """Move an entry's data into the directory of a volume, and delete the entry."""
         log.info("Restoring the persistent volume %s from %s", volume, entry.path)
         if entry.record.inside:
             self._enter(entry, EntryState.RESTORING)
@@ -297,6 +333,8 @@ class Trash:
         self._save(entry)
 
     def _save(self, entry: Entry) -> None:
+        """Write an entry's record, using the agent's reserved disk space if the disk is full."""
+
         def write() -> None:
             self._records.parent.mkdir(exist_ok=True)
             self._records.mkdir(mode=0o700, exist_ok=True)
@@ -305,7 +343,7 @@ class Trash:
         self._reserve.spend(write)
 
     def _enter(self, entry: Entry, state: EntryState) -> None:
-        """A rename needs no space, so entries can be purged from a full disk."""
+        """Change an entry's state by renaming its record. That needs no space, so it works on a full disk too."""
         if entry.state is not state:
             with suppress(FileNotFoundError):  # an operator has emptied the trash by hand
                 _rename(self._file(entry), self._file(entry).with_suffix(f".{state}"))
@@ -330,11 +368,15 @@ def _content(directory: Path) -> list[Path]:
 
 
 def is_trash(path: Path) -> bool:
+    """Check whether a path is a hidden trash folder that the agent has created inside a MOUNT disk."""
     return path.name.startswith(_INSIDE) and len(path.name) == len(_INSIDE) + 8 and path.lstat().st_uid == os.geteuid()
 
 
 def _own(path: Path) -> Path:
-    """Return the trash of a MOUNT disk. The user of the last task owns the disk's root, and could have replaced it."""
+    """Return the path of a trash folder on a MOUNT disk, or raise OSError if it is not the one the agent created.
+
+    The user of the last task owns the root of the disk, and could have replaced the folder.
+    """
     if path.is_symlink() or not is_trash(path):
         raise NotADirectoryError(f"{path} is not the directory that this agent created")
     return path
@@ -347,6 +389,7 @@ def _copy_rights(source: Path, target: Path) -> None:
 
 
 def _move_content(source: Path, target: Path) -> None:
+    """Move everything except trash folders from one directory to another. Names that exist in `target` are skipped."""
     for child in _content(source):
         if not os.path.lexists(target / child.name):
             child.rename(target / child.name)

@@ -18,13 +18,13 @@ from mesosctl.shared.disk_space import Amount
 
 _BLOCK = 512
 _OPEN_LEVELS = 32
-"""Only so many directories above the current one stay open, so that a deep tree cannot use up the file descriptors."""
+"""The number of directories that a walk keeps open, so that a deep tree cannot use up the file descriptors."""
 _AS_DIRECTORY = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW
 
 
 class TreeEntry(NamedTuple):
     parent: int
-    """A descriptor of its directory, for `dir_fd`. It is valid until the walk continues."""
+    """A descriptor of the entry's directory, for `dir_fd`. It is valid only until the walk continues."""
     name: str
     status: os.stat_result
 
@@ -47,8 +47,8 @@ class _Level:
 def walk_tree(root: Path | str, on_error: Callable[[OSError], None], skip: Collection[str] = ()) -> Iterator[TreeEntry]:
     """Yield everything below `root`, each directory after its contents. `skip` names children of `root` to leave out.
 
-    Mount points and entries that vanish are left out. `on_error` gets the error of any other entry that cannot be read.
-    Raises OSError if `root` cannot be read, or if the walk loses its way because a directory was moved meanwhile.
+    Mount points, and entries that vanish during the walk, are left out. `on_error` is called for any other entry that
+    cannot be read. Raises OSError if `root` cannot be read, or if a directory is moved while the walk is inside it.
     """
     levels = [_open_level(os.fspath(root), parent=None)]
     try:
@@ -80,7 +80,7 @@ def walk_tree(root: Path | str, on_error: Callable[[OSError], None], skip: Colle
 
 
 def measure_tree(root: Path | str) -> Amount:
-    """Return what the contents of a directory take up. Files with several names count once. Raises OSError."""
+    """Return the bytes and inodes that the contents of a directory take up. Hard links count once. Raises OSError."""
     size = inodes = 0
     linked: set[tuple[int, int]] = set()
     for entry in walk_tree(root, on_error=lambda error: None):
@@ -145,11 +145,12 @@ def _descend(levels: list[_Level], name: str, mount: str) -> None:
 
 
 def _ascend(levels: list[_Level]) -> int:
-    """Leave the last level, and return a descriptor of its parent."""
+    """Leave the last level, and return a descriptor of its parent, which is reopened if it had been closed."""
     parent, child = levels[-2:]
     if parent.descriptor is None:
         parent.descriptor = os.open("..", _AS_DIRECTORY, dir_fd=child.descriptor)
-        # Otherwise a task could move the directory, and so lead the walk out of its tree.
+        # Check that this is still the same parent. A task could move the directory, and so lead the walk out of its
+        # tree.
         if not os.path.samestat(os.fstat(parent.descriptor), parent.status):
             raise OSError(f"the directory {child.name} was moved while it was being read")
 
@@ -158,7 +159,10 @@ def _ascend(levels: list[_Level]) -> int:
 
 
 def _mount_of(level: _Level) -> str:
-    """Identify a directory's mount. Its device is only a fallback, because a bind mount may have the same one."""
+    """Return a value that identifies the mount that a directory is on.
+
+    This is the kernel's mount id. The device number is only a fallback, because a bind mount can have the same one.
+    """
     with suppress(OSError), open(f"/proc/self/fdinfo/{level.descriptor}", encoding="ascii") as details:
         for line in details:
             if line.startswith("mnt_id:"):

@@ -1,7 +1,7 @@
-"""Sends status updates reliably: in order for each task, and again until the scheduler has acknowledged them.
+"""Sends an agent's status updates reliably: in order for each task, and again until the scheduler acknowledges them.
 
 Only the oldest unacknowledged update of a task is sent. It is repeated after 10 s, 20 s and so on, up to 10 min (as in
-Apache Mesos' src/slave/constants.hpp). Without I/O: `forward` is called to send an update.
+Apache Mesos' src/slave/constants.hpp). This module does no I/O. It sends an update by calling the function `forward`.
 """
 
 from __future__ import annotations
@@ -21,14 +21,17 @@ RETRY_LAST_SECONDS = 600.0
 Forward = Callable[[FrameworkID, TaskStatus, TaskStatus], None]
 """Called with the framework, the update to send, and the newest one of the same task."""
 Key = tuple[str, str]
+"""A framework id and a task id."""
 
 
 @dataclass
 class _Stream:
+    """The updates of one task. `waiting` holds those that are not acknowledged yet, oldest first."""
+
     framework_id: FrameworkID
     waiting: deque[TaskStatus] = field(default_factory=deque)
     seen: set[bytes] = field(default_factory=set)
-    """The uuids of all updates."""
+    """The uuids of all updates so far, for recognizing duplicates."""
     ended: bool = False
     """Whether a terminal update came. Later updates are dropped."""
     retry_seconds: float = RETRY_FIRST_SECONDS
@@ -36,7 +39,7 @@ class _Stream:
 
 
 class StatusUpdates:
-    """The updates of all tasks. Sends nothing until `resume`."""
+    """The pending updates of all tasks. Nothing is sent until `resume` is called."""
 
     def __init__(self, clock: Clock, forward: Forward) -> None:
         self._clock = clock
@@ -45,7 +48,7 @@ class StatusUpdates:
         self._paused = True
 
     def is_new(self, framework_id: FrameworkID, status: TaskStatus) -> bool:
-        """Return False for an update that came before, or comes after a terminal one."""
+        """Check that an update is neither a duplicate nor comes after a terminal update of its task."""
         stream = self._streams.get((framework_id.value, status.task_id.value))
         return stream is None or not (stream.ended or status.uuid in stream.seen)
 
@@ -64,7 +67,7 @@ class StatusUpdates:
         return True
 
     def recover(self, framework_id: FrameworkID, statuses: Sequence[TaskStatus], acknowledged: Set[bytes]) -> None:
-        """Restore the updates of a task from the previous agent. Only while paused."""
+        """Restore the updates of one task from the previous agent's checkpoint. Call this only while paused."""
         waiting = [status for status in statuses if status.uuid not in acknowledged]
         ended = any(status.state in TERMINAL for status in statuses)
         if statuses and (waiting or not ended):
@@ -73,17 +76,21 @@ class StatusUpdates:
             self._streams[key] = _Stream(framework_id, deque(waiting), seen, ended)
 
     def awaits(self, framework_id: FrameworkID, task_id: TaskID, uuid: bytes) -> bool:
-        """Check whether this is the update that was sent last."""
+        """Check whether this update is the one whose acknowledgement its task is waiting for."""
         stream = self._streams.get((framework_id.value, task_id.value))
         return stream is not None and bool(stream.waiting) and stream.waiting[0].uuid == uuid
 
     def acknowledge(self, framework_id: FrameworkID, task_id: TaskID, uuid: bytes) -> TaskStatus | None:
-        """Acknowledge the update that was sent last, and return it. None for any other (a late repetition)."""
+        """Remove an acknowledged update, send the task's next one, and return the removed one.
+
+        Returns None, and does nothing, if the task is not waiting for this acknowledgement, as with a late duplicate.
+        """
         if not self.awaits(framework_id, task_id, uuid):
             return None
         key = (framework_id.value, task_id.value)
         stream = self._streams[key]
         acknowledged = stream.waiting.popleft()
+
         self._stop(stream)
         if stream.waiting:
             self._send(stream)
@@ -92,13 +99,13 @@ class StatusUpdates:
         return acknowledged
 
     def pause(self) -> None:
-        """Stop sending, as there is no master. Updates are kept."""
+        """Stop sending, because the agent has no master. The updates are kept."""
         self._paused = True
         for stream in self._streams.values():
             self._stop(stream)
 
     def resume(self) -> None:
-        """Send the oldest update of every task at once, as there is a master again."""
+        """Send the oldest pending update of every task at once, because the agent has a master again."""
         self._paused = False
         for stream in self._streams.values():
             self._send_again(stream)
@@ -110,7 +117,7 @@ class StatusUpdates:
                 self._send_again(stream)
 
     def drop_framework(self, framework_id: FrameworkID) -> None:
-        """Drop the updates of a framework that was ended: nobody will acknowledge them."""
+        """Drop the updates of a framework that was shut down, since nobody will acknowledge them."""
         for key in [key for key in self._streams if key[0] == framework_id.value]:
             self._stop(self._streams.pop(key))
 
@@ -125,6 +132,7 @@ class StatusUpdates:
             self._send(stream)
 
     def _send(self, stream: _Stream) -> None:
+        """Send a task's oldest pending update, and schedule its repetition."""
         if self._paused:
             return
         self._forward(stream.framework_id, stream.waiting[0], stream.waiting[-1])

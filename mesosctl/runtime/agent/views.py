@@ -1,4 +1,8 @@
-"""Makes the JSON of the older endpoints: `/state`, `/containers`, `/monitor/statistics` and the metrics."""
+"""Builds the JSON of an agent's `/state`, `/containers` and `/monitor/statistics`, and its metrics.
+
+These endpoints are older than Mesos' operator API, and their field names are those of Apache Mesos. The handlers in
+`endpoints.py` call these functions.
+"""
 
 from __future__ import annotations
 
@@ -21,6 +25,7 @@ from mesosctl.runtime.views import attributes_view, reservations_view, role_of, 
 
 Json = dict[str, Any]
 Measured = tuple[ExecutorRecord, ResourceStatistics]
+"""An executor with the resource usage of its container."""
 
 _LIVE = ("staging", "starting", "running", "killing")
 _ENDED = ("finished", "failed", "killed", "lost", "gone")
@@ -30,10 +35,15 @@ _SCALARS = ("cpus", "mem", "disk", "gpus")
 def state(
     agent: Agent, address: ServerAddress, flags: Mapping[str, str] | None, started: float, listed: Listed = at_once
 ) -> Json:
-    """Make `/state`. `flags`: what `/flags` shows, or None if the caller may not see it."""
+    """Return the JSON of `/state`: the agent's identity and resources, and its frameworks with their executors.
+
+    `flags` is what `/flags` shows, or None if the caller may not see it. `started` is the agent's start time. `listed`
+    builds the lists of executors, either at once or while the response is being written.
+    """
     total = with_checkpointed(agent.info.resources, agent.checkpointed)
     used = _used(agent)
     reserved = total.reservations()
+
     view: Json = about() | {
         "start_time": started,
         "id": agent.info.id.value if agent.info.id else "",
@@ -54,6 +64,7 @@ def state(
             _framework(framework, listed) for framework in agent.registry.completed_frameworks.values()
         ],
     }
+
     if agent.master:
         view["master_hostname"] = agent.master.hostname
     if flags is not None:
@@ -64,9 +75,11 @@ def state(
 
 
 def _framework(framework: FrameworkRecord, listed: Listed) -> Json:
+    """Return a framework as JSON. Executors whose container is gone are shown as completed."""
     info = framework.info
     live = [executor for executor in framework.executors.values() if executor.state is not ExecutorState.TERMINATED]
     ended = [executor for executor in framework.executors.values() if executor.state is ExecutorState.TERMINATED]
+
     view: Json = {
         "id": framework.id,
         "name": info.name,
@@ -77,6 +90,7 @@ def _framework(framework: FrameworkRecord, listed: Listed) -> Json:
         "executors": listed(_executor, live),
         "completed_executors": listed(_executor, (*ended, *framework.completed)),
     }
+
     if info.roles:
         view["roles"] = info.roles
     else:
@@ -85,6 +99,7 @@ def _framework(framework: FrameworkRecord, listed: Listed) -> Json:
 
 
 def _executor(executor: ExecutorRecord) -> Json:
+    """Return an executor as JSON, with its running, queued and completed tasks."""
     held = executor.held() if executor.state is not ExecutorState.TERMINATED else executor.own_resources
     view: Json = {
         "id": executor.id,
@@ -98,6 +113,7 @@ def _executor(executor: ExecutorRecord) -> Json:
         "queued_tasks": [_queued(task, executor) for task in executor.queued.values()],
         "completed_tasks": [_task(task, executor) for task in (*executor.terminated.values(), *executor.completed)],
     }
+
     if executor.info.labels:
         view["labels"] = executor.info.labels.labels
     if executor.info.type:
@@ -124,7 +140,7 @@ def _task(task: TaskRecord, executor: ExecutorRecord) -> Json:
 
 
 async def containers(agent: Agent, usage: Usage, permit: Permit) -> Later[Measured]:
-    """Make `/containers`: the running containers with their resource usage."""
+    """Return the list for `/containers`: the running containers that the caller may see, with their resource usage."""
 
     def view(measured: Measured) -> Json:
         executor, _ = measured
@@ -138,7 +154,7 @@ async def containers(agent: Agent, usage: Usage, permit: Permit) -> Later[Measur
 
 
 async def monitor(agent: Agent, usage: Usage) -> Later[Measured]:
-    """Make `/monitor/statistics`."""
+    """Return the list for `/monitor/statistics`: the resource usage of all running containers."""
     executors = running(agent)
     return Later(_monitored, zip(executors, await statistics(executors, usage), strict=True))
 
@@ -156,7 +172,7 @@ def _monitored(measured: Measured) -> Json:
 
 
 def metrics(agent: Agent, uptime: float) -> dict[str, float]:
-    """Make the metrics of the agent itself, by the names that Mesos uses."""
+    """Return the agent's `slave/…` metrics about executors, tasks and resources, by the names that Mesos uses."""
     counters = agent.registry.counters
     executors = [executor for _, executor in agent.registry.executors()]
     total, used = with_checkpointed(agent.info.resources, agent.checkpointed), _used(agent)
@@ -168,15 +184,18 @@ def metrics(agent: Agent, uptime: float) -> dict[str, float]:
         "executors_running": _count(executors, ExecutorState.RUNNING),
         "executors_terminating": _count(executors, ExecutorState.TERMINATING),
     }
+
     states = [task.state for executor in executors for task in executor.tasks()]
     for name in _LIVE:
         view[f"tasks_{name}"] = float(states.count(TaskState[f"TASK_{name.upper()}"]))
     for name in (*(f"tasks_{name}" for name in _ENDED), *_COUNTED):
         view[name] = float(counters[name])
+
     for name in _SCALARS:
         have, taken = total.scalar(name), used.scalar(name)
         view |= {f"{name}_total": have, f"{name}_used": taken, f"{name}_percent": taken / have if have else 0.0}
         view |= {f"{name}_revocable_{what}": 0.0 for what in ("total", "used", "percent")}  # nothing is oversubscribed
+
     return {f"slave/{name}": value for name, value in view.items()}
 
 

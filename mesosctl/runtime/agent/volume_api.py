@@ -1,12 +1,15 @@
-"""The routes with which operators see an agent's persistent volumes, and restore or purge those in its trash.
+"""The agent's HTTP routes for listing persistent volumes, and for restoring or deleting those in its trash.
 
-    GET  /volumes[?measure=true]
-    GET  /set-aside
+The trash (`trash.py`) keeps the data of each destroyed volume for a while, as an "entry".
+
+    GET  /volumes[?measure=true]    the volumes and the entries of the trash, optionally with their sizes
+    GET  /set-aside                 the volumes that cannot be used, and the resources that the agent lacks
     POST /trash/restore     {"entry": ID, "volume": PERSISTENCE_ID, "replace": false}, or {"entry": ID, "claim": PREFIX}
     POST /trash/purge       {"entry": ID}
     POST /trash/receive     {"volume": PERSISTENCE_ID}, answered with {"entry": ID, "path": DIRECTORY}
 
-To fill a volume, a client calls `receive`, writes the data to that directory of the host, and restores the entry.
+To import data into a volume, a client calls `receive`, writes the data to that directory on the host, and then
+restores the entry.
 
 Access control lists apply as on the master: `view_roles` to see a volume, `destroy_volumes` to take data away from
 one, and `create_volumes` to put data into one.
@@ -44,7 +47,7 @@ from mesosctl.shared.marathon_model.answers.set_aside import SetAside, SetAsideI
 Json = dict[str, Any]
 T = TypeVar("T")
 _MEASURE_SECONDS = 20.0
-"""After this time the answer leaves out the sizes that are not known yet."""
+"""How long a request waits for measuring or deleting data. Sizes that are not known by then are left out."""
 
 
 class Purge(msgspec.Struct, forbid_unknown_fields=True):
@@ -56,14 +59,19 @@ class Receive(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class Restore(msgspec.Struct, forbid_unknown_fields=True):
+    """The body of `/trash/restore`. It needs either `volume` or `claim`."""
+
     entry: str
     volume: str = ""
     replace: bool = False
-    """The volume may hold data. They go to the trash."""
+    """Allow the volume to have data already. That data is moved to the trash."""
     claim: str = ""
+    """Give the data to the next volume that is created with an id that begins with this prefix."""
 
 
 class VolumeApi:
+    """The handlers of the routes. `headroom` is the fraction of each disk that the garbage collector keeps free."""
+
     def __init__(self, agent: Agent, keeper: VolumeKeeper, headroom: float) -> None:
         self._agent = agent
         self._keeper = keeper
@@ -79,6 +87,10 @@ class VolumeApi:
         ]
 
     async def _list(self, request: web.Request) -> Json:
+        """Return the volumes, the entries of the trash, and the entries that were deleted early to free a disk.
+
+        The caller sees only those of the roles that it may view. With `measure=true`, their sizes are measured too.
+        """
         permit = permit_of(request)
         volumes = [volume for volume in self._volumes() if permit.allows("view_roles", role_of(volume))]
         entries = [kept for kept in self._entries() if permit.allows("view_roles", role_of(kept.record.volume))]
@@ -103,6 +115,7 @@ class VolumeApi:
         return {"retention": self._keeper.retention, "volumes": live, "trash": trashed, "deleted_early": evicted}
 
     def _set_aside(self, request: web.Request) -> SetAsideItems:
+        """Return the volumes that cannot be used, and the resources of which the agent has less than is held."""
         permit = permit_of(request)
         volumes = (
             SetAside("volume", persistence_id(unusable.volume), unusable.reason)
@@ -113,20 +126,26 @@ class VolumeApi:
         return SetAsideItems((*volumes, *lacking))
 
     async def _restore(self, request: web.Request) -> web.Response:
-        """Nothing is awaited between the checks and the change, so no task can start in between."""
+        """Put an entry's data into an existing volume, or claim the data for a volume that will be created.
+
+        Nothing is awaited between the checks and the change, so no task can start to use the volume in between.
+        """
         permit = permit_of(request)
         call = await _read(request, Restore)
         describe(request, target=f"{request.path} {call.entry} {call.volume or call.claim}")
         if bool(call.volume) == bool(call.claim):
             raise Refusal(400, "Expecting either 'volume' or 'claim'")
+
         entry = self._entry(call.entry, permit)
         if call.claim and entry.state is EntryState.RECEIVING:
             raise Refusal(409, f"The entry '{entry.id}' is still being received")
+
         if call.claim:
             permit.require("create_volumes")  # the role of the next volume is not known
             with _reporting_failure():
                 self._keeper.trash.claim(entry, call.claim)
             return web.json_response({})
+
         volume = self._target(call, entry, permit)
         with _reporting_failure():
             if entry.state is EntryState.RECEIVING:
@@ -135,6 +154,7 @@ class VolumeApi:
         return web.json_response({})
 
     async def _receive(self, request: web.Request) -> web.Response:
+        """Begin an import into a volume, and respond with the new entry and the directory to write the data to."""
         call = await _read(request, Receive)
         describe(request, target=f"{request.path} {call.volume}")
         volume = self._writable(call.volume, permit_of(request))
@@ -143,13 +163,15 @@ class VolumeApi:
         return web.json_response({"entry": entry.id, "path": str(entry.inbox)})
 
     async def _purge(self, request: web.Request) -> web.Response:
+        """Delete an entry of the trash for good."""
         permit = permit_of(request)
         call = await _read(request, Purge)
         describe(request, target=f"{request.path} {call.entry}")
         entry = self._entry(call.entry, permit)
         with _reporting_failure():
             self._keeper.trash.condemn(entry)
-            with suppress(TimeoutError):  # the thread continues, and the entry is no longer listed
+            # After a timeout the thread goes on deleting. The entry is no longer listed in any case.
+            with suppress(TimeoutError):
                 await asyncio.wait_for(asyncio.to_thread(self._keeper.trash.erase, entry), _MEASURE_SECONDS)
         return web.json_response({})
 
@@ -157,6 +179,7 @@ class VolumeApi:
         return [entry for entry in self._keeper.trash.entries(EntryState.KEPT) if entry.path.exists()]
 
     def _entry(self, id: str, permit: Permit) -> Entry:
+        """Return the entry with this id. Raises Refusal if there is none, or if the caller may not take its data."""
         entries = self._entries() + self._keeper.trash.entries(EntryState.RECEIVING)
         entry = next((entry for entry in entries if entry.id == id), None)
         if entry is None:
@@ -165,7 +188,10 @@ class VolumeApi:
         return entry
 
     def _target(self, call: Restore, entry: Entry, permit: Permit) -> Resource:
-        """Return the volume that a call names, if the entry's data can safely be put into it."""
+        """Return the volume that a call names. Raises Refusal unless the entry's data can safely be put into it.
+
+        The volume must be on the same disk, not be in use, and be empty unless the call says `replace`.
+        """
         volume = self._writable(call.volume, permit)
         path = self._path(volume)
         if entry.record.inside:
@@ -174,6 +200,7 @@ class VolumeApi:
             is_on_its_disk = disk_root(self._keeper.work_dir, volume) == entry.disk and not path.is_mount()
         if not is_on_its_disk:
             raise Refusal(409, f"Volume '{call.volume}' is not on the disk {entry.disk}")
+
         if users := self._users(volume):
             raise Refusal(409, f"Volume '{call.volume}' is used by {', '.join(users)}")
         if has_data(path) and not call.replace:
@@ -181,7 +208,7 @@ class VolumeApi:
         return volume
 
     def _writable(self, id: str, permit: Permit) -> Resource:
-        """Return the volume with this persistence id, if the client may replace its data."""
+        """Return the volume with this persistence id. Raises Refusal unless the caller may replace its data."""
         volumes = [volume for volume in self._volumes() if persistence_id(volume) == id]
         if len(volumes) != 1:
             raise Refusal(404, f"This agent has {len(volumes)} volumes with the id '{id}'")
@@ -191,7 +218,7 @@ class VolumeApi:
         return volume
 
     def _volumes(self) -> list[Resource]:
-        """Return the volumes that exist."""
+        """Return the agent's persistent volumes, without those that cannot be used."""
         unusable = [item.volume for item in self._agent.set_aside]
         return [resource for resource in self._agent.checkpointed if is_volume(resource) and resource not in unusable]
 
@@ -199,7 +226,10 @@ class VolumeApi:
         return volume_path(self._keeper.work_dir, volume)
 
     def _users(self, volume: Resource) -> list[str]:
-        """Return the executors that hold a volume. A command's container counts until all its processes have ended."""
+        """Return the ids of the executors that use a volume.
+
+        A command executor counts even after its task has ended, until all processes of its container have exited.
+        """
         users = []
         for _, executor in self._agent.registry.executors():
             ended = (*executor.terminated.values(), *executor.completed) if executor.is_command else ()
@@ -231,9 +261,10 @@ class VolumeApi:
         }
 
     def _room_view(self, path: Path, *, has_own_disk: bool, is_young: bool) -> Json:
-        """Return how far a disk is from the point where the collector may empty its trash. None if it never will.
+        """Return the JSON fields that say how much more the disk of `path` can fill before its trash is deleted early.
 
-        `is_young`: the data are in their first day in the trash, or would be if their volume were destroyed now.
+        The values are None if the garbage collector never deletes trash there, or if the disk cannot be measured.
+        `is_young`: the data is in its first day in the trash, or would be if its volume were destroyed now.
         """
         with suppress(OSError):
             if self._headroom and not has_own_disk and not path.is_mount():
@@ -276,6 +307,7 @@ async def _read(request: web.Request, call: type[T]) -> T:
 
 @contextmanager
 def _reporting_failure() -> Iterator[None]:
+    """Turn an OSError in the block into a response with status 500."""
     try:
         yield
     except OSError as error:

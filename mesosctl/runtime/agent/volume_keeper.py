@@ -1,4 +1,12 @@
-"""Creates, destroys and restores the persistent volumes of an agent, and decides how long the trash keeps data."""
+"""Creates, destroys and restores the persistent volumes of an agent.
+
+The data of a destroyed volume is moved to the trash (`trash.py`), from which this module deletes it when it expires or
+when the garbage collector needs the space.
+
+When the master changes the volumes, the agent calls three methods, each with its resources `before` the change and
+`now`. `release` records which volumes will be destroyed, and `prepare` creates the new ones. Then the agent writes its
+checkpoint, and `keep` moves the data. This order lets a restarted agent finish an interrupted change.
+"""
 
 from __future__ import annotations
 
@@ -25,15 +33,18 @@ from mesosctl.runtime.protocol.resources import Resource
 log = logging.getLogger(__name__)
 
 CREATED = f"{META}/volumes.created"
-"""When each volume was created, by its directory. Only shown to operators."""
+"""The file that records when each volume was created, by its directory. The times are only shown to operators."""
 _SWEEP_SECONDS = 5.0
 
 
 class VolumeKeeper:
-    """Methods raise OSError. Resources other than persistent volumes are ignored."""
+    """Manages the directories of an agent's volumes, and its trash.
+
+    The methods raise OSError. They accept any resources, and ignore those that are not persistent volumes.
+    """
 
     def __init__(self, work_dir: str, retention: float, now: Callable[[], float]) -> None:
-        """`retention` is in seconds."""
+        """`retention` is how many seconds the trash keeps the data of a destroyed volume."""
         self.work_dir = work_dir
         self.retention = retention
         self.trash = Trash(work_dir, now)
@@ -44,21 +55,25 @@ class VolumeKeeper:
             self.created = msgspec.json.decode(Path(work_dir, CREATED).read_bytes(), type=dict[str, float])
 
     def recover(self, checkpointed: Iterable[Resource]) -> None:
-        """Finish what the previous agent began."""
+        """Finish any change that the previous agent process left incomplete."""
         volumes = tuple(filter(is_volume, checkpointed))
         self.trash.settle(volumes)
         self.keep(volumes, volumes)
 
     def release(self, before: Iterable[Resource], now: Iterable[Resource]) -> None:
-        """Note which volumes will be destroyed. Call this before the checkpoint forgets them."""
+        """Record which volumes are about to be destroyed. Call this before the checkpoint forgets them."""
         known, staying = self._by_identity(before), self._by_identity(now)
-        self.trash.settle(known.values())  # the last checkpoint may have failed
+        # If writing the last checkpoint failed, volumes that were announced then still exist.
+        self.trash.settle(known.values())
         for identity, volume in known.items():
             if identity not in staying and os.path.isdir(volume_path(self.work_dir, volume)):
                 self.trash.announce(volume, self.retention)
 
     def prepare(self, before: Iterable[Resource], now: Iterable[Resource]) -> list[UnusableVolume]:
-        """Create the directories of volumes, after `release`. Returns those for which that fails, and never raises."""
+        """Create the directories of the volumes, and return those for which that fails. Call this after `release`.
+
+        This method raises no exception.
+        """
         known, unusable = self._by_identity(before), []
         for identity, volume in self._by_identity(now).items():
             try:
@@ -69,17 +84,23 @@ class VolumeKeeper:
         return unusable
 
     def _create(self, volume: Resource, *, is_new: bool) -> None:
+        """Create the directory of a volume if it is missing. Raises ValueError if the volume cannot be used."""
         path = volume_path(self.work_dir, volume)
         if not is_whole_disk(volume) and not is_file_name(persistence_id(volume)):
             raise ValueError(f"its id must be a valid name of a directory, of at most {NAME_BYTES} bytes")
         if is_new and (entry := self.trash.in_the_way_of(volume)):
             raise ValueError(f"{path} holds the entry {entry.id} of the trash; restore or purge it")
+
         path.parent.mkdir(parents=True, exist_ok=True)
-        if not (is_new and self.trash.claimed_for(volume)):  # those data become the directory
+        # If data in the trash is claimed for a new volume, that data will become its directory instead.
+        if not (is_new and self.trash.claimed_for(volume)):
             path.mkdir(exist_ok=True)
 
     def keep(self, before: Iterable[Resource], now: Iterable[Resource]) -> None:
-        """Move the released volumes to the trash, and give new ones the data that are claimed for them."""
+        """Move the released volumes to the trash, and give new volumes the data that is claimed for them.
+
+        Failures are only logged, so that one volume does not hold up the others.
+        """
         known, volumes = self._by_identity(before), self._by_identity(now)
         for entry in self.trash.entries(EntryState.MOVING):
             try:
@@ -87,8 +108,11 @@ class VolumeKeeper:
             except OSError as error:
                 entry.is_stuck = True
                 log.error("The destroyed volume %s stays where it is until it expires: %s", entry.origin, error)
-        with suppress(OSError):  # they expire anyway
+
+        # A failure is harmless here, because abandoned imports expire anyway.
+        with suppress(OSError):
             self.trash.abandon_receiving(volumes.values())
+
         for (path, _), volume in volumes.items():
             try:
                 self.trash.hand_over(volume)
@@ -96,12 +120,14 @@ class VolumeKeeper:
                 log.error("Cannot prepare the persistent volume %s: %s", path, error)
             with suppress(OSError, ValueError):  # `prepare` reports it
                 self._create(volume, is_new=False)
+
         if volumes.keys() != known.keys():
             self._note_creation(volumes.keys() - known.keys(), volumes)
 
     def restore(self, entry: Entry, volume: Resource) -> None:
-        """Put an entry's data into a live volume on the same disk. What the volume holds goes to the trash."""
+        """Put an entry's data into an existing volume on the same disk. The volume's old data is moved to the trash."""
         self.trash.claim(entry, persistence_id(volume))
+        # The old data is kept even if the agent has no retention, for as long as the entry was meant to last.
         retention = self.retention or entry.record.expires - entry.record.trashed
         try:
             self.trash.move_in(self.trash.announce(volume, retention))
@@ -117,7 +143,7 @@ class VolumeKeeper:
             await asyncio.sleep(_SWEEP_SECONDS)
 
     async def sweep(self) -> None:
-        """Delete the entries that have expired. One that cannot be deleted is logged, and tried again next time."""
+        """Delete the entries of the trash that have expired. If one cannot be deleted, the next sweep tries again."""
         for entry in self.trash.entries(EntryState.PURGING) + self.trash.overdue():
             # It may have been restored while an earlier one was being deleted.
             if entry in self.trash.entries(EntryState.PURGING) + self.trash.overdue():
@@ -129,6 +155,7 @@ class VolumeKeeper:
         return {_place(entry) for entry in self._on_shared_disks()}
 
     async def garbage(self, kind: Kind) -> list[Garbage]:
+        """Offer the entries of the trash to the garbage collector (see `garbage.py`)."""
         return [
             Garbage(
                 kind,
@@ -143,11 +170,15 @@ class VolumeKeeper:
         ]
 
     def _on_shared_disks(self) -> list[Entry]:
-        """Nobody else writes to a MOUNT disk, so its trash is in nobody's way."""
+        """Return the entries whose space others could use.
+
+        Entries on a MOUNT disk are left out, because nothing else writes to such a disk.
+        """
         entries = self.trash.entries(EntryState.PURGING) + self.trash.disposable()
         return [entry for entry in entries if not entry.record.inside]
 
     async def _give_up(self, entry: Entry, kind: Kind) -> None:
+        """Delete an entry early because the garbage collector needs its space, and record that for operators."""
         if entry not in self._on_shared_disks() or _kind(entry) is not kind:  # it was restored meanwhile
             return
 
@@ -156,11 +187,15 @@ class VolumeKeeper:
         try:
             await asyncio.to_thread(self.trash.erase, entry)
         finally:
-            if was_promised:  # only now is there room for the note
+            # This is recorded last, because a full disk has room for the record only now.
+            if was_promised:
                 self.evictions.note(entry)
 
     def _by_identity(self, resources: Iterable[Resource]) -> dict[tuple[Path, str], Resource]:
-        """The directory alone does not identify a volume: all volumes of a MOUNT disk have the same."""
+        """Return the volumes among the resources, by their directory and persistence id.
+
+        The directory alone would not do, because successive volumes on a MOUNT disk all have the same one.
+        """
         return {
             (volume_path(self.work_dir, volume), persistence_id(volume)): volume
             for volume in resources
@@ -168,6 +203,7 @@ class VolumeKeeper:
         }
 
     def _note_creation(self, new: Iterable[tuple[Path, str]], live: Iterable[tuple[Path, str]]) -> None:
+        """Store the current time for the `new` volumes, and drop the times of those that are no longer `live`."""
         times = self.created | {str(path): self._now() for path, _ in new}
         self.created = {str(path): times[str(path)] for path, _ in live if str(path) in times}
         with suppress(OSError):
@@ -175,11 +211,15 @@ class VolumeKeeper:
 
 
 def _kind(entry: Entry) -> Kind:
-    if entry.state is EntryState.PURGING:  # it is given up already, so nothing is cheaper to lose
+    # The entry is already marked for deletion, so it counts as the cheapest kind.
+    if entry.state is EntryState.PURGING:
         return Kind.CACHED_FILE
     return Kind.WAITING_DATA if entry.record.claim else Kind.TRASH
 
 
 def _place(entry: Entry) -> Path:
-    """The folder `volumes` may have a file system of its own."""
+    """Return the folder that holds an entry's data, by which the garbage collector finds its file system.
+
+    The root of the disk would not do, because the folder `volumes` may be a file system of its own.
+    """
     return (entry.origin if entry.is_stuck else entry.path).parent

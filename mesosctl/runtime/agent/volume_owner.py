@@ -1,4 +1,7 @@
-"""Keeps the files of a persistent volume writable for the user that its task runs as, also when that user changes."""
+"""Changes the owner of a persistent volume's files to the user of the task that is about to use it.
+
+This keeps the volume writable when an app is changed to run as another user.
+"""
 
 from __future__ import annotations
 
@@ -17,11 +20,17 @@ from mesosctl.runtime.protocol.resources import Resource, Volume
 log = logging.getLogger(__name__)
 
 _RAN_AS_ROOT = "trusted.mesosctl.ran-as-root"
-"""An extended attribute that tasks cannot set. The directory's owner does not show that root has left files in it."""
+"""An extended attribute that marks a volume whose last task ran as root. Tasks cannot set it.
+
+It is needed because such a task leaves files of root behind, without changing the owner of the directory.
+"""
 
 
 def give_volumes(work_dir: str, resources: Iterable[Resource], users: Sequence[Ids]) -> None:
-    """Make the volumes of a container writable for its users, before it starts. Raises OSError and ValueError."""
+    """Make the volumes of a container writable for its users, before it starts. Raises OSError and ValueError.
+
+    A shared or read-only volume keeps its owner, and the users are only granted access.
+    """
     for resource in filter(is_volume, resources):
         volume = existing_path(work_dir, resource)
         mount = resource.disk.volume if resource.disk else None
@@ -33,15 +42,17 @@ def give_volumes(work_dir: str, resources: Iterable[Resource], users: Sequence[I
 
 
 def give_volume(volume: Path, users: Sequence[Ids]) -> None:
-    """Give a volume to the first user of a task that is about to start, unless it belongs to one of its users.
+    """Make the first unprivileged one of a task's users the owner of a volume, unless one of them owns it already.
 
-    Nothing changes for root, who can write anyway. Raises OSError.
+    If the task runs only as root, who can write anyway, the volume is merely marked with `_RAN_AS_ROOT`. Raises
+    OSError.
     """
     others = [user for user in users if user.uid != ROOT.uid]
     if not others:
         with suppress(OSError):  # the file system may lack extended attributes
             os.setxattr(volume, _RAN_AS_ROOT, b"")
         return
+
     previous = ROOT.uid if _ran_as_root(volume) else volume.stat().st_uid
     if all(user.uid != previous for user in others):
         _transfer(volume, previous, others[0])
@@ -56,9 +67,13 @@ def _ran_as_root(volume: Path) -> bool:
 
 
 def _transfer(volume: Path, previous: int, user: Ids) -> None:
-    """The directory itself comes last, so that the next launch completes a transfer that was interrupted."""
+    """Give the files of a volume from the uid `previous` to `user`.
+
+    The volume's own directory is changed last, so that the next launch completes a transfer that was interrupted.
+    """
     log.info("Giving the volume %s of uid %d to uid %d", volume, previous, user.uid)
-    trash = [child.name for child in volume.iterdir() if is_trash(child)]  # a MOUNT disk holds its own
+    # A MOUNT disk holds the agent's trash, which must keep its owner.
+    trash = [child.name for child in volume.iterdir() if is_trash(child)]
     for entry in walk_tree(volume.resolve(), _raise, skip=trash):
         _transfer_entry(entry.parent, entry.name, previous, user)
     os.chown(volume, *user)
@@ -67,13 +82,17 @@ def _transfer(volume: Path, previous: int, user: Ids) -> None:
 
 
 def _transfer_entry(folder: int, name: str, previous: int, user: Ids) -> None:
-    """A program that ran as root may have given files to its workers, so all change hands. Any other user passes on
-    only its own: the rest could be hard links to files of the host."""
+    """Give one file to `user` if it belongs to `previous`, or whoever owns it if `previous` is root.
+
+    A program that ran as root may have given files to its worker accounts, so all files change hands then. For any
+    other user, files with another owner are left alone, because they could be hard links to files of the host.
+    """
     entry = os.open(name, os.O_PATH | os.O_NOFOLLOW, dir_fd=folder)
     try:
         owner = os.fstat(entry).st_uid
         if owner != user.uid and previous in (owner, ROOT.uid):
-            os.chown(f"/proc/self/fd/{entry}", *user)  # the very file that was checked, even if it is a link
+            # Going through the descriptor changes the very file that was checked, even if it is a symbolic link.
+            os.chown(f"/proc/self/fd/{entry}", *user)
     finally:
         os.close(entry)
 

@@ -1,8 +1,8 @@
-"""Finds the directories of persistent volumes, and links them into the sandboxes of tasks.
+"""Finds the directories of persistent volumes, and makes them available to tasks.
 
-A volume is a directory `volumes/roles/ROLE/ID` in the work directory, or in the root of its disk if it has a source, as
-in Apache Mesos (src/slave/paths.cpp). A volume on a disk of its own (MOUNT) is that disk. In sandboxes it is a symbolic
-link.
+As in Apache Mesos (src/slave/paths.cpp), a volume is the directory `volumes/roles/ROLE/ID` below the agent's work
+directory, or below the root of its PATH disk. A volume on a MOUNT disk is that whole disk. A task on the host gets a
+symbolic link to the volume in its sandbox, and a Docker container gets a bind mount.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ def volume_key(volume: Resource) -> tuple[str, str]:
 
 
 def without_volumes(resources: Iterable[Resource], keys: Collection[tuple[str, str]]) -> tuple[Resource, ...]:
-    """Return checkpointed resources as they were before these volumes were created. Their reservations stay."""
+    """Return the agent's checkpointed resources without the volumes with these keys. Their reservations are kept."""
     left: list[Resource] = []
     for resource in resources:
         if is_volume(resource) and volume_key(resource) in keys:
@@ -53,6 +53,7 @@ def without_volumes(resources: Iterable[Resource], keys: Collection[tuple[str, s
 
 
 def is_whole_disk(disk: Resource) -> bool:
+    """Check whether a resource is a MOUNT disk, which a volume occupies as a whole."""
     source = disk.disk.source if disk.disk else None
     return bool(source and source.type is _Source.Type.MOUNT and source.mount and source.mount.root)
 
@@ -77,10 +78,10 @@ def volume_paths(work_dir: str, resources: Iterable[Resource]) -> list[Path]:
 
 
 def link_volumes(work_dir: str, sandbox: str, resources: Iterable[Resource], user: str | None) -> None:
-    """Link the volumes among the resources into a sandbox.
+    """Link the volumes among the resources into a sandbox, and grant `user` access to them.
 
-    The user gets access beside the owner. Raises OSError, LookupError, and ValueError if the container path is not
-    within the sandbox.
+    Raises OSError and LookupError, and ValueError if a volume is missing or its container path leads out of the
+    sandbox.
     """
     for resource in resources:
         if resource.disk is None or resource.disk.volume is None or not is_volume(resource):
@@ -88,6 +89,7 @@ def link_volumes(work_dir: str, sandbox: str, resources: Iterable[Resource], use
         name = resource.disk.volume.container_path
         if os.path.isabs(name) or ".." in Path(name).parts or not Path(name).parts:
             raise ValueError(f"The path '{name}' of a persistent volume must be within the sandbox")
+
         source = existing_path(work_dir, resource)
         if user is not None:
             share_volume(source, ids_of(user))
@@ -95,9 +97,9 @@ def link_volumes(work_dir: str, sandbox: str, resources: Iterable[Resource], use
 
 
 def bind_volumes(work_dir: str, sandbox: str, resources: Iterable[Resource]) -> list[str]:
-    """Return the volumes as mounts for a container engine: `source:target:mode`. Relative targets are in `sandbox`.
+    """Return the volumes among the resources as Docker bind mounts, `source:target:mode`.
 
-    Raises ValueError if a volume does not exist.
+    A relative target is placed in `sandbox`. Raises ValueError if a volume does not exist.
     """
     binds = []
     for resource in resources:
@@ -111,12 +113,18 @@ def bind_volumes(work_dir: str, sandbox: str, resources: Iterable[Resource]) -> 
 
 
 def close_volume(volume: Path) -> None:
-    """Take all rights from accounts other than its owner, its group and those that were admitted. Raises OSError."""
+    """Remove the permissions of "others" from a volume. Its owner, its group and users in its ACL keep theirs.
+
+    Raises OSError.
+    """
     volume.chmod(stat.S_IMODE(volume.stat().st_mode) & ~stat.S_IRWXO)
 
 
 def share_volume(volume: Path, user: Ids) -> None:
-    """Let a user work in a volume beside its owner. The first user of a new volume owns it. Raises OSError."""
+    """Give a user full access to a volume. Raises OSError.
+
+    The first user of a new volume becomes its owner. Later users are added to its POSIX ACL.
+    """
     owner = volume.stat().st_uid
     if owner == os.geteuid():
         os.chown(volume, *user)

@@ -1,8 +1,8 @@
-"""Keeps from tasks what the agent owns but cannot give them: occupied ports, MOUNT disks that hold trash, and all
-of a host that shuts down.
+"""Tells the master not to offer resources that the agent has, but cannot give to a task right now.
 
-The master stops offering them, so a framework places its next task elsewhere. The same report tells the master
-whether Docker is down.
+These "withheld" resources are ports on which another program listens, MOUNT disks that still hold the data of a
+destroyed volume (the trash), and everything on a host that is shutting down. Frameworks then place their next tasks
+elsewhere. The same report also tells the master whether Docker is down.
 """
 
 from __future__ import annotations
@@ -28,11 +28,13 @@ log = logging.getLogger(__name__)
 
 _WATCH_SECONDS = 2.0
 _CLOSING_SECONDS = 1.0
-"""Docker's proxy may hold the port of the previous task for a moment."""
+"""How long to wait before a port counts as occupied. Docker's proxy may hold a previous task's port for a moment."""
 _LAST_PORT = 65535
 
 
 class Withholding:
+    """Keeps track of what the agent must withhold, and reports each change to the master."""
+
     def __init__(
         self, agent: Agent, master: MasterLink, volumes: VolumeKeeper, ip: str, engine: EngineWatch | None
     ) -> None:
@@ -42,29 +44,40 @@ class Withholding:
         self._volumes = volumes
         self._ip = ip
         self._ports: set[int] = set()
+        """The agent's ports on which another program was found listening."""
         self._engine = engine
         if engine:
             engine.on_change = self._report
 
     async def require_free_ports(self, executor: ExecutorRecord) -> None:
-        """Raise LaunchError if something listens on a port of a new container: it would pass the task's checks."""
+        """Raise LaunchError if a program already listens on one of the ports of a container that is about to start.
+
+        That program would answer the task's health checks in its place. All such ports of the agent are then withheld,
+        except those that belong to other tasks.
+        """
         ports = _ports_of(executor.resources())
         if not ports or not await asyncio.to_thread(any_is_bound, ports):
             return
+
         await asyncio.sleep(_CLOSING_SECONDS)
         listening = await self._listeners()
         if not (occupied := ports & listening.keys()):
             return
+
         others = (other for _, other in self._agent.registry.executors() if other is not executor)
         granted = _ports_of(resource for other in others for resource in other.resources())
         self._ports |= (_ports_of(self._agent.info.resources) & listening.keys()) - granted
         self._report()
+
         program = await asyncio.to_thread(describe, listening[min(occupied)])
         log.warning("Not offering %d ports that are in use, such as %d by %s", len(self._ports), min(occupied), program)
         raise LaunchError(f"Port {min(occupied)} is already in use by {program}")
 
     def volumes_changed(self) -> None:
-        """The master withholds a MOUNT disk from the moment its volume is destroyed, so it always needs an answer."""
+        """Report to the master after volumes have changed, even if the same resources are withheld as before.
+
+        The master stops offering a MOUNT disk as soon as its volume is destroyed, and waits for this report.
+        """
         if any(map(is_whole_disk, self._agent.info.resources)):
             self._master.withhold(self._withheld())
 
@@ -72,7 +85,11 @@ class Withholding:
         self._report()
 
     async def run(self) -> None:
-        """Give ports and disks back once they are free, and drop claims that have ended. Never returns."""
+        """Regularly stop withholding the ports and disks that have become free. Never returns.
+
+        This loop also lets an agent that claims more resources than it has register again with less (see
+        `capacity.py`).
+        """
         while True:
             if self._agent.master and self._agent.release_claims():
                 self._master.register_again()
@@ -107,7 +124,7 @@ class Withholding:
 
 
 def _root(disk: Resource) -> str:
-    """The root of a MOUNT disk as the master knows it, which may be relative to the work directory."""
+    """Return the root of a MOUNT disk as the master knows it, which may be relative to the work directory."""
     source = disk.disk.source if disk.disk else None
     return (source.mount.root if source and source.mount else None) or ""
 
