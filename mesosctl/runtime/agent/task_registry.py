@@ -99,9 +99,9 @@ class TaskRegistry:
         if framework is None:
             return None
 
-        own = framework.executors.get(task_id.value)  # a command executor has the id of its task
-        if own and own.find(task_id.value):
-            return framework, own
+        command_executor = framework.executors.get(task_id.value)  # a command executor has the id of its task
+        if command_executor and command_executor.find(task_id.value):
+            return framework, command_executor
         for executor in framework.executors.values():
             if executor.find(task_id.value):
                 return framework, executor
@@ -122,9 +122,9 @@ class TaskRegistry:
 
     def history(self) -> Iterator[agent_protocol.History]:
         """Yield the messages that tell a new master about the frameworks and tasks that have ended on this agent."""
-        over = tuple(completed.info for completed in self.completed_frameworks.values() if completed.terminating)
-        if over:
-            yield agent_protocol.History(over=over)
+        shut_down = tuple(completed.info for completed in self.completed_frameworks.values() if completed.terminating)
+        if shut_down:
+            yield agent_protocol.History(over=shut_down)
 
         ended = self._ended()
         while tasks := tuple(islice(ended, HISTORY_TASKS)):
@@ -267,9 +267,9 @@ class TaskRegistry:
             uuid=uuid.uuid4().bytes,
         )
 
-    def _container_status(self, executor: ExecutorRecord, given: ContainerStatus | None) -> ContainerStatus:
+    def _container_status(self, executor: ExecutorRecord, reported: ContainerStatus | None) -> ContainerStatus:
         """Return the container status that an executor has reported, with the missing fields filled in."""
-        status = given or ContainerStatus()
+        status = reported or ContainerStatus()
         return ContainerStatus(
             container_id=status.container_id or ContainerID(executor.container_id),
             network_infos=status.network_infos or self._networks,

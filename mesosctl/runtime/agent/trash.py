@@ -221,15 +221,18 @@ class Trash:
         yet. If several match, the longest claim wins.
         """
         path, disk = volume_path(self._work_dir, volume), disk_root(self._work_dir, volume)
-        claimed = [
-            entry
-            for entry in self.entries(EntryState.KEPT, EntryState.RESTORING)
-            if entry.record.claim
-            and persistence_id(volume).startswith(entry.record.claim)
-            and (entry.origin == path if entry.record.inside else entry.disk == disk)
-            and entry.path.exists()
-            and (entry.state is EntryState.RESTORING or not (has_data(path) if entry.record.inside else path.exists()))
-        ]
+        claimed: list[Entry] = []
+        for entry in self.entries(EntryState.KEPT, EntryState.RESTORING):
+            record = entry.record
+            if not (record.claim and persistence_id(volume).startswith(record.claim)):
+                continue
+            is_on_same_disk = entry.origin == path if record.inside else entry.disk == disk
+            if not (is_on_same_disk and entry.path.exists()):
+                continue
+            # An interrupted restore is continued, although the volume already has some of the data.
+            if entry.state is EntryState.RESTORING or not (has_data(path) if record.inside else path.exists()):
+                claimed.append(entry)
+
         return max(claimed, key=lambda entry: len(entry.record.claim), default=None)
 
     def in_the_way_of(self, volume: Resource) -> Entry | None:
@@ -268,9 +271,11 @@ class Trash:
         for entry in self.entries(EntryState.MOVING):
             if entry.origin not in paths:
                 continue
-            if entry.path.exists() and not entry.record.inside:  # a restore has moved these data aside
+            if entry.path.exists() and not entry.record.inside:
+                # A restore has moved this data out of the volume, to make way for other data.
                 self._enter(entry, EntryState.KEPT)
-            else:  # it was not destroyed after all, or an earlier release has granted the disk again
+            else:
+                # The volume was not destroyed after all, or an earlier release has given its disk to a new volume.
                 self.withdraw(entry)
 
         for entry in self.entries(EntryState.KEPT):

@@ -192,8 +192,12 @@ def metrics(agent: Agent, uptime: float) -> dict[str, float]:
         view[name] = float(counters[name])
 
     for name in _SCALARS:
-        have, taken = total.scalar(name), used.scalar(name)
-        view |= {f"{name}_total": have, f"{name}_used": taken, f"{name}_percent": taken / have if have else 0.0}
+        capacity, allocated = total.scalar(name), used.scalar(name)
+        view |= {
+            f"{name}_total": capacity,
+            f"{name}_used": allocated,
+            f"{name}_percent": allocated / capacity if capacity else 0.0,
+        }
         view |= {f"{name}_revocable_{what}": 0.0 for what in ("total", "used", "percent")}  # nothing is oversubscribed
 
     return {f"slave/{name}": value for name, value in view.items()}

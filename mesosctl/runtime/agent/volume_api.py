@@ -93,8 +93,15 @@ class VolumeApi:
         """
         permit = permit_of(request)
         volumes = [volume for volume in self._volumes() if permit.allows("view_roles", role_of(volume))]
-        entries = [kept for kept in self._entries() if permit.allows("view_roles", role_of(kept.record.volume))]
-        live, trashed = [self._live_view(volume) for volume in volumes], [self._entry_view(kept) for kept in entries]
+        entries = [
+            trash_entry
+            for trash_entry in self._entries()
+            if permit.allows("view_roles", role_of(trash_entry.record.volume))
+        ]
+        live, trashed = (
+            [self._live_view(volume) for volume in volumes],
+            [self._entry_view(trash_entry) for trash_entry in entries],
+        )
         sizes: dict[str, int] = {}
 
         def measure() -> None:
@@ -111,7 +118,9 @@ class VolumeApi:
             view["used_bytes"] = sizes.get(view["path"])
 
         evictions = self._keeper.evictions.current()
-        evicted = [_eviction_view(gone) for gone in evictions if permit.allows("view_roles", role_of(gone.volume))]
+        evicted = [
+            _eviction_view(eviction) for eviction in evictions if permit.allows("view_roles", role_of(eviction.volume))
+        ]
         return {"retention": self._keeper.retention, "volumes": live, "trash": trashed, "deleted_early": evicted}
 
     def _set_aside(self, request: web.Request) -> SetAsideItems:

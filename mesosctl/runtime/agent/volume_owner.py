@@ -47,15 +47,15 @@ def give_volume(volume: Path, users: Sequence[Ids]) -> None:
     If the task runs only as root, who can write anyway, the volume is merely marked with `_RAN_AS_ROOT`. Raises
     OSError.
     """
-    others = [user for user in users if user.uid != ROOT.uid]
-    if not others:
+    unprivileged = [user for user in users if user.uid != ROOT.uid]
+    if not unprivileged:
         with suppress(OSError):  # the file system may lack extended attributes
             os.setxattr(volume, _RAN_AS_ROOT, b"")
         return
 
     previous = ROOT.uid if _ran_as_root(volume) else volume.stat().st_uid
-    if all(user.uid != previous for user in others):
-        _transfer(volume, previous, others[0])
+    if all(user.uid != previous for user in unprivileged):
+        _transfer(volume, previous, unprivileged[0])
 
 
 def _ran_as_root(volume: Path) -> bool:

@@ -43,13 +43,13 @@ def volume_key(volume: Resource) -> tuple[str, str]:
 
 def without_volumes(resources: Iterable[Resource], keys: Collection[tuple[str, str]]) -> tuple[Resource, ...]:
     """Return the agent's checkpointed resources without the volumes with these keys. Their reservations are kept."""
-    left: list[Resource] = []
+    remaining: list[Resource] = []
     for resource in resources:
         if is_volume(resource) and volume_key(resource) in keys:
-            left += Resources.of([resource]).without_volumes().checkpointed().messages()
+            remaining += Resources.of([resource]).without_volumes().checkpointed().messages()
         else:
-            left.append(resource)
-    return tuple(left)
+            remaining.append(resource)
+    return tuple(remaining)
 
 
 def is_whole_disk(disk: Resource) -> bool:

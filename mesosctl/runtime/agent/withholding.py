@@ -65,8 +65,8 @@ class Withholding:
             return
 
         others = (other for _, other in self._agent.registry.executors() if other is not executor)
-        granted = _ports_of(resource for other in others for resource in other.resources())
-        self._ports |= (_ports_of(self._agent.info.resources) & listening.keys()) - granted
+        ports_of_others = _ports_of(resource for other in others for resource in other.resources())
+        self._ports |= (_ports_of(self._agent.info.resources) & listening.keys()) - ports_of_others
         self._report()
 
         program = await asyncio.to_thread(describe, listening[min(occupied)])
