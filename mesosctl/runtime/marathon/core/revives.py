@@ -1,13 +1,13 @@
-"""Decides when Marathon revives offers.
+"""Decides when Marathon sends a *revive*, the call that asks the Mesos master to send offers again.
 
-The master holds back what Marathon has declined, and everything while offers are suppressed. So each launch starts with
-a revive, and should not wait for it. But a revive makes the master offer every agent again, which is expensive in a
-large cluster. It is therefore sent immediately, with three exceptions:
+The master holds back the resources that Marathon has declined, and all resources while offers are suppressed. So each
+launch begins with a revive, which should not be delayed. But a revive makes the master offer every agent again, which
+is expensive in a large cluster. A requested revive is therefore sent immediately, except in three cases:
 
-- No offers were answered since the last revive, so the master holds nothing back. Requests that arrive together share
-  one revive in this way.
-- It is for the retry of a failed app. Crash loops cause one revive a second at most, however many apps are in one.
-- Recent revives have used up the budget of declined offers.
+- Marathon has answered no offers since the last revive, so the master is holding nothing back. In this way, requests
+  that arrive together share one revive.
+- The request is for the retry of a failed app. Crash loops cause at most one revive a second, however many apps crash.
+- Recent revives have used up the *budget*, which limits how many offers Marathon declines per second.
 
 `--min_revive_offers_interval` replaces these rules with a fixed interval.
 """
@@ -21,15 +21,16 @@ from mesosctl.runtime.clock import Clock, Timer
 
 _RETRY_SECONDS = 1.0
 _LONGEST_PAUSE = 5.0
-"""No revive waits longer after the previous one, which may have been lost."""
+"""The longest wait after the previous revive, which may have been lost."""
 _DECLINES_PER_SECOND, _DECLINES_AT_ONCE = 200, 1000
-"""The budget. A declined offer costs the master and Marathon a millisecond or two."""
+"""The budget's rate and its burst size. A declined offer costs the master and Marathon a millisecond or two."""
 
 
 class Revives:
-    """Calls `revive` when it is requested and allowed. Times are those of the monotonic clock.
+    """Calls `revive` when a revive is both requested and allowed. Times are on the monotonic clock.
 
-    `interval` is the fixed interval, if there is one. `delays` gives the end of each waiting app's launch delay.
+    `interval` is the fixed interval, if one is set. `delays` returns the time at which the backoff of each waiting app
+    ends.
     """
 
     def __init__(
@@ -44,11 +45,16 @@ class Revives:
         self._requested = inf
         """The earliest time for which a revive is requested."""
         self._answered = False
+        """Whether any offers have been answered since the last revive."""
         self._budget_full_at = -inf
+        """When the budget will be completely refilled."""
         self._timer: Timer | None = None
 
     def request(self, delay_ends: float = 0.0) -> None:
-        """Revive as soon as possible. `delay_ends`: the end of the app's launch delay, if it has ever failed."""
+        """Ask for a revive as soon as one is allowed.
+
+        `delay_ends` is the end of the app's backoff, if the app has ever failed. The revive is not sent before then.
+        """
         is_retry = delay_ends and delay_ends + _RETRY_SECONDS > self._clock.monotonic()
         at = max(delay_ends, self._last + _RETRY_SECONDS) if is_retry and self._interval is None else delay_ends
         if at < self._requested:
@@ -56,7 +62,7 @@ class Revives:
             self._schedule()
 
     def answered(self, declined: int) -> None:
-        """The master has the answers to some offers, of which this many were declined."""
+        """Note that the master has received answers to some offers, and charge the declined ones to the budget."""
         now = self._clock.monotonic()
         full_at = max(self._budget_full_at, now) + declined / _DECLINES_PER_SECOND
         self._budget_full_at = min(full_at, now + _DECLINES_AT_ONCE / _DECLINES_PER_SECOND + _LONGEST_PAUSE)
@@ -73,12 +79,14 @@ class Revives:
         self._last = -inf
 
     def _allowed_at(self) -> float:
+        """Return the earliest time at which the rules allow the next revive."""
         if self._interval is not None:
             return self._last + self._interval
         affordable = self._budget_full_at - _DECLINES_AT_ONCE / _DECLINES_PER_SECOND
         return min(affordable if self._answered else inf, self._last + _LONGEST_PAUSE)
 
     def _schedule(self) -> None:
+        """Send the requested revive if it is due, or else set the timer for it."""
         if self._timer:
             self._timer.cancel()
             self._timer = None
@@ -89,6 +97,7 @@ class Revives:
             self._timer = self._clock.after(wait, self._send)
 
     def _send(self) -> None:
+        """Send a revive, and request the next one for the first app whose backoff has not ended yet."""
         self._timer, self._requested, self._answered = None, inf, False
         self._last = self._clock.monotonic()
         self.sent += 1

@@ -1,4 +1,8 @@
-"""Works out whether an app's new instances would fit on the agents, beside its old ones or in their place."""
+"""Works out whether an app's new instances would fit on the agents, beside its old ones or in their place.
+
+It simulates launches on the agents' last offers, and changes nothing. During an upgrade, `giving_way.py` uses it to
+decide whether stopping an old instance would help, and `diagnosis.py` to explain why the new ones are waiting.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,11 @@ from mesosctl.shared.marathon_model import RunSpec, config_version
 
 
 class RoomForApp:
-    """`offers` have what is free; an agent without one is taken to be full. `placed` counts the app's instances."""
+    """The room that the agents have for new instances of one app.
+
+    `offers` show what is free, and an agent without an offer is assumed to be full. `placed` counts the app's existing
+    instances for its constraints.
+    """
 
     def __init__(
         self, matcher: Matcher, app: RunSpec, offers: Iterable[RemainingOffer], placed: Placement, now: float
@@ -28,9 +36,11 @@ class RoomForApp:
         self._now = now
 
     def suffices(self, count: int, without: Sequence[Instance] = ()) -> bool:
-        """Whether `count` more instances fit once these have stopped."""
+        """Return whether `count` more instances would fit once the instances in `without` have stopped."""
         placed = self._placed.without(without, config_version(self._app))
         turns, misses = deque(self._offers_without(without)), 0
+
+        # The offers take turns. Give up after a whole round in which none of them took an instance.
         while count > 0 and misses < len(turns):
             offer = turns.popleft()
             match = self._matcher.match(self._app, offer, placed, self._now)
@@ -44,7 +54,7 @@ class RoomForApp:
         return count <= 0
 
     def _offers_without(self, stopped: Sequence[Instance]) -> Iterable[RemainingOffer]:
-        """The agents of these instances come first."""
+        """Return the offers as they would be once these instances have stopped, with their agents first."""
         offers: dict[str, RemainingOffer] = {}
         for instance in stopped:
             if agent := instance.agent:
@@ -54,6 +64,7 @@ class RoomForApp:
         return [*offers.values(), *(offer for id, offer in self._offers.items() if id not in offers)]
 
     def _used_by(self, instance: Instance) -> Resources:
+        """Return the resources that the instance would free by stopping, including its host ports."""
         parts = demands(instance.app)
         amounts = [
             f"{name}:{sum(getattr(part, name) for part in parts):.3f}" for name in ("cpus", "mem", "disk", "gpus")

@@ -1,4 +1,10 @@
-"""The routes of the ingress: who has which host name and port, and which tasks can take requests."""
+"""Computes the routes for the ingress, the HAProxy that sends outside requests to Marathon's apps.
+
+An app asks for a *route* to one of its ports through labels. Each route *claims* host names and a service port, and if
+several apps claim the same one, the most senior app gets it. `RouteTable` settles these claims, and adds to each route
+its *upstreams*, the tasks that can take requests. The result is served to the ingress, and `serving.py` compares it
+with what the ingress reports.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +25,7 @@ _replace = msgspec.structs.replace
 
 
 class RouteSource(Protocol):
-    """What routes are derived from; see `Marathon`."""
+    """The state from which routes are derived. The class `Marathon` implements this."""
 
     @property
     def root(self) -> Group: ...
@@ -32,13 +38,15 @@ class RouteSource(Protocol):
 
 
 class AppRoutes(NamedTuple):
+    """The routes that an app asks for, and which parts of them it does not get."""
+
     app: App
     exposure: Exposure
-    """What its labels ask for."""
+    """The routes that the app's labels ask for."""
     lost: dict[IngressClaim, str]
-    """Of that, what belongs to another app, with its id."""
+    """The app's claims that belong to another app, each with that app's id."""
     private_ports: set[int]
-    """The indexes of service ports that it does not publish, or an app that shares its tasks does not."""
+    """The indexes of the service ports that are not published, by this app or by one that shares its tasks."""
 
     @property
     def problems(self) -> list[str]:
@@ -46,19 +54,24 @@ class AppRoutes(NamedTuple):
         return [*self.exposure.problems, *lost]
 
     def holder(self, route: IngressRoute, name: str) -> str | None:
-        """The other app that has `host name a.example` or `port 10000` of one of this app's routes."""
+        """Return the id of the other app that holds one of this route's claims, or None.
+
+        `name` identifies the claim, as in `host name a.example` or `port 10000`.
+        """
         claims = (claim for claim in route.claims if claim.name == name and claim in self.lost)
         return next((self.lost[claim] for claim in claims), None) if self.lost else None
 
 
 class LiveRoute(NamedTuple):
-    """A route as the ingress gets it."""
+    """A route as it is sent to the ingress, with the revision by which the ingress confirms it."""
 
     route: IngressRoute
     revision: RouteRevision
 
 
 class RouteTable:
+    """The routes of all apps. The claims are settled again whenever the tree of apps changes."""
+
     def __init__(self, workloads: RouteSource) -> None:
         self._workloads = workloads
         self._root: Group | None = None
@@ -71,16 +84,18 @@ class RouteTable:
         return self._apps
 
     def live(self, owned: AppRoutes, requested: IngressRoute) -> LiveRoute:
-        """A route without what other apps have, and with its tasks."""
+        """Return a requested route as the ingress gets it: without the claims of other apps, and with its tasks."""
         hosts = tuple(host for host in requested.hosts if not owned.holder(requested, f"host name {host}"))
         port = None if owned.holder(requested, f"port {requested.port}") else requested.port
         publishes_port = requested.publishes_port and requested.index not in owned.private_ports
         layout = _replace(requested, hosts=hosts, port=port, publishes_port=publishes_port, instances=0)
+
         upstreams = tuple(sorted(self._upstreams(layout), key=lambda upstream: upstream.task))
         revision = RouteRevision(_digest(layout), _digest(upstreams), _is_probed(owned.app, layout))
         return LiveRoute(_replace(layout, instances=owned.app.instances, upstreams=upstreams), revision)
 
     def _settle_claims(self) -> dict[str, AppRoutes]:
+        """Give each host name and port to the most senior app that claims it, and return the routes by app id."""
         holders: dict[IngressClaim, IngressRoute] = {}
         settled = {}
         for app in sorted((spec for spec in self._workloads.specs.values() if isinstance(spec, App)), key=_seniority):
@@ -93,10 +108,12 @@ class RouteTable:
                     if holder.owner != route.owner:
                         lost[claim] = holder.app
             settled[app.id] = AppRoutes(app, exposed, lost, set())
+
         _settle_deployment_groups(settled)
         return settled
 
     def _upstreams(self, route: IngressRoute) -> Iterator[Upstream]:
+        """Yield the route's tasks that may get requests, each with its address and state."""
         workloads = self._workloads
         for instance in workloads.instances(route.app):
             address = _address(instance, route.index)
@@ -105,6 +122,7 @@ class RouteTable:
 
 
 def _settle_deployment_groups(apps: Mapping[str, AppRoutes]) -> None:
+    """Add the lost claims and private ports that follow from sharing a `HAPROXY_DEPLOYMENT_GROUP`."""
     for member in members(route for owned in apps.values() for route in owned.exposure.routes):
         owned = apps[member.route.app]
         for claim, holder in member.lost:
@@ -114,12 +132,18 @@ def _settle_deployment_groups(apps: Mapping[str, AppRoutes]) -> None:
 
 
 def _seniority(app: App) -> tuple[bool, str, str]:
-    """Settles conflicts from before the cluster had an ingress. Later ones are refused."""
+    """Return the sort key for competing claims: apps with ingress labels first, then the oldest configuration.
+
+    This only settles conflicts from before the cluster had an ingress. Later ones are refused.
+    """
     return not has_labels(app), app.versionInfo.lastConfigChangeAt if app.versionInfo else app.version, app.id
 
 
 def _is_probed(app: App, route: IngressRoute) -> bool:
-    """Whether the definition says that the program listens at this port. Apps get a port that many never use."""
+    """Return whether the ingress should test this port, because the definition shows that the app listens there.
+
+    Apps get a port by default, and many never use it.
+    """
     if route.checked or has_labels(app):
         return True
     port = app.ports[route.index]
@@ -127,10 +151,14 @@ def _is_probed(app: App, route: IngressRoute) -> bool:
 
 
 def _address(instance: Instance, index: int) -> tuple[str, int] | None:
-    """The agent and the host port, or the container's own address if the port has no host port."""
+    """Return the host and port at which the instance's port with this index is reached, or None.
+
+    This is the agent's host and the host port, or the container's own address if the port has no host port.
+    """
     app, task = instance.app, instance.task
     if not (task and instance.agent and isinstance(app, App) and index < len(app.ports)):
         return None
+
     port = app.ports[index]
     if isinstance(port, PortMapping) and port.hostPort is None:
         return (task.addresses[0], port.containerPort) if task.addresses and port.containerPort else None
@@ -139,5 +167,9 @@ def _address(instance: Instance, index: int) -> tuple[str, int] | None:
 
 
 def _digest(value: object) -> str:
-    """The ingress only hands it back, so releases need not agree on the algorithm. FIPS mode must allow it."""
+    """Return a short hash of the value.
+
+    The ingress only hands it back, so different releases need not use the same algorithm, but it must be allowed in
+    FIPS mode.
+    """
     return hashlib.sha256(msgspec.json.encode(value)).hexdigest()[:12]

@@ -1,7 +1,10 @@
-"""The secrets that Marathon keeps: encrypted with AES-256-GCM and bound to their names, until a task is launched.
+"""The secrets that Marathon stores for apps, such as passwords, and their decryption at each launch.
 
-A task gets the values that are current at its launch, and keeps them. So the time of the launch tells which value a
-task has, and nothing about secrets is stored with it.
+A secret is stored *sealed*: encrypted with AES-256-GCM and bound to its name. Its record also keeps the previous value,
+for a rollback. `SecretStore` decrypts the values for a launch, and computes the new record when a value is set.
+
+A task gets the values that are current at its launch, and keeps them. So its launch time shows which value it has, and
+nothing about secrets has to be stored with the task.
 """
 
 from __future__ import annotations
@@ -28,10 +31,10 @@ from mesosctl.shared.marathon_model import (
 from mesosctl.shared.marathon_model.apache_mesos import refused_secrets
 
 SecretValues = Mapping[str, Secret]
-"""The values for one definition, by the local names of its `secrets`."""
+"""The values for one definition, by the names that they have in its `secrets` field."""
 NO_SECRETS: SecretValues = MappingProxyType({})
 _TICK = 0.002
-"""Each change is at least this much later than the last, because clients tell changes apart by their times."""
+"""The least time between two changes of a secret, because clients tell changes apart by their times."""
 
 
 class SealedSecret(msgspec.Struct, frozen=True):
@@ -42,34 +45,39 @@ class SealedSecret(msgspec.Struct, frozen=True):
     data: bytes = msgspec.field(name="data")
     """The nonce, the ciphertext and the tag."""
     changed: float = msgspec.field(name="changed")
+    """When this value was set."""
     by: str | None = msgspec.field(name="by", default=None)
     periods: tuple[tuple[float, float], ...] = msgspec.field(name="periods", default=())
-    """Start and end of the earlier times when this was the current value, as far as running tasks date from them."""
+    """The start and end of each earlier period in which this was the current value.
+
+    A period is kept only while a task that was launched in it exists.
+    """
     previous: SealedSecret | None = msgspec.field(name="previous", default=None)
     """The value that a rollback returns to. It has no previous value itself."""
     is_rollback: bool = msgspec.field(name="is_rollback", default=False)
-    """Whether a rollback has made it the current value, and nobody has set it since."""
+    """Whether a rollback made this the current value, and nobody has set the secret since."""
 
     def was_current(self, at: float) -> bool:
+        """Return whether this time falls into one of the value's earlier `periods`."""
         return any(start <= at < end for start, end in self.periods)
 
 
 class SecretUsers(NamedTuple):
-    """The apps and pods that run with a secret, by the value that their tasks have."""
+    """The ids of the apps and pods that run with a secret, sorted by which value their tasks have."""
 
     outdated: set[str]
-    """A task has another value than the current one."""
+    """Those with a task that has another value than the current one."""
     on_previous: set[str]
-    """A task has the previous value. They are among the `outdated`."""
+    """Those with a task that has the previous value. They are also `outdated`."""
     up_to_date: set[str]
-    """All tasks have the current value, and one of them has started."""
+    """Those whose tasks all have the current value, and of which at least one task has started."""
 
 
 class SecretLaunch(NamedTuple):
-    """A present task whose definition refers to a secret."""
+    """An existing task whose definition refers to a secret. `at` is the time of its launch."""
 
     id: str
-    """Of its app or pod."""
+    """The id of its app or pod."""
     at: float
     has_started: bool
 
@@ -79,7 +87,11 @@ class UnavailableSecretError(Exception):
 
 
 class SecretStore:
-    """`keys` gives the present keys, of which the first encrypts; it may raise UnavailableSecretError."""
+    """Encrypts and decrypts secrets. It does not write to Marathon's store itself.
+
+    `keys` returns the current encryption keys, of which the first is used to encrypt; it may raise
+    UnavailableSecretError. Without `keys`, secrets are turned off.
+    """
 
     def __init__(
         self,
@@ -89,14 +101,14 @@ class SecretStore:
         apache_mesos: bool = False,
     ) -> None:
         self.sealed: Mapping[str, SealedSecret] = {} if sealed is None else sealed
-        """By name. Whoever stores the secrets keeps it up to date."""
+        """The stored secrets, by name. Whoever stores the secrets keeps this up to date."""
         self.more_users: Callable[[], Iterable[RunSpec]] = tuple
-        """Definitions besides those of apps and pods that keep a secret from being removed."""
+        """Returns further definitions, such as those of jobs, that keep the secrets they use from being removed."""
         self._keys = keys
         self._apache_mesos = apache_mesos
 
     def resolve(self, spec: RunSpec) -> SecretValues:
-        """The values that a task of this definition is launched with. Raises UnavailableSecretError."""
+        """Return the decrypted values for a task of this definition, or raise UnavailableSecretError."""
         if unsupported := self._unsupported(spec):
             raise UnavailableSecretError(unsupported[0].message)
         return {
@@ -105,7 +117,7 @@ class SecretStore:
         }
 
     def violations(self, spec: RunSpec) -> Iterator[Violation]:
-        """Why a task of this definition could not be launched now."""
+        """Yield each reason why the secrets of this definition would keep a task from being launched now."""
         if spec.instances:
             yield from self._unsupported(spec)
         for path, name in secret_sources(spec):
@@ -115,12 +127,15 @@ class SecretStore:
                 yield Violation(path, str(error))
 
     def _unsupported(self, spec: RunSpec) -> list[Violation]:
-        """Admission refuses these, but a restore can bring them from a cluster with the bundled runtime."""
+        """Return the definition's uses of secrets that Apache Mesos does not support, if this cluster runs it.
+
+        The API refuses such definitions, but a restore can bring them from a cluster with the bundled runtime.
+        """
         uses = refused_secrets(spec) if self._apache_mesos else ()
         return [Violation("/secrets", f"{use.path}: {use.message}") for use in uses]
 
     def problem(self, name: str) -> str | None:
-        """Why a secret cannot be read."""
+        """Return why a secret cannot be read, or None if it can."""
         try:
             self._open(name)
         except UnavailableSecretError as error:
@@ -128,28 +143,34 @@ class SecretStore:
         return None
 
     def old_values(self, spec: RunSpec, launched_at: float) -> list[str]:
-        """The names of the secrets that have changed since a task of this definition was launched."""
+        """Return the names of the definition's secrets that have changed since one of its tasks was launched."""
         names = {name for _, name in secret_sources(spec) if name in self.sealed}
         return sorted(name for name in names if not _is_current(self.sealed[name], launched_at))
 
     def changed(
         self, name: str, value: bytes, launches: Sequence[SecretLaunch], now: float, by: str | None
     ) -> SealedSecret:
-        """What to store for a new value. Setting the current value again changes nothing, so no app is outdated.
+        """Return the record to store when a secret is set to `value`.
 
-        Raises UnavailableSecretError.
+        The record includes the value that a rollback would return to, which is normally the one being replaced.
+        `launches` are the existing tasks that use the secret. Setting the current value again changes nothing, so no
+        app becomes outdated. Raise UnavailableSecretError if the value cannot be encrypted.
         """
         current = self.sealed.get(name)
         if current is None:
             return self.seal(name, value, now, by)
         if self._holds(name, current, value):
             return replace(current, is_rollback=False)
+
         now = max(now, current.changed + _TICK)
         ended = replace(current, periods=(*current.periods, (current.changed, now)), previous=None)
         sealed, previous = self.seal(name, value, now, by), current.previous
+
+        # If the secret returns to its previous value, the tasks that still have that value are up to date again.
         if previous and self._holds(name, previous, value):
             periods = _pruned(previous, launches).periods
             return replace(sealed, periods=periods, previous=_pruned(ended, launches))
+
         users = users_of(current, launches)
         if previous and users.on_previous and not users.up_to_date:
             # No app has moved to the value that is replaced, so the one before it is the last that is known to work.
@@ -157,22 +178,24 @@ class SecretStore:
         return replace(sealed, previous=_pruned(ended, launches))
 
     def previous_value(self, name: str) -> bytes | None:
-        """Raises UnavailableSecretError."""
+        """Return the value that a rollback would restore, or None. Raise UnavailableSecretError if it is unreadable."""
         previous = self.sealed[name].previous
         return self._decrypt(name, previous) if previous else None
 
     def seal(self, name: str, value: bytes, now: float, by: str | None) -> SealedSecret:
-        """Raises UnavailableSecretError."""
+        """Encrypt a value with the first key. Raise UnavailableSecretError if there is no key."""
         key = self._present_keys()[0]
         return SealedSecret(secret_cipher.fingerprint(key), secret_cipher.encrypt(key, name, value), now, by)
 
     def _value(self, spec: RunSpec, name: str) -> bytes:
+        """Return a secret's value, provided that the definition can use it: a variable can only hold text."""
         value = self._open(name)
         if is_variable(spec, name) and not is_text(value):
             raise UnavailableSecretError(f"the secret {name} is not text, so it can only be a file")
         return value
 
     def _holds(self, name: str, sealed: SealedSecret, value: bytes) -> bool:
+        """Return whether a sealed secret has this value. An unreadable one does not."""
         try:
             return hmac.compare_digest(self._decrypt(name, sealed), value)
         except UnavailableSecretError:
@@ -180,7 +203,8 @@ class SecretStore:
 
     def _open(self, name: str) -> bytes:
         if name not in self.sealed:
-            self._present_keys()  # if secrets are off, that is the better explanation
+            # If secrets are turned off, this raises an error that explains more.
+            self._present_keys()
             raise UnavailableSecretError(f"the secret {name} does not exist; run: mesosctl secret set {name}")
         return self._decrypt(name, self.sealed[name])
 
@@ -203,6 +227,7 @@ class SecretStore:
 
 
 def users_of(sealed: SealedSecret, launches: Sequence[SecretLaunch]) -> SecretUsers:
+    """Sort the apps and pods that use a secret by the value that their tasks were launched with."""
     old = [launch for launch in launches if not _is_current(sealed, launch.at)]
     outdated = {launch.id for launch in old}
     return SecretUsers(
@@ -213,28 +238,29 @@ def users_of(sealed: SealedSecret, launches: Sequence[SecretLaunch]) -> SecretUs
 
 
 def _is_current(sealed: SealedSecret, launched_at: float) -> bool:
+    """Return whether a task that was launched at this time has the secret's current value."""
     return launched_at >= sealed.changed or sealed.was_current(launched_at)
 
 
 def _pruned(sealed: SealedSecret, launches: Sequence[SecretLaunch]) -> SealedSecret:
-    """Without the periods from which no task is left, so that a record does not grow with every change."""
+    """Return the secret without the periods from which no task is left, so that its record does not keep growing."""
     periods = ((start, end) for start, end in sealed.periods if any(start <= launch.at < end for launch in launches))
     return replace(sealed, periods=tuple(periods))
 
 
 def launch_bytes(spec: RunSpec, values: SecretValues) -> int:
-    """An upper bound of what the values add to the launch of one instance."""
+    """Return an upper bound for the bytes that the secrets add to the launch of one instance."""
     used = (values.get(use.local_name) for use in secret_uses(spec)) if values else ()
     size = sum(len(secret.value.data) for secret in used if secret and secret.value)
     return size * (len(spec.containers) if isinstance(spec, Pod) else 1)
 
 
 def is_variable(spec: RunSpec, name: str) -> bool:
-    """Whether a definition puts this secret into a variable."""
+    """Return whether the definition puts this secret into an environment variable."""
     sources = (spec.secrets.get(use.local_name) for use in secret_uses(spec) if use.is_variable)
     return any(secret and secret_name(secret.source) == name for secret in sources)
 
 
 def is_text(value: bytes) -> bool:
-    """Whether a variable can hold the value."""
+    """Return whether an environment variable can hold the value, which must be UTF-8 without NUL."""
     return b"\0" not in value and value.decode(errors="ignore").encode() == value

@@ -1,6 +1,12 @@
-"""Is this port served? Answered here alone, from the routes and from what each ingress host reports about them.
+"""Determines whether the URLs of an app are served by the ingress, and if not, why.
 
-Reports are not stored: a new leader has them again within seconds.
+The ingress is an HAProxy on one or more hosts that sends outside requests to apps. Each such host regularly reports
+which revision of each route it has applied, and which faults it has found. `Serving` compares these reports with the
+routes that Marathon wants (see `routes.py`). An app's port has one URL for each of its host names, and may have one for
+its service port on each ingress host.
+
+This is the only place where that question is answered. Reports are not stored, because a new leader receives them again
+within seconds.
 """
 
 from __future__ import annotations
@@ -27,20 +33,23 @@ from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCod
 from mesosctl.shared.marathon_model.ingress import IngressFacts, IngressRoute, has_labels
 
 STALE_SECONDS = 3 * REPORT_SECONDS + 1
+"""After this time without a new report, an ingress host counts as silent."""
 _MOST_HOSTS = 256
 _WORST_FIRST = (UrlState.NOT_SERVED, UrlState.PENDING, UrlState.UNKNOWN, UrlState.SERVED)
 _replace = msgspec.structs.replace
 
 
 class _Received(NamedTuple):
+    """The latest report of one ingress host, and when it arrived on the monotonic clock."""
+
     report: IngressReport
     at: float
     faults_since: dict[tuple[str, str, RouteFault], float]
-    """By the route's key and layout. Times are monotonic."""
+    """When each of its faults was first reported, by the route's key, the digest of its layout, and the fault."""
 
 
 class _Finding(NamedTuple):
-    """The state of a URL, on some of the ingress hosts."""
+    """The state of a URL, with the ingress hosts to which it applies and for how many seconds it has lasted."""
 
     state: UrlState
     reason: str = ""
@@ -50,15 +59,15 @@ class _Finding(NamedTuple):
 
 
 class _Port(NamedTuple):
-    """A port of an app, while its URLs are judged."""
+    """Everything about one port of an app that is needed to judge its URLs."""
 
     owned: AppRoutes
     requested: IngressRoute
     live: LiveRoute
     ready: frozenset[str]
-    """The tasks of the present configuration that should get requests."""
+    """The ids of the tasks of the current configuration that should get requests."""
     age: float
-    """Of that configuration."""
+    """The seconds since that configuration was created."""
 
     @property
     def key(self) -> str:
@@ -66,15 +75,18 @@ class _Port(NamedTuple):
 
 
 class Serving:
+    """Keeps the reports of the ingress hosts, and derives the state of each app's URLs from them."""
+
     def __init__(self, clock: Clock, workloads: RouteSource, routes: RouteTable) -> None:
         self._clock = clock
         self._workloads = workloads
         self._routes = routes
         self._received: dict[str, _Received] = {}
-        """By host, the latest last."""
+        """The latest report of each host, ordered from the least to the most recent."""
         self._first_report_at: float | None = None
 
     def receive(self, report: IngressReport) -> None:
+        """Store a host's report, keeping the start time of each fault that it had already reported."""
         now, previous = self._clock.monotonic(), self._received.pop(report.host, None)
         known = previous.faults_since if previous else {}
         faults = (
@@ -83,18 +95,20 @@ class Serving:
             for fault in report.faults[key]
         )
         self._received[report.host] = _Received(report, now, {fault: known.get(fault, now) for fault in faults})
+
         if len(self._received) > _MOST_HOSTS:
             del self._received[next(iter(self._received))]
         if self._first_report_at is None:
             self._first_report_at = now
 
     def facts(self) -> IngressFacts | None:
-        """The settings of the ingress; None unless one has reported."""
+        """Return the settings of the ingress from the latest report, or None if there is no ingress or no report."""
         if not self._received or not self._workloads.has_ingress:
             return None
         return _facts(next(reversed(self._received.values())).report)
 
     def urls(self, app: RunSpec) -> tuple[AppUrl, ...]:
+        """Return all URLs of the app, each with its state. A pod has none."""
         if not isinstance(app, App) or not (self._workloads.has_ingress or has_labels(app)):
             return ()
         owned = self._routes.apps.get(app.id)
@@ -104,9 +118,14 @@ class Serving:
         return tuple(url for port in self._ports(owned) for url in self._urls_of(port, hosts))
 
     def warnings(self, app: RunSpec) -> Iterator[AppWarning]:
-        """What is wrong with URLs that are served all the same."""
+        """Yield the problems of URLs that are served nevertheless.
+
+        These are failed certificate orders, names without a certificate, some unreachable tasks, and tasks that listen
+        only on a loopback address.
+        """
         for message in self.failed_orders(app):
             yield AppWarning(code=WarningCode.ORDER_FAILED, message=message, fix="mesosctl doctor says what to do")
+
         owned = self._routes.apps.get(app.id)
         reports = [self._received[host].report for host in self._hosts() if self._is_fresh(host)]
         for port in self._ports(owned) if owned and reports else ():
@@ -117,6 +136,7 @@ class Serving:
                         message=f"no certificate has the name {name}",
                         fix="add it to ingress.domains, and run bootstrap",
                     )
+
             for report in reports:
                 unreachable = _unreachable(port, report)
                 if 0 < len(unreachable) < len(port.ready):
@@ -127,7 +147,10 @@ class Serving:
                     yield _loopback_warning(report.host)
 
     def failed_orders(self, app: RunSpec) -> Iterator[str]:
-        """A message for each host name whose last ACME order has failed. A silent host's last report still counts."""
+        """Yield a message for each of the app's host names whose last ACME certificate order has failed.
+
+        The last report of a host that has fallen silent still counts.
+        """
         owned = self._routes.apps.get(app.id)
         if owned is None:
             return
@@ -138,7 +161,10 @@ class Serving:
                 yield f"the order for {name} has failed on {hosts}: {failing[0].failed_orders[name]}"
 
     def _hosts(self) -> list[str]:
-        """The ingress hosts: those that report, and those that they know of."""
+        """Return the ingress hosts that are reporting, and the others that their reports mention.
+
+        If none is reporting, the most recent report is used.
+        """
         if not self._workloads.has_ingress:
             return []
         reporting = [host for host in self._received if self._is_fresh(host)] or list(self._received)[-1:]
@@ -148,16 +174,19 @@ class Serving:
         return host in self._received and self._clock.monotonic() - self._received[host].at < STALE_SECONDS
 
     def _ports(self, owned: AppRoutes) -> Iterator[_Port]:
+        """Yield each of the app's ports that has a route, including routes whose labels were refused."""
         version = config_version(owned.app)
         instances = self._workloads.instances(owned.app.id)
         present = {instance.task_id for instance in instances if config_version(instance.app) == version}
         age = max(0.0, self._clock.now() - seconds(version))
+
         for route in sorted((*owned.exposure.routes, *owned.exposure.refused), key=lambda route: route.index):
             live = self._routes.live(owned, route)
             ready = present.intersection(task.task for task in live.route.upstreams if task.state == "ready")
             yield _Port(owned, route, live, frozenset(ready), age)
 
     def _urls_of(self, port: _Port, hosts: Sequence[str]) -> Iterator[AppUrl]:
+        """Yield the URLs of one port with their states: first its host names, then its service port on each host."""
         route, facts = port.requested, self.facts() or IngressFacts()
         is_asked_for = _is_asked_for(port.owned, route)
         template = AppUrl(
@@ -167,13 +196,15 @@ class Serving:
             public=facts.is_public(route),
             required=is_asked_for and port.owned.app.instances > 0 and facts.serves(route),
         )
+
         for name in route.hosts:
             url = next(facts.urls(_replace(route, hosts=(name,))))
             finding = self._on_all(port, hosts, name)
             yield _with(_replace(template, url=url, host_name=name), finding)
 
         template = _replace(template, public=facts.has_public_port(port.live.route))
-        # A port that has a host name is asked for at that name. Its service port is an extra, unless a label sets it.
+        # A port that has a host name is required only at that name. Its service port is optional, unless a label sets
+        # it.
         if route.hosts and f"HAPROXY_{route.index}_PORT" not in port.owned.app.labels:
             template, is_asked_for = _replace(template, required=False), False
         reported = [host for host in hosts if host in self._received] if route.port else []
@@ -185,7 +216,7 @@ class Serving:
             yield _with(template, self._on_all(port, hosts, None))
 
     def _on_all(self, port: _Port, hosts: Sequence[str], name: str | None) -> _Finding:
-        """The worst finding of these hosts about a host name, or else about the service port."""
+        """Return the worst finding of these hosts about the host name `name`, or the service port if that is None."""
         if not self._workloads.has_ingress:
             return _Finding(UrlState.UNKNOWN, UrlReason.NO_INGRESS, "no ingress follows this Marathon")
         if objection := _objection(port, name, self.facts()):
@@ -193,14 +224,21 @@ class Serving:
         if not hosts:
             message = "the ingress does not report what it serves; it may be older than Marathon"
             return _Finding(UrlState.UNKNOWN, UrlReason.NO_REPORT, message)
+
         findings = [self._on_host(port, host, name) for host in hosts]
         worst = min(findings, key=lambda finding: _WORST_FIRST.index(finding.state))
         concerned = (host for finding in findings if finding.reason == worst.reason for host in finding.hosts)
         return worst._replace(hosts=tuple(concerned))
 
     def _on_host(self, port: _Port, host: str, name: str | None) -> _Finding:
+        """Return the state of a host name, or of the service port if `name` is None, on one ingress host.
+
+        It is served if the host has applied the current route, reports no fault for it, and can reach at least one
+        ready task.
+        """
         if not self._is_fresh(host):
             return self._silent(host)
+
         report = self._received[host].report
         applied, wanted = report.revisions.get(port.key), port.live.revision
         catching_up = _Finding(UrlState.PENDING, UrlReason.CATCHING_UP, f"waiting for the ingress on {host}", (host,))
@@ -209,12 +247,14 @@ class Serving:
                 message = f"the ingress on {host} cannot change its routes: {report.refusal}"
                 return _Finding(UrlState.NOT_SERVED, UrlReason.REFUSED, message, (host,), port.age)
             return catching_up
+
         for fault in report.faults.get(port.key, ()):
             if fault.concerns(name):
                 return self._faulty(port, host, [fault], f"{fault.message} on {host}")
         if name and port.requested.redirects and _facts(report).lacks_https:
             message = "it redirects to HTTPS, but the ingress has no certificate"
             return _Finding(UrlState.NOT_SERVED, UrlReason.NO_HTTPS, message, (host,), port.age)
+
         if not port.ready:
             return _without_tasks(port)
         unreachable = _unreachable(port, report)
@@ -224,11 +264,13 @@ class Serving:
         return _Finding(UrlState.SERVED) if applied.tasks == wanted.tasks else catching_up
 
     def _faulty(self, port: _Port, host: str, faults: Sequence[RouteFault], message: str) -> _Finding:
+        """Return a NOT_SERVED finding that has lasted since the host first reported one of these faults."""
         since = min(self._received[host].faults_since[port.key, port.live.revision.layout, fault] for fault in faults)
         lasted = self._clock.monotonic() - since
         return _Finding(UrlState.NOT_SERVED, faults[0].reason, message, (host,), lasted)
 
     def _silent(self, host: str) -> _Finding:
+        """Return the finding for a host without a recent report. Shortly after the first report, it is only pending."""
         now = self._clock.monotonic()
         if host in self._received:
             message = f"the ingress on {host} has stopped reporting"
@@ -239,8 +281,12 @@ class Serving:
 
 
 def _objection(port: _Port, name: str | None, facts: IngressFacts | None) -> _Finding | None:
-    """Why no host can serve a host name, or else the service port."""
+    """Return why no ingress host can serve the host name `name`, or the service port if that is None.
+
+    The result is None if neither the app's labels nor the settings of the ingress rule it out.
+    """
     owned, route = port.owned, port.requested
+
     if facts and not facts.serves(route):
         reason = UrlReason.OTHER_GROUP
         message = f"its group {', '.join(route.groups)} is not one of the ingress: {', '.join(sorted(facts.groups))}"
@@ -257,10 +303,12 @@ def _objection(port: _Port, name: str | None, facts: IngressFacts | None) -> _Fi
         message = f"port {route.port} is not in ingress.service_ports ({ranges or 'none'})"
     else:
         return None
+
     return _Finding(UrlState.NOT_SERVED, reason, message, seconds=port.age)
 
 
 def _without_tasks(port: _Port) -> _Finding:
+    """Return the finding for a port that has no ready task of the current configuration."""
     states = {upstream.state for upstream in port.live.route.upstreams}
     if "ready" in states:
         return _Finding(UrlState.PENDING, UrlReason.OLD_TASKS, "only old instances are ready")
@@ -273,6 +321,7 @@ def _without_tasks(port: _Port) -> _Finding:
 
 
 def _unreachable(port: _Port, report: IngressReport) -> list[RouteFault]:
+    """Return the report's faults about ready tasks of this port, to which that host cannot connect."""
     return [fault for fault in report.faults.get(port.key, ()) if fault.task in port.ready]
 
 
@@ -285,11 +334,16 @@ def _loopback_warning(host: str) -> AppWarning:
 
 
 def _is_asked_for(owned: AppRoutes, route: IngressRoute) -> bool:
-    """Whether the port has labels of its own. `HAPROXY_GROUP` alone asks for the first port: others may be unused."""
+    """Return whether the app's labels explicitly ask for this port to be served.
+
+    That is so if the port has `HAPROXY_n_` labels of its own. `HAPROXY_GROUP` without any such labels asks only for the
+    first port, because the others may be unused.
+    """
     labels = owned.app.labels
     if any(name.startswith(f"HAPROXY_{route.index}_") for name in labels):
         return True
-    served, refused = owned.exposure.routes, owned.exposure.refused  # both in the order of the ports
+    # Both lists are in the order of the ports.
+    served, refused = owned.exposure.routes, owned.exposure.refused
     if "HAPROXY_GROUP" not in labels or route.index != min(first.index for first in (*served[:1], *refused[:1])):
         return False
     prefixes = tuple(f"HAPROXY_{other.index}_" for other in (*served, *refused))

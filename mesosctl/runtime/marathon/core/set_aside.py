@@ -1,7 +1,8 @@
-"""Apps, pods and jobs that Marathon cannot act on. They are kept and can be changed or deleted; others are unaffected.
+"""Isolates the apps, pods and jobs that Marathon cannot act on, so that they do not affect the others.
 
-Some are known from their definition, which an earlier release has accepted. Others raise an exception when Marathon
-works on them, which would otherwise end it, and every leader after it.
+Such an item is *set aside*: it is kept, and can still be changed or deleted. There are two causes. `DefinitionReviews`
+finds defects in a stored definition that an earlier release of mesosctl accepted. `Faults` catches exceptions that
+occur while Marathon works on one item, which would otherwise crash this leader and every leader after it.
 """
 
 from __future__ import annotations
@@ -22,10 +23,10 @@ from mesosctl.shared.patterns import PatternError, check_pattern
 log = logging.getLogger(__name__)
 
 RETRY_SECONDS = 60.0
-"""After an exception, nothing is launched for this long. Its cause may have been temporary."""
+"""For how long an item's launches pause after an exception. Then they are retried, as the cause may have passed."""
 _MOST_CHARACTERS = 300
 _MOST_LAUNCH_BYTES = 2**24
-"""The master refuses a call of more than 32 MiB, along with the other launches in it."""
+"""The largest launch. The master refuses a call of more than 32 MiB, along with the other launches in it."""
 
 
 class CannotLaunchError(Exception):
@@ -39,7 +40,7 @@ class _Fault(NamedTuple):
 
 
 class Faults:
-    """The last exception of each item, by id, until the same step succeeds or the item changes."""
+    """Remembers the last exception of each item, by its id, until the same step succeeds or the item changes."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -47,7 +48,10 @@ class Faults:
 
     @contextmanager
     def contained(self, id: str, step: str) -> Iterator[None]:
-        """Run a step for one item, such as `launch it`. An exception ends only the step, and sets the item aside."""
+        """Run a step for one item, and catch any exception: it ends only the step, and sets the item aside.
+
+        `step` completes the message "Marathon cannot …", as in "launch it".
+        """
         try:
             yield
         except Exception as error:
@@ -60,6 +64,7 @@ class Faults:
         return self._faults[id].reason if id in self._faults else None
 
     def is_paused(self, id: str) -> bool:
+        """Return whether the item's last exception is so recent that it should not be launched."""
         return id in self._faults and self._clock.monotonic() < self._faults[id].at + RETRY_SECONDS
 
     def ids(self) -> list[str]:
@@ -69,6 +74,7 @@ class Faults:
         self._faults.pop(id, None)
 
     def _note(self, id: str, step: str, error: Exception) -> None:
+        """Set the item aside, and log the reason unless it is the same as last time."""
         is_expected = isinstance(error, CannotLaunchError)
         cause = str(error) if is_expected else f"{type(error).__name__}: {error}"
         reason = f"Marathon cannot {step}: {cause[:_MOST_CHARACTERS]}"
@@ -78,16 +84,18 @@ class Faults:
 
 
 class DefinitionReview(NamedTuple):
+    """The result of examining one configuration of an app or a pod."""
+
     configuration: str
-    """The version that was reviewed."""
+    """The version of the configuration that was reviewed."""
     defect: str | None
-    """Why no instance can be launched."""
+    """Why no instance can be launched, or None."""
     is_oversized: bool
     """Whether the launch of one instance is beyond the default limits."""
 
 
 class DefinitionReviews:
-    """What is wrong with stored definitions, computed once for each configuration."""
+    """Reviews stored definitions for defects, once for each configuration."""
 
     def __init__(self) -> None:
         self._reviews: dict[str, DefinitionReview] = {}
@@ -104,7 +112,7 @@ class DefinitionReviews:
 
 
 def checked_launch_size(spec: RunSpec, secrets: SecretValues) -> int:
-    """Roughly the bytes of one launch. Raises CannotLaunchError."""
+    """Return roughly how many bytes one launch takes. Raise CannotLaunchError if that is too many."""
     size = definition_size(spec) + launch_bytes(spec, secrets)
     if size > _MOST_LAUNCH_BYTES:
         raise CannotLaunchError(f"with its secrets it takes {size} bytes, and the limit is {_MOST_LAUNCH_BYTES}")
@@ -112,8 +120,13 @@ def checked_launch_size(spec: RunSpec, secrets: SecretValues) -> int:
 
 
 def _defect(spec: RunSpec) -> str | None:
+    """Return why the definition can never be launched, or None.
+
+    The causes are a volume that no agent can create, and a constraint with an unusable regular expression.
+    """
     for violation in overlong_volumes(spec):
         return f"no agent can create its volume: {violation.path} {violation.message}"
+
     of_volumes = (constraint for _, volume in persistent_volumes(spec) for constraint in volume.constraints)
     for constraint in (*spec.constraints, *of_volumes):
         if constraint.operator in ("LIKE", "UNLIKE"):

@@ -1,10 +1,12 @@
-"""Lets an instance with `GROUP_BY` wait a moment for a group that has no instance yet.
+"""Lets a new instance wait briefly for an agent that spreads its app better over a `GROUP_BY` constraint.
 
-`GROUP_BY` knows only the groups that have an instance, and Marathon knows agents only from their offers. An agent whose
-offer has just gone to another app is missing from the next ones, although it has room. So the latest offers are
-remembered, and an instance passes up an occupied group while one of them promises a vacant group.
+`GROUP_BY` spreads instances evenly over groups of agents, such as racks. But it knows only the groups that already have
+an instance, and Marathon knows agents only from their offers. An agent whose offer has just gone to another app is
+missing from the next offers, although it has room. So the latest offers are remembered, and an instance passes up an
+offer from an *occupied* group while a remembered offer shows room in a *vacant* one.
 
-An app waits once until its queue is empty, for `_WAIT_SECONDS` at most: the agent may have gone, or filled up.
+The wait lasts at most `_WAIT_SECONDS`, because that agent may have gone or filled up. After that, the app does not wait
+again until it has had no instance left to launch.
 """
 
 from __future__ import annotations
@@ -24,9 +26,9 @@ from mesosctl.runtime.marathon.core.offer_matching import (
 from mesosctl.shared.marathon_model import RunSpec
 
 _WAIT_SECONDS = 2.0
-"""Two of the master's allocation intervals, and less than a release waits before an old instance gives way."""
+"""Two of the master's allocation intervals, and less than an upgrade waits before it stops an old instance."""
 _MEMORY_SECONDS = 5.0
-"""An older offer says nothing about its agent."""
+"""An offer that is older than this is no evidence that its agent has room."""
 _MOST_OFFERS = 100
 
 
@@ -36,16 +38,19 @@ class _SeenOffer(NamedTuple):
 
 
 class Spreading:
-    """`want_offers` asks for a revive. Times are those of the monotonic clock."""
+    """Remembers recent offers, and decides whether an instance should pass up an offer that fits.
+
+    `want_offers` asks the master for new offers. Times are on the monotonic clock.
+    """
 
     def __init__(self, clock: Clock, matcher: Matcher, want_offers: Callable[[], None]) -> None:
         self._clock = clock
         self._matcher = matcher
         self._want_offers = want_offers
         self._seen: dict[str, _SeenOffer] = {}
-        """By agent, the latest last."""
+        """The latest offer of each agent, by agent id, oldest first."""
         self._candidates: dict[str, deque[str]] = {}
-        """By app: the agents that have not been ruled out during the current offers."""
+        """For each app id, the agents that have not been ruled out during the current batch of offers."""
         self._waits: dict[str, Timer] = {}
         self._have_waited: set[str] = set()
 
@@ -57,7 +62,7 @@ class Spreading:
             del self._seen[next(iter(self._seen))]
 
     def passes_up(self, app: RunSpec, remaining: RemainingOffer, placed: PlacedAgents) -> bool:
-        """Whether a new instance should leave an offer that fits, and wait for a better one."""
+        """Return whether a new instance should leave this offer and wait for a better one. If so, the wait begins."""
         if app.id in self._have_waited or not joins_occupied_group(app.constraints, remaining.agent, placed):
             return False
         if not self._knows_vacant_group(app, placed):
@@ -68,14 +73,21 @@ class Spreading:
         return True
 
     def offers_answered(self, waiting: Collection[str]) -> None:
-        """The current offers are used up. `waiting` are the apps that still have instances to launch."""
+        """Reset the search after a batch of offers, and end the waits of apps that have nothing left to launch.
+
+        `waiting` has the ids of the apps that still have instances to launch.
+        """
         self._candidates.clear()
         self._have_waited = {app_id for app_id in self._have_waited if app_id in waiting}
         for app_id in [app_id for app_id in self._waits if app_id not in waiting]:
             self._waits.pop(app_id).cancel()
 
     def _knows_vacant_group(self, app: RunSpec, placed: PlacedAgents) -> bool:
-        """Groups only fill and offers only shrink while they are used, so each agent is ruled out once."""
+        """Return whether a remembered offer has room for the app in a group that has no instance of it.
+
+        Within a batch of offers, groups only fill and offers only shrink, so an agent that is ruled out is not examined
+        again.
+        """
         if app.id not in self._candidates:
             self._candidates[app.id] = deque(self._seen)
         candidates = self._candidates[app.id]
@@ -92,7 +104,11 @@ class Spreading:
         return isinstance(self._matcher.match(app, seen.remaining, placed, self._clock.now()), Match)
 
     def _begin_wait(self, app_id: str) -> None:
-        """The master holds back declined offers: now that of the better agent, and in the end those passed up."""
+        """Start the app's wait, and ask for offers now and again at its end.
+
+        The master holds back declined offers. The first request brings back the better agent's offer, and the second
+        the offers that were passed up.
+        """
         self._waits[app_id] = self._clock.after(_WAIT_SECONDS, lambda: self._end_wait(app_id))
         self._want_offers()
 

@@ -1,4 +1,9 @@
-"""Finds the apps and jobs that stand still until an operator acts, for `status` and `doctor`."""
+"""Finds the apps and jobs that will stay stuck until an operator acts.
+
+Marathon's API reports them to the commands `status` and `doctor`. An app is stuck if it has a *hold* that never
+expires, which keeps its instances stopped while their volumes are filled. A job is stuck if it must wait for a run
+whose agent is unreachable.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +17,7 @@ from mesosctl.shared.marathon_model.answers.troubles import BlockedJob, HeldApp
 
 
 def find_held_apps(diagnoses: Iterable[Diagnosis], instances_of: Callable[[str], list[Instance]]) -> Iterator[HeldApp]:
-    """Yield the apps that are held stopped, except those whose holds all expire.
+    """Yield the apps that are held stopped, except those whose holds will all expire.
 
     A backup or a move keeps renewing a short hold, so the instance starts again by itself if that command dies.
     """
@@ -26,7 +31,7 @@ def find_held_apps(diagnoses: Iterable[Diagnosis], instances_of: Callable[[str],
 
 
 def find_blocked_jobs(runner: JobRunner) -> Iterator[BlockedJob]:
-    """Yield the jobs whose schedule starts no run, because the previous one is on an unreachable agent."""
+    """Yield the jobs whose schedule starts no new run, because the previous run is on an unreachable agent."""
     for id, job in sorted(runner.jobs.items()):
         if not any(schedule.enabled and schedule.concurrencyPolicy == "FORBID" for schedule in job.schedules):
             continue

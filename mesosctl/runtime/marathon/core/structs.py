@@ -1,9 +1,11 @@
-"""Instances, tasks and deployments as immutable structs, as they are kept in memory and in the store.
+"""The state of Marathon as immutable structs: instances, tasks, reservations, deployments and histories.
 
-An instance is one copy of an app. When its task ends, the instance gets a new task (its next incarnation), until its
-goal says that it should be removed. Times are seconds since the epoch.
+They have the same form in memory and in the store. An *instance* is one copy of an app or a pod. When its task ends,
+the instance gets a new task (its next *incarnation*), until its *goal* is to be stopped or removed. Times are seconds
+since the epoch.
 
-The numerous ones are hidden from the garbage collector, whose pauses would grow with them. They are part of no cycle.
+The structs of which there are many have `gc=False`, because the garbage collector's pauses would grow with their
+number. That is safe because they are never part of a reference cycle.
 """
 
 from __future__ import annotations
@@ -21,15 +23,15 @@ from mesosctl.runtime.protocol.tasks import TaskStatus
 from mesosctl.shared.marathon_model import Group, Pod, RunSpec
 
 _INSTANCE = ".instance-"
-"""Between the name and the UUID of an instance."""
+"""The separator between the app's name and the UUID in an instance's id."""
 _TASKS = uuid.UUID("5b0f7c3e-3a5c-4f2b-9a53-0f6f6f0f5a11")
-"""The namespace of the UUIDs of apps' tasks. They follow from the instance and the number of its task."""
+"""The namespace of the UUID in an app's task id, which is derived from the instance's id and incarnation."""
 MAX_MESSAGE_CHARACTERS = 4096
-"""Stored of an executor's message if it is long, which it may be without limit."""
+"""How much of an executor's status message is stored. The message itself can be of any length."""
 
 
 class Condition(StrEnum):
-    """The state of an instance or task, in Marathon's words."""
+    """The state of an instance or a task, under the names that the original Marathon uses."""
 
     SCHEDULED = "Scheduled"
     """Without a task, waiting in the launch queue."""
@@ -75,13 +77,13 @@ _TERMINAL = frozenset(
 
 
 class Goal(StrEnum):
-    """The goal of an instance."""
+    """What Marathon wants to become of an instance."""
 
     RUNNING = "Running"
     STOPPED = "Stopped"
-    """End its task, and keep its reservation for a later one."""
+    """Stop its task, but keep its reservation for a later task."""
     DECOMMISSIONED = "Decommissioned"
-    """End its task and remove it."""
+    """Stop its task, and remove the instance."""
 
 
 class TaskAgent(msgspec.Struct, frozen=True, gc=False):
@@ -93,7 +95,7 @@ class TaskAgent(msgspec.Struct, frozen=True, gc=False):
     zone: str | None = None
     attributes: tuple[Attribute, ...] = ()
     address: str | None = None
-    """Its IP address. Checks go there, because others may change what `host` resolves to."""
+    """Its IP address. Checks use this, because others may change what `host` resolves to."""
 
 
 class InstanceTask(msgspec.Struct, frozen=True, gc=False):
@@ -102,7 +104,7 @@ class InstanceTask(msgspec.Struct, frozen=True, gc=False):
     id: str
     staged_at: float
     ports: tuple[int | None, ...] = ()
-    """The host port of each of the app's ports; None if it has none."""
+    """The host port of each of the app's ports, or None for a port that has no host port."""
     started_at: float | None = None
     """Time of the first TASK_RUNNING."""
     status: TaskStatus | None = None
@@ -113,7 +115,7 @@ class InstanceTask(msgspec.Struct, frozen=True, gc=False):
     since: float = 0.0
     """Time of the last change of `condition`."""
     agent_port: int | None = None
-    """The port at which its agent listens, from its first status on. Releases before 0.7 did not record it."""
+    """The port of the task's agent, recorded at the task's first status. Releases before 0.7 did not record it."""
 
     @property
     def host_ports(self) -> tuple[int, ...]:
@@ -128,22 +130,24 @@ class InstanceTask(msgspec.Struct, frozen=True, gc=False):
 
 
 class VolumeState(StrEnum):
+    """Whether a persistent volume has been used, which determines what happens if an offer lacks it."""
+
     USED = "used"
-    """It may hold data. If it is missing, its instance waits."""
+    """It may hold data. If it is missing, its instance waits for it."""
     UNUSED = "unused"
-    """Added, and no task has started on it. If it is missing, it is created again."""
+    """It was added to an existing reservation, and no task has started on it. If missing, it is created again."""
     UNUSABLE = "unusable"
-    """Added, but its agent could not create it. A rollback leaves it out."""
+    """It was added to an existing reservation, but its agent could not create it. A rollback leaves it out."""
 
 
 class VolumeRecord(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A persistent volume."""
+    """Marathon's record of one persistent volume."""
 
     path: str
     """Path in the container; for a pod, the volume's name."""
     id: str
     size: int = 0
-    """In MB. Releases before 0.5 recorded neither this nor `root`."""
+    """The size in MB. Releases before 0.5 recorded neither this nor `root`."""
     root: str = ""
     """The directory of its `path` or `mount` disk."""
     state: VolumeState = VolumeState.USED
@@ -153,10 +157,10 @@ class Reservation(msgspec.Struct, frozen=True):
     """Resources of an agent that are reserved for one instance."""
 
     id: str
-    """Stands in the labels of the resources."""
+    """The id that the reserved resources carry in their labels."""
     volumes: tuple[VolumeRecord, ...]
     confirmed: bool = False
-    """Whether a task has run on it or it has been offered, so that the master must have made it."""
+    """Whether the master is known to have made it, because a task has run on it or it has been offered."""
 
 
 class ReservationSite(msgspec.Struct, frozen=True):
@@ -171,18 +175,18 @@ class Hold(msgspec.Struct, frozen=True):
 
     reason: str
     seconds: float | None = None
-    """How long it lasts unless it is renewed; None: until it is released."""
+    """How long the hold lasts unless it is renewed. With None, it lasts until it is released."""
     host: str = ""
-    """The only agent on which an instance without volumes may get them; "" for any."""
+    """If the instance has no volumes yet, the only host on which it may get them, or "" for any."""
 
 
 class Relocation(msgspec.Struct, frozen=True):
     """The move of an instance with volumes to another agent."""
 
     host: str = ""
-    """The only agent that it may go to; "" for any."""
+    """The only host that the instance may move to, or "" for any."""
     switched_at: int | None = None
-    """The instance's first incarnation that may have written to the copy; None while it uses the original."""
+    """The first incarnation that may have written to the copied volumes, or None while the originals are in use."""
 
 
 class TaskPlace(msgspec.Struct, frozen=True, gc=False):
@@ -205,7 +209,10 @@ class CrashKind(StrEnum):
 
 
 class CrashSeries(msgspec.Struct, frozen=True):
-    """Crashes of one instance in a row. All but `crashes` and `first_at` describe the last one."""
+    """The consecutive crashes of one instance.
+
+    `crashes` is their number, and `first_at` the time of the first. Most other fields describe the last crash.
+    """
 
     crashes: int
     first_at: float
@@ -220,13 +227,13 @@ class CrashSeries(msgspec.Struct, frozen=True):
     exceeded_mem: float | None = None
     """The `mem` of a task that was killed for using more."""
     is_mixed: bool = False
-    """The crashes are not all of one kind."""
+    """Whether the crashes are of different kinds."""
     is_new_cause: bool = False
-    """The last one differs from the one before, in its kind or its exit status."""
+    """Whether the last crash differs from the one before, in its kind or its exit status."""
 
 
 class Instance(msgspec.Struct, frozen=True, gc=False):
-    """One copy of an app. `app` is the definition that it runs, which is an older version during an upgrade."""
+    """One copy of an app or a pod. `app` is the definition that it runs, which may be an old one in an upgrade."""
 
     id: str
     app: RunSpec
@@ -235,21 +242,21 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
     condition: Condition = Condition.SCHEDULED
     goal: Goal = Goal.RUNNING
     incarnation: int = 1
-    """Number of the task that it has or waits for, from 1."""
+    """The number of the task that it has or is waiting for, counted from 1."""
     agent: TaskAgent | None = None
     task: InstanceTask | None = None
     created: float = 0.0
     others: tuple[InstanceTask, ...] = ()
-    """The tasks of a pod's second and later containers; the first one's is `task`."""
+    """The tasks of a pod's second and later containers. That of the first container is `task`."""
     reservation: Reservation | None = None
     crashes: CrashSeries | None = None
-    """As of the end of its last task, for the next leader."""
+    """Its crashes up to the end of its last task, stored for the next leader."""
     hold: Hold | None = None
     move: Relocation | None = None
     spare: ReservationSite | None = None
-    """A reservation that no task may use: the destination of a move, and after the switch its origin."""
+    """A second reservation, which no task may use: the destination of a move or, after the switch, its origin."""
     hostname: str | None = None
-    """The lasting host name of its container; see `resident_containers`."""
+    """The host name that its container keeps from task to task; see `resident_containers.py`."""
 
     @property
     def app_id(self) -> str:
@@ -268,7 +275,7 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def suspended(self) -> bool:
-        """Whether it has no task and waits for none, but may get one again."""
+        """Whether it has no task and is not waiting for one, but may get one again later."""
         return self.goal is Goal.STOPPED and self.task is None
 
     @property
@@ -280,14 +287,17 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def needs_site(self) -> bool:
-        """Whether it waits for volumes without a task: to move there, or because it is held and has none."""
+        """Whether volumes must be reserved for it without launching a task.
+
+        That is so if it is moving to another agent, or if it is held and has no volumes yet.
+        """
         if self.goal is Goal.DECOMMISSIONED or (self.spare and self.spare.reservation.confirmed):
             return False
         return self.move is not None or (self.hold is not None and self.reservation is None and self.task is None)
 
     @property
     def task_id(self) -> str:
-        """Id of the task that it has or will have; for a pod, the first one."""
+        """The id of its current task, or else of its next one. For a pod, that of the first container."""
         if self.task:
             return self.task.id
         if isinstance(self.app, Pod):
@@ -295,19 +305,20 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
         return f"{safe_id(self.app_id)}.{uuid.uuid5(_TASKS, f'{self.id}.{self.incarnation}')}"
 
     def task_of(self, container: str) -> str:
-        """Id of the present task of one of a pod's containers."""
+        """Return the id of the task of one of a pod's containers in the current incarnation."""
         return f"{self.id}.{container}.{self.incarnation}"
 
 
 def safe_id(app_id: str) -> str:
-    """The id of an app as a part of other ids: `/shop/db` as `shop_db`."""
+    """Return an app's id in the form that is used inside other ids: `/shop/db` becomes `shop_db`."""
     return app_id.strip("/").replace("/", "_")
 
 
 def origin(task_id: str) -> tuple[str, str]:
-    """The ids of the app and the instance of an unknown task, as Marathon derives them from the task's id.
+    """Return the app id and the instance id of an unknown task, derived from its id as Marathon does it.
 
-    `shop_db.UUID` is an app's task; those of pods, and of apps in earlier releases, begin with the instance's id.
+    The id of an app's task has the form `shop_db.UUID`. The task ids of pods, and of apps in earlier releases, begin
+    with the instance's id.
     """
     name, dot, rest = task_id.partition(_INSTANCE)
     if dot:
@@ -317,7 +328,10 @@ def origin(task_id: str) -> tuple[str, str]:
 
 
 class Action(msgspec.Struct, frozen=True):
-    """Part of a deployment's step. `name`: StartApplication, StopApplication, ScaleApplication, RestartApplication."""
+    """What a step of a deployment does to one app.
+
+    `name` is StartApplication, StopApplication, ScaleApplication or RestartApplication.
+    """
 
     name: str
     app: str
@@ -325,7 +339,7 @@ class Action(msgspec.Struct, frozen=True):
     """Whether `app` is a pod."""
 
     def json(self) -> dict[str, str]:
-        """As clients read it; for pods the names are StartPod and so on."""
+        """Return the action as the API shows it. For a pod, the names are StartPod and so on."""
         if self.pod:
             return {"action": self.name.replace("Application", "Pod"), "pod": self.app}
         return {"action": self.name, "app": self.app}
@@ -338,7 +352,7 @@ class Step(msgspec.Struct, frozen=True):
 
 
 class Deployment(msgspec.Struct, frozen=True):
-    """The way from one tree of apps to another. `version` is that of `target`."""
+    """The steps that lead from one tree of apps to another. `version` is the version of `target`."""
 
     id: str
     version: str
@@ -355,7 +369,7 @@ class Deployment(msgspec.Struct, frozen=True):
 
 
 class ReadinessResult(msgspec.Struct, frozen=True):
-    """The state of a readiness check. The answer is kept with `preserveLastResponse` only."""
+    """The state of one readiness check of one task. The response is kept only with `preserveLastResponse`."""
 
     app: str
     name: str
@@ -392,7 +406,7 @@ class UnusedOffer(msgspec.Struct, frozen=True):
 
     offer: Offer
     reasons: tuple[str, ...]
-    """NoOfferMatchReasons as the queue shows them: UnfulfilledRole, InsufficientCpus…"""
+    """The reasons, under the names that `/v2/queue` shows, such as UnfulfilledRole or InsufficientCpus."""
     at: float
 
 
@@ -404,26 +418,29 @@ class QueueItem(msgspec.Struct, frozen=True):
     since: float
     """Time at which the app began to wait."""
     delayed_until: float
-    """Earliest time of the next launch; in the past without a delay."""
+    """The earliest time of the next launch, which is in the past if there is no delay."""
     processed: int
     """Number of offers that it was compared with."""
     unused: int
     last_unused_at: float | None
     last_used_at: float | None
     reject_launch_attempt: dict[str, tuple[int, int]]
-    """For each reason, in the order of checking: number of offers declined for it, and of offers checked."""
+    """For each reason, in the order of checking: the number of offers declined for it, and of offers checked."""
     reject_last_offers: dict[str, tuple[int, int]]
     """The same for the last offer of each agent only."""
     last_unused_offers: tuple[UnusedOffer, ...]
 
 
 class HistoryEvent(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
-    """An event in the history of an app or a pod. If it was repeated, `at`, `message` and `task` describe the last
-    time."""
+    """An event in the history of an app or a pod.
+
+    If it was repeated, `count` and `first_at` cover all repetitions, while `at`, `message` and `task` describe the last
+    one.
+    """
 
     at: float
     kind: str
-    """An `EventKind`, or one of a later release."""
+    """An `EventKind`, or a kind that a later release has stored."""
     message: str
     by: str | None
     version: str
@@ -436,17 +453,18 @@ class HistoryEvent(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class AppHistory(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
-    """The history of an app or a pod, the oldest first."""
+    """The history of an app or a pod. Each list has the oldest entry first."""
 
     changes: tuple[HistoryEvent, ...] = ()
     """Events of its definition and its deployments."""
     incidents: tuple[HistoryEvent, ...] = ()
     """Events of its instances."""
     ended: tuple[TaskPlace, ...] = ()
+    """Where its last few ended tasks ran, so that their logs can be found."""
 
 
 class Snapshot(msgspec.Struct, frozen=True):
-    """The content of the store, for a new leader."""
+    """The whole content of the store, as a new leader loads it."""
 
     root: Group
     instances: tuple[Instance, ...] = ()

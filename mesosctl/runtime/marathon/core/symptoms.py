@@ -1,4 +1,10 @@
-"""Measures the signs that an app's present configuration does not work. `release_failure` judges them."""
+"""Collects the *symptoms* of an app: signs that its current configuration does not work.
+
+There are four kinds: crashes, health checks that have not passed, instances that cannot be placed, and URLs that the
+ingress does not serve. Each symptom has a reason, a duration and often a suggested fix, and becomes part of the app's
+diagnosis. This module only measures. `release_failure` in the shared Marathon model decides when a symptom means that a
+deployment has failed.
+"""
 
 from __future__ import annotations
 
@@ -20,6 +26,7 @@ from mesosctl.shared.marathon_model.pod import PodHealthCheck
 
 _DEFAULT_GRACE = AppHealthCheck().gracePeriodSeconds
 _CHANGING = (Condition.PROVISIONED, Condition.STAGING, Condition.STARTING, Condition.KILLING)
+"""The conditions of an instance that is starting or stopping."""
 _FIXES: dict[str, str] = {
     UrlReason.PORT_IN_USE: "stop that program, or choose another port",
     UrlReason.PORT_NOT_ALLOWED: "choose another port, or add it to ingress.service_ports in the inventory",
@@ -34,7 +41,11 @@ _SLOW_START = "if it needs longer to start, set gracePeriodSeconds in its health
 
 
 class Symptoms:
-    """`definition` gives what an instance would run next, `ready` whether a deployment counts an instance."""
+    """Measures the symptoms of apps.
+
+    `definition` returns the definition that an instance would run next. `ready` tells whether a deployment counts an
+    instance as ready.
+    """
 
     def __init__(
         self,
@@ -53,19 +64,28 @@ class Symptoms:
         self._ready = ready
         self._began = clock.monotonic()
         self._standstills: dict[str, float] = {}
-        """By deployment, for one second: a thousand of its apps may ask."""
+        """A cache of each deployment's standstill, valid for one second, because a thousand of its apps may ask."""
         self._standstills_at = 0
 
     def of(
         self, app: RunSpec, diagnosis: Diagnosis, obstacle: Obstacle | None, turn: AppTurn | None, *, connected: bool
     ) -> tuple[Symptom, ...]:
+        """Return the symptoms of the app's current configuration.
+
+        `obstacle` is why its instances cannot be placed, if they cannot. `turn` is its part in a deployment, and
+        `connected` tells whether Marathon is connected to a master.
+        """
         if turn and turn.waits_for:
-            return ()  # its instances are still the old ones
+            # The deployment has not reached this app, so its instances are still the old ones.
+            return ()
+
         symptoms: list[Symptom] = []
         if diagnosis.failing and diagnosis.failing.current:
             symptoms.append(_crashes(diagnosis.failing))
         if not connected:
-            return tuple(symptoms)  # nothing can be placed, and the agents' checks do not arrive
+            # Without a master nothing can be placed, and the results of the agents' checks do not arrive.
+            return tuple(symptoms)
+
         running = [
             instance
             for instance in self._instances.of_app(app.id)
@@ -81,26 +101,34 @@ class Symptoms:
         return tuple(symptoms)
 
     def _unproven_health(self, app: RunSpec, running: Sequence[Instance], turn: AppTurn | None) -> Iterator[Symptom]:
+        """Yield a symptom if a running instance is not healthy yet, or no longer.
+
+        It describes the instance that has been in that state the longest, and says how long the app may take to start.
+        """
         unproven = [instance for instance in running if app.checked and not self._health.healthy(instance)]
         if not unproven:
             return
+
         instance = max(unproven, key=self._seconds_unproven)
         assert instance.agent
-        # A new leader has no results yet, and a release does not answer for the time before it.
+        # Do not count the time before this leader began, which has no earlier results, or before the deployment.
         lasted = min(self._seconds_unproven(instance), self._clock.monotonic() - self._began)
         if turn:
             lasted = min(lasted, self._clock.now() - seconds(turn.deployment.version))
+
         has_failed = self._health.healthy(instance) is False
         reason = "the health check fails" if has_failed else "no health check has passed"
         reason += f" on {instance.agent.host}"
         if error := self._health.last_error(instance):
             reason += f": {error}"
+
         checks = _health_checks(app)
         start_seconds = max(map(_start_seconds, checks))
         if not has_failed:
             # A program that has not opened its port is probably still starting, so it gets its whole grace period.
             grace = max(check.gracePeriodSeconds for check in checks)
             start_seconds = max(start_seconds, min(grace, self._ports.seconds_starting(instance)))
+
         yield Symptom(
             kind=SymptomKind.HEALTH_CHECK,
             reason=reason,
@@ -114,7 +142,7 @@ class Symptoms:
         )
 
     def _seconds_unproven(self, instance: Instance) -> float:
-        """Since it began to run or, if it has been healthy, since its checks began to fail."""
+        """Return the seconds since the instance began to run or, if it was healthy once, began to fail its checks."""
         now = self._clock.now()
         relapses = [
             now - result.last_failure + (result.consecutive_failures - 1) * check.intervalSeconds
@@ -124,6 +152,7 @@ class Symptoms:
         return max(relapses, default=now - instance.since)
 
     def _placement(self, app: RunSpec, obstacle: Obstacle, turn: AppTurn | None) -> Iterator[Symptom]:
+        """Yield a symptom for instances that cannot be placed, unless the app or its deployment is making progress."""
         lasted = self._standstill(app.id)
         if turn and lasted:
             lasted = min(lasted, self._deployment_standstill(turn.deployment))
@@ -132,14 +161,19 @@ class Symptoms:
             yield Symptom(kind=SymptomKind.PLACEMENT, reason=obstacle.message, seconds=_rounded(lasted), fix=fix)
 
     def _standstill(self, app_id: str) -> float:
-        """For how long nothing has moved. An instance that starts or stops may make room, or let the next one go."""
+        """Return for how long none of the app's instances has changed, or 0 while one is starting or stopping.
+
+        Such an instance may make room, or allow the deployment to go on to the next one.
+        """
         if any(map(self._is_moving, self._instances.of_app(app_id))):
             return 0.0
         return self._instances.seconds_unchanged(app_id)
 
     def _is_moving(self, instance: Instance) -> bool:
+        """Return whether the instance is starting, stopping, waiting to become ready, or held for a limited time."""
         if instance.hold and instance.hold.seconds is not None:
-            return True  # a client is copying its volumes, and the hold ends with that client
+            # A client is copying its volumes, and the hold ends when that client does.
+            return True
         if instance.condition is not Condition.RUNNING:
             return instance.condition in _CHANGING
         if instance.goal is not Goal.RUNNING:
@@ -148,6 +182,7 @@ class Symptoms:
         return is_present and not self._ready(instance)
 
     def _deployment_standstill(self, deployment: Deployment) -> float:
+        """Return for how long none of the deployment's apps has changed, but at most the deployment's age."""
         second = math.floor(self._clock.monotonic())
         if second != self._standstills_at:
             self._standstills, self._standstills_at = {}, second
@@ -157,10 +192,15 @@ class Symptoms:
         return self._standstills[deployment.id]
 
     def _not_served(self, app: RunSpec, url: AppUrl, running: Sequence[Instance]) -> Symptom:
+        """Return the symptom for a URL that is not served although instances are running.
+
+        If the ingress cannot connect to the tasks, the symptom points to the oldest of them.
+        """
         oldest = min(running, key=lambda instance: instance.since)
         assert oldest.agent
         lasted = _rounded(min(url.seconds, self._clock.now() - oldest.since))
         reason, fix = describe_unserved(url), _FIXES.get(url.reason, "")
+
         if url.reason != UrlReason.TASKS_UNREACHABLE:
             return Symptom(kind=SymptomKind.NOT_SERVED, reason=reason, seconds=lasted, fix=fix)
         return Symptom(
@@ -176,7 +216,7 @@ class Symptoms:
 
 
 def unserved(urls: Sequence[AppUrl]) -> AppUrl | None:
-    """The first URL that the app asks for and lacks, for another reason than that it does not run."""
+    """Return the first required URL that is not served, for a reason other than the app having no ready task."""
     for url in urls:
         if url.required and url.state == UrlState.NOT_SERVED and url.reason != UrlReason.NO_TASKS:
             return url
@@ -227,6 +267,7 @@ def _health_fix(checks: Sequence[AppHealthCheck | PodHealthCheck]) -> str:
 
 
 def _sends_address(check: AppHealthCheck | PodHealthCheck) -> bool:
+    """Return whether this is an HTTP check without a `host`, which therefore sends an address as its host name."""
     return isinstance(check, AppHealthCheck) and "HTTP" in check.protocol and check.host is None
 
 
@@ -237,7 +278,10 @@ def _health_checks(app: RunSpec) -> Sequence[AppHealthCheck | PodHealthCheck]:
 
 
 def _start_seconds(check: AppHealthCheck | PodHealthCheck) -> float:
-    """The default grace period of five minutes says nothing about the app, so it does not count."""
+    """Return how long the check allows an app to start: the longer of its delay and its grace period.
+
+    The default grace period of five minutes says nothing about the app, so it does not count.
+    """
     is_delayed = isinstance(check, PodHealthCheck) or run_by_agent(check)
     delay = check.delaySeconds if is_delayed else 0
     grace = 0 if check.gracePeriodSeconds == _DEFAULT_GRACE else check.gracePeriodSeconds

@@ -1,6 +1,11 @@
-"""The TaskInfo that an app's instance is launched with: command, environment, container and checks.
+"""Builds the `TaskInfo`, the Mesos message with which Marathon launches a task of an app or a job.
 
-The environment is that of Marathon's docs/task-environment-vars.md. See `pod_info` for pods.
+`make_task_info` translates the app's definition into a command, an environment, a container and checks. The environment
+variables are those of docs/task-environment-vars.md in the original Marathon. `pod_info.py` does the same for pods, and
+reuses some of these helpers.
+
+Throughout this module, `ports` holds the host port that was assigned to each of the app's ports, or None for a port
+that has no host port.
 """
 
 from __future__ import annotations
@@ -51,6 +56,7 @@ from mesosctl.shared.marathon_model import AppVolume as AppVolume
 from mesosctl.shared.marathon_model.app import Docker, HttpCheck, ShellCommand, TcpCheck
 
 _COMMAND_EXECUTORS = ("", "//cmd")
+"""The values of an app's `executor` that select Mesos' default executor for commands."""
 DEFAULT_BRIDGE = "mesos-bridge"
 """The Mesos containerizer's network that takes the place of Docker's bridge."""
 DockerInfo = ContainerInfo.DockerInfo
@@ -60,9 +66,9 @@ _DockerNetwork = {
     "container": DockerInfo.Network.USER,
 }
 _FIRST_FREE_PORT = 10000
-"""The first port for apps that ask for any port of their container."""
+"""Where the numbering begins for ports that may have any number inside their container."""
 _LONGEST = 512
-"""Characters: labels with longer names or values are left out of the environment."""
+"""Labels whose name or value has more characters than this are left out of the environment."""
 _Variable = Environment.Variable
 _Mesos = tasks.HealthCheck
 _Check = tasks.CheckInfo
@@ -72,6 +78,7 @@ _BY_AGENT = {
     "MESOS_HTTPS": _Mesos.Type.HTTP,
     "MESOS_TCP": _Mesos.Type.TCP,
 }
+"""The protocols of the health checks that agents run, each with its type in Mesos."""
 
 
 def task_info(
@@ -82,7 +89,11 @@ def task_info(
     secrets: SecretValues = NO_SECRETS,
     container_hostname: str | None = None,
 ) -> TaskInfo:
-    """`secrets` comes from `SecretStore.resolve`."""
+    """Return the task that runs this app on the agent, resources and ports of `match`.
+
+    `secrets` comes from `SecretStore.resolve`. If the app has a custom executor, the command and the container go to
+    that executor instead of the task.
+    """
     plain = environment(app, task_id, match.agent.host, match.ports, options.env_vars_prefix)
     variables = environment_of({**plain, **app.env}, secrets)
     account = options.task_users.default(app.id)
@@ -90,7 +101,9 @@ def task_info(
     container = _container(app, match.ports, secrets, _confinement(app, account))
     if container and container_hostname:
         container = replace(container, hostname=container_hostname)
-    health_check = next(filter(run_by_agent, app.healthChecks), None)  # a task can have only one
+
+    # A Mesos task can have only one health check.
+    health_check = next(filter(run_by_agent, app.healthChecks), None)
     executor = app.executor or options.executor
     own_executor = executor not in _COMMAND_EXECUTORS
     return TaskInfo(
@@ -112,7 +125,10 @@ def task_info(
 
 
 def _user(app: App, account: str | None) -> str | None:
-    """`account` is the app's default on the host."""
+    """Return the user that the task runs as, or None to leave that to Mesos or to the image.
+
+    `account` is the account on the host that the app uses by default.
+    """
     if app.is_never_root:
         return NOBODY if account in (None, "root") else account
     in_docker = app.container is not None and app.container.type == "DOCKER"
@@ -120,7 +136,10 @@ def _user(app: App, account: str | None) -> str | None:
 
 
 def _confinement(app: App, account: str | None) -> tuple[Parameter, ...]:
-    """The parameters of Docker that keep a task from being root. The app's own account is not the image's to define."""
+    """Return the Docker parameters that keep a task from becoming root, if the app must never be root.
+
+    If the app runs as its own account on the host, the image is not consulted about that user.
+    """
     if not app.is_never_root:
         return ()
     parameters = [STAY_UNPRIVILEGED] if app.user == _user(app, account) else never_root(app.user)
@@ -128,6 +147,7 @@ def _confinement(app: App, account: str | None) -> tuple[Parameter, ...]:
 
 
 def limits_of(limits: ResourceLimits | None) -> dict[str, Value.Scalar]:
+    """Return an app's `resourceLimits` in Mesos' form, in which "unlimited" is infinity."""
     amounts = {"cpus": limits.cpus, "mem": limits.mem} if limits else {}
     return {
         name: Value.Scalar(math.inf if amount == "unlimited" else amount)
@@ -137,7 +157,7 @@ def limits_of(limits: ResourceLimits | None) -> dict[str, Value.Scalar]:
 
 
 def hostname(app_id: str) -> str:
-    """`/shop/db` as `db.shop`."""
+    """Return an app's id in the form of a DNS name: `/shop/db` becomes `db.shop`."""
     return ".".join(reversed(app_id.strip("/").split("/")))
 
 
@@ -148,6 +168,7 @@ def kill_policy(app: App) -> KillPolicy | None:
 
 
 def environment_of(variables: Mapping[str, str | EnvSecret], secrets: SecretValues) -> Environment:
+    """Return the variables in Mesos' form, with secrets filled in. One whose secret is missing is left out."""
     return Environment(
         tuple(
             _Variable(name=name, type=_Variable.Type.SECRET, secret=secrets[value.secret])
@@ -165,6 +186,10 @@ def secret_volume(path: str, secret: Secret) -> Volume:
 
 
 def _command(app: App, variables: Environment, user: str | None) -> CommandInfo:
+    """Return the task's command: `cmd` for a shell, or else `args`.
+
+    Without an image, the first of `args` is the program. With one, `args` go to the image's entrypoint.
+    """
     with_image = app.container is not None and (app.container.docker or app.container.appc)
     arguments = app.args
     value = app.cmd
@@ -181,7 +206,7 @@ def _command(app: App, variables: Environment, user: str | None) -> CommandInfo:
 
 
 def uris(items: Sequence[Fetch]) -> tuple[CommandInfo.URI, ...]:
-    """The files that the agent fetches into the sandbox."""
+    """Return the files that the agent fetches into the sandbox."""
     return tuple(
         CommandInfo.URI(
             value=fetch.uri,
@@ -197,7 +222,7 @@ def uris(items: Sequence[Fetch]) -> tuple[CommandInfo.URI, ...]:
 def _executor(
     executor: str, app: App, task_id: str, command: CommandInfo, container: ContainerInfo | None
 ) -> ExecutorInfo:
-    """A custom executor: a program in the sandbox that gets the app's command."""
+    """Return a custom executor: a program that is started with the app's command as its arguments."""
     # A user other than root cannot chmod a program that is installed on the host.
     unless_installed = f"[ -x '{executor}' ] || " if command.user else ""
     line = f"{unless_installed}chmod ug+rx '{executor}' && exec '{executor}' {app.cmd or ' '.join(app.args)}"
@@ -211,6 +236,10 @@ def _executor(
 def _container(
     app: App, ports: Sequence[int | None], secrets: SecretValues, confinement: Sequence[Parameter]
 ) -> ContainerInfo | None:
+    """Return the task's container, for Docker or for the Mesos containerizer, or None if it needs none.
+
+    `confinement` are additional Docker parameters.
+    """
     networks = tuple(
         NetworkInfo(
             name=network.name or (DEFAULT_BRIDGE if network.mode == "container/bridge" else None),
@@ -221,6 +250,7 @@ def _container(
     )
     if app.container is None and not networks and not app.tty:
         return None
+
     container = app.container
     tty = TTYInfo() if app.tty else None
     volumes = tuple(_volumes(app.volumes, secrets))
@@ -232,6 +262,8 @@ def _container(
             network_infos=networks if app.network == "container" else (),
             tty_info=tty,
         )
+
+    # The Mesos containerizer takes the port mappings as a part of the first network.
     mappings = tuple(
         NetworkInfo.PortMapping(host_port=host, container_port=inside, protocol=protocol)
         for host, inside, protocol in _mappings(app, ports)
@@ -264,6 +296,7 @@ def _docker_info(app: App, docker: Docker, ports: Sequence[int | None], confinem
 
 
 def _image(app: App) -> Image | None:
+    """Return the app's image for the Mesos containerizer, or None if it has none."""
     container = app.container
     if container and container.docker:
         docker = container.docker
@@ -279,7 +312,7 @@ def _image(app: App) -> Image | None:
 
 
 def _mappings(app: App, ports: Sequence[int | None]) -> Iterator[tuple[int, int, str]]:
-    """Host port, container port and protocol of each mapping."""
+    """Yield the host port, the container port and the protocol of each port mapping that has a host port."""
     for mapping, host in zip(app.ports, ports, strict=True):
         if isinstance(mapping, PortMapping) and host is not None:
             for protocol in mapping.protocol.split(","):
@@ -287,7 +320,10 @@ def _mappings(app: App, ports: Sequence[int | None]) -> Iterator[tuple[int, int,
 
 
 def _volumes(volumes: Sequence[AppVolume], secrets: SecretValues) -> Iterator[Volume]:
-    """Secrets, host volumes and external volumes. Persistent volumes are part of the resources."""
+    """Yield the app's secret files, host volumes and external volumes.
+
+    Persistent volumes are not included, because they are part of the task's resources.
+    """
     for volume in volumes:
         mode = Volume.Mode[volume.mode]
         if volume.secret is not None and volume.secret in secrets:
@@ -305,13 +341,14 @@ def _volumes(volumes: Sequence[AppVolume], secrets: SecretValues) -> Iterator[Vo
 
 
 def _discovery(app: App, ports: Sequence[int | None]) -> DiscoveryInfo:
-    """The app's ports; the container port if there is none on the host."""
+    """Return the app's ports for service discovery: for each, its host port, or else its container port."""
     discovered = []
     for asked, host in zip(app.ports, ports, strict=True):
         inside = asked.port if isinstance(asked, PortDefinition) else asked.containerPort
         scope = {}
         if app.network != "host":
             scope["network-scope"] = "container" if host is None else "host"
+
         for protocol in asked.protocol.split(","):
             discovered.append(
                 Port(
@@ -321,6 +358,7 @@ def _discovery(app: App, ports: Sequence[int | None]) -> DiscoveryInfo:
                     labels=labels_of({**asked.labels, **scope}),
                 )
             )
+
     return DiscoveryInfo(
         visibility=DiscoveryInfo.Visibility.FRAMEWORK, name=hostname(app.id), ports=Ports(tuple(discovered))
     )
@@ -331,8 +369,10 @@ def labels_of(labels: dict[str, str]) -> Labels | None:
 
 
 def environment(app: App, task_id: str, host: str, ports: Sequence[int | None], prefix: str = "") -> dict[str, str]:
-    """The variables of a task. `ports`: the host port of each of the app's ports. `prefix`: for variables about
-    ports."""
+    """Return a task's environment variables, except those that hold secrets.
+
+    The app's own variables override Marathon's. `prefix` is put before the names of the variables about ports.
+    """
     return {
         **_of_app(app),
         **_of_ports(app, ports, prefix),
@@ -357,7 +397,7 @@ def _of_app(app: App) -> dict[str, str]:
 
 
 def label_variables(labels: Mapping[str, str]) -> dict[str, str]:
-    """The variables for an app's labels."""
+    """Return a variable for each label, and `MARATHON_APP_LABELS`, which lists their names."""
     shown = {
         _sanitised(name): value for name, value in labels.items() if len(name) <= _LONGEST and len(value) <= _LONGEST
     }
@@ -365,19 +405,25 @@ def label_variables(labels: Mapping[str, str]) -> dict[str, str]:
 
 
 def _of_ports(app: App, ports: Sequence[int | None], prefix: str) -> dict[str, str]:
-    """Ports have numbers by their position. One without a host port is the container's own."""
+    """Return the variables `PORT0`, `PORT1` and so on, `PORT_<number>`, `PORT_<NAME>`, `PORT` and `PORTS`.
+
+    Each port's value is its host port or, if it has none, its port inside the container.
+    """
     variables: dict[str, str] = {}
     assigned = [port for port in ports if port is not None]
     asked_ports = [port.port if isinstance(port, PortDefinition) else port.containerPort for port in app.ports]
     free = (port for port in range(_FIRST_FREE_PORT, 2**16) if port not in assigned and port not in asked_ports)
+
     for number, (asked, inside, host) in enumerate(zip(app.ports, asked_ports, ports, strict=True)):
         shown = host if host is not None else inside
-        if not shown:  # any port of the container, which has an address of its own
+        # The app accepts any port in its container. That has an address of its own, so any unused number will do.
+        if not shown:
             shown = next(free)
             assigned.append(shown)
         variables[f"PORT{number}"] = variables[f"PORT_{inside or shown}"] = str(shown)
         if asked.name:
             variables[f"PORT_{_sanitised(asked.name)}"] = str(shown)
+
     if assigned:
         variables["PORT"] = str(assigned[0])
     variables["PORTS"] = ",".join(map(str, assigned))
@@ -389,25 +435,28 @@ def _sanitised(name: str) -> str:
 
 
 def run_by_agent(check: AppHealthCheck) -> bool:
-    """Whether agents run this kind of health check; Marathon runs the others."""
+    """Return whether agents run this kind of health check. Marathon runs the other kinds itself."""
     return check.protocol in _BY_AGENT
 
 
 def check_labels(host: str | None) -> dict[str, str]:
-    """The labels of a task whose agent runs a health check, which sends this host name."""
+    """Return the labels for a task whose agent runs a health check. `host` is the host name that it sends."""
     return {CHECK_REPORTS_EARLY: "true"} | ({CHECK_HOST: host} if host else {})
 
 
 def _agent_health_check(app: App, check: AppHealthCheck, ports: Sequence[int | None]) -> _Mesos:
+    """Translate one of the app's health checks into the one that its agent runs."""
     kind = _BY_AGENT[check.protocol]
     port = _check_port(app, check, ports)
     protocol = NetworkInfo.Protocol[check.ipProtocol]
+
     http = tcp = None
     if kind is _Mesos.Type.HTTP:
         scheme = "https" if check.protocol == "MESOS_HTTPS" else "http"
         http = _Mesos.HTTPCheckInfo(port=port, protocol=protocol, scheme=scheme, path=check.path or "/")
     elif kind is _Mesos.Type.TCP:
         tcp = _Mesos.TCPCheckInfo(port=port, protocol=protocol)
+
     return _Mesos(
         type=kind,
         http=http,
@@ -422,10 +471,11 @@ def _agent_health_check(app: App, check: AppHealthCheck, ports: Sequence[int | N
 
 
 def _agent_check(app: App, ports: Sequence[int | None]) -> _Check | None:
-    """The check whose result the agent adds to every status update."""
+    """Translate the app's `check`, if it has one. The agent adds its result to every status update."""
     check = app.check
     if check is None:
         return None
+
     kind, command, http, tcp = _Check.Type.TCP, None, None, None
     if check.exec is not None:
         kind, command = _Check.Type.COMMAND, _Check.Command(command_info(check.exec.command))
@@ -434,6 +484,7 @@ def _agent_check(app: App, ports: Sequence[int | None]) -> _Check | None:
         http = _Check.Http(_check_port(app, check.http, ports), check.http.path or "/")
     elif check.tcp is not None:
         tcp = _Check.Tcp(_check_port(app, check.tcp, ports))
+
     return _Check(
         type=kind,
         command=command,
@@ -452,11 +503,12 @@ def command_info(command: ShellCommand) -> CommandInfo:
 
 
 def _check_port(app: App, check: AppHealthCheck | HttpCheck | TcpCheck, ports: Sequence[int | None]) -> int:
-    """The port that the agent asks, inside the container's network."""
+    """Return the port that the agent checks, as seen from inside the container's network."""
     return check.port if check.port is not None else _port_in_container(app, check.portIndex or 0, ports)
 
 
 def _port_in_container(app: App, index: int, ports: Sequence[int | None]) -> int:
+    """Return the container port of the app's port with this index, or else its host port, or else 0."""
     if index >= len(ports):
         return 0
     asked, host = app.ports[index], ports[index]
