@@ -82,8 +82,8 @@ class Revives:
         """Return the earliest time at which the rules allow the next revive."""
         if self._interval is not None:
             return self._last + self._interval
-        affordable = self._budget_full_at - _DECLINES_AT_ONCE / _DECLINES_PER_SECOND
-        return min(affordable if self._answered else inf, self._last + _LONGEST_PAUSE)
+        affordable_at = self._budget_full_at - _DECLINES_AT_ONCE / _DECLINES_PER_SECOND
+        return min(affordable_at if self._answered else inf, self._last + _LONGEST_PAUSE)
 
     def _schedule(self) -> None:
         """Send the requested revive if it is due, or else set the timer for it."""

@@ -48,7 +48,8 @@ class RoomForApp:
                 count, misses = count - 1, 0
                 placed.add_new(offer.agent)
                 turns.append(offer._replace(pool=match.left))
-            elif match == (Reason.CONSTRAINT,):  # with GROUP_BY, it may fit once other groups have grown
+            elif match == (Reason.CONSTRAINT,):
+                # With GROUP_BY, the offer may fit once other groups have grown.
                 misses += 1
                 turns.append(offer)
         return count <= 0

@@ -83,24 +83,24 @@ class RouteTable:
             self._root, self._apps = self._workloads.root, self._settle_claims()
         return self._apps
 
-    def live(self, owned: AppRoutes, requested: IngressRoute) -> LiveRoute:
+    def live(self, app_routes: AppRoutes, requested: IngressRoute) -> LiveRoute:
         """Return a requested route as the ingress gets it: without the claims of other apps, and with its tasks."""
-        hosts = tuple(host for host in requested.hosts if not owned.holder(requested, f"host name {host}"))
-        port = None if owned.holder(requested, f"port {requested.port}") else requested.port
-        publishes_port = requested.publishes_port and requested.index not in owned.private_ports
+        hosts = tuple(host for host in requested.hosts if not app_routes.holder(requested, f"host name {host}"))
+        port = None if app_routes.holder(requested, f"port {requested.port}") else requested.port
+        publishes_port = requested.publishes_port and requested.index not in app_routes.private_ports
         layout = _replace(requested, hosts=hosts, port=port, publishes_port=publishes_port, instances=0)
 
         upstreams = tuple(sorted(self._upstreams(layout), key=lambda upstream: upstream.task))
-        revision = RouteRevision(_digest(layout), _digest(upstreams), _is_probed(owned.app, layout))
-        return LiveRoute(_replace(layout, instances=owned.app.instances, upstreams=upstreams), revision)
+        revision = RouteRevision(_digest(layout), _digest(upstreams), _is_probed(app_routes.app, layout))
+        return LiveRoute(_replace(layout, instances=app_routes.app.instances, upstreams=upstreams), revision)
 
     def _settle_claims(self) -> dict[str, AppRoutes]:
         """Give each host name and port to the most senior app that claims it, and return the routes by app id."""
         holders: dict[IngressClaim, IngressRoute] = {}
         settled = {}
         for app in sorted((spec for spec in self._workloads.specs.values() if isinstance(spec, App)), key=_seniority):
-            known = self._apps.get(app.id)
-            exposed = known.exposure if known and known.app is app else exposure(app)
+            cached = self._apps.get(app.id)
+            exposed = cached.exposure if cached and cached.app is app else exposure(app)
             lost = {}
             for route in (*exposed.refused, *exposed.routes):
                 for claim in sorted(route.claims):
@@ -123,12 +123,12 @@ class RouteTable:
 
 def _settle_deployment_groups(apps: Mapping[str, AppRoutes]) -> None:
     """Add the lost claims and private ports that follow from sharing a `HAPROXY_DEPLOYMENT_GROUP`."""
-    for member in members(route for owned in apps.values() for route in owned.exposure.routes):
-        owned = apps[member.route.app]
+    for member in members(route for app_routes in apps.values() for route in app_routes.exposure.routes):
+        app_routes = apps[member.route.app]
         for claim, holder in member.lost:
-            owned.lost.setdefault(claim, holder)
+            app_routes.lost.setdefault(claim, holder)
         if not member.route.publishes_port:
-            owned.private_ports.add(member.route.index)
+            app_routes.private_ports.add(member.route.index)
 
 
 def _seniority(app: App) -> tuple[bool, str, str]:

@@ -163,19 +163,19 @@ class SecretStore:
             return replace(current, is_rollback=False)
 
         now = max(now, current.changed + _TICK)
-        ended = replace(current, periods=(*current.periods, (current.changed, now)), previous=None)
+        replaced = replace(current, periods=(*current.periods, (current.changed, now)), previous=None)
         sealed, previous = self.seal(name, value, now, by), current.previous
 
         # If the secret returns to its previous value, the tasks that still have that value are up to date again.
         if previous and self._holds(name, previous, value):
             periods = _pruned(previous, launches).periods
-            return replace(sealed, periods=periods, previous=_pruned(ended, launches))
+            return replace(sealed, periods=periods, previous=_pruned(replaced, launches))
 
         users = users_of(current, launches)
         if previous and users.on_previous and not users.up_to_date:
             # No app has moved to the value that is replaced, so the one before it is the last that is known to work.
             return replace(sealed, previous=_pruned(previous, launches))
-        return replace(sealed, previous=_pruned(ended, launches))
+        return replace(sealed, previous=_pruned(replaced, launches))
 
     def previous_value(self, name: str) -> bytes | None:
         """Return the value that a rollback would restore, or None. Raise UnavailableSecretError if it is unreadable."""

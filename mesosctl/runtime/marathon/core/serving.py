@@ -88,13 +88,13 @@ class Serving:
     def receive(self, report: IngressReport) -> None:
         """Store a host's report, keeping the start time of each fault that it had already reported."""
         now, previous = self._clock.monotonic(), self._received.pop(report.host, None)
-        known = previous.faults_since if previous else {}
+        known_since = previous.faults_since if previous else {}
         faults = (
             (key, report.revisions[key].layout, fault)
             for key in report.faults.keys() & report.revisions.keys()
             for fault in report.faults[key]
         )
-        self._received[report.host] = _Received(report, now, {fault: known.get(fault, now) for fault in faults})
+        self._received[report.host] = _Received(report, now, {fault: known_since.get(fault, now) for fault in faults})
 
         if len(self._received) > _MOST_HOSTS:
             del self._received[next(iter(self._received))]
@@ -111,11 +111,11 @@ class Serving:
         """Return all URLs of the app, each with its state. A pod has none."""
         if not isinstance(app, App) or not (self._workloads.has_ingress or has_labels(app)):
             return ()
-        owned = self._routes.apps.get(app.id)
-        if owned is None:
+        app_routes = self._routes.apps.get(app.id)
+        if app_routes is None:
             return ()
         hosts = self._hosts()
-        return tuple(url for port in self._ports(owned) for url in self._urls_of(port, hosts))
+        return tuple(url for port in self._ports(app_routes) for url in self._urls_of(port, hosts))
 
     def warnings(self, app: RunSpec) -> Iterator[AppWarning]:
         """Yield the problems of URLs that are served nevertheless.
@@ -126,9 +126,9 @@ class Serving:
         for message in self.failed_orders(app):
             yield AppWarning(code=WarningCode.ORDER_FAILED, message=message, fix="mesosctl doctor says what to do")
 
-        owned = self._routes.apps.get(app.id)
+        app_routes = self._routes.apps.get(app.id)
         reports = [self._received[host].report for host in self._hosts() if self._is_fresh(host)]
-        for port in self._ports(owned) if owned and reports else ():
+        for port in self._ports(app_routes) if app_routes and reports else ():
             for name in port.live.route.hosts:
                 if any(name in report.uncertified for report in reports):
                     yield AppWarning(
@@ -151,11 +151,11 @@ class Serving:
 
         The last report of a host that has fallen silent still counts.
         """
-        owned = self._routes.apps.get(app.id)
-        if owned is None:
+        app_routes = self._routes.apps.get(app.id)
+        if app_routes is None:
             return
         reports = [self._received[host].report for host in self._hosts() if host in self._received]
-        for name in dict.fromkeys(name for route in owned.exposure.routes for name in route.hosts):
+        for name in dict.fromkeys(name for route in app_routes.exposure.routes for name in route.hosts):
             if failing := [report for report in reports if name in report.failed_orders]:
                 hosts = ", ".join(report.host for report in failing)
                 yield f"the order for {name} has failed on {hosts}: {failing[0].failed_orders[name]}"
@@ -173,17 +173,17 @@ class Serving:
     def _is_fresh(self, host: str) -> bool:
         return host in self._received and self._clock.monotonic() - self._received[host].at < STALE_SECONDS
 
-    def _ports(self, owned: AppRoutes) -> Iterator[_Port]:
+    def _ports(self, app_routes: AppRoutes) -> Iterator[_Port]:
         """Yield each of the app's ports that has a route, including routes whose labels were refused."""
-        version = config_version(owned.app)
-        instances = self._workloads.instances(owned.app.id)
-        present = {instance.task_id for instance in instances if config_version(instance.app) == version}
+        version = config_version(app_routes.app)
+        instances = self._workloads.instances(app_routes.app.id)
+        current_task_ids = {instance.task_id for instance in instances if config_version(instance.app) == version}
         age = max(0.0, self._clock.now() - seconds(version))
 
-        for route in sorted((*owned.exposure.routes, *owned.exposure.refused), key=lambda route: route.index):
-            live = self._routes.live(owned, route)
-            ready = present.intersection(task.task for task in live.route.upstreams if task.state == "ready")
-            yield _Port(owned, route, live, frozenset(ready), age)
+        for route in sorted((*app_routes.exposure.routes, *app_routes.exposure.refused), key=lambda route: route.index):
+            live = self._routes.live(app_routes, route)
+            ready = current_task_ids.intersection(task.task for task in live.route.upstreams if task.state == "ready")
+            yield _Port(app_routes, route, live, frozenset(ready), age)
 
     def _urls_of(self, port: _Port, hosts: Sequence[str]) -> Iterator[AppUrl]:
         """Yield the URLs of one port with their states: first its host names, then its service port on each host."""
@@ -240,9 +240,9 @@ class Serving:
             return self._silent(host)
 
         report = self._received[host].report
-        applied, wanted = report.revisions.get(port.key), port.live.revision
+        applied, desired = report.revisions.get(port.key), port.live.revision
         catching_up = _Finding(UrlState.PENDING, UrlReason.CATCHING_UP, f"waiting for the ingress on {host}", (host,))
-        if applied is None or applied.layout != wanted.layout:
+        if applied is None or applied.layout != desired.layout:
             if report.refusal:
                 message = f"the ingress on {host} cannot change its routes: {report.refusal}"
                 return _Finding(UrlState.NOT_SERVED, UrlReason.REFUSED, message, (host,), port.age)
@@ -261,7 +261,7 @@ class Serving:
         if len(unreachable) == len(port.ready):
             message = f"the ingress on {host} cannot connect to its tasks: {unreachable[0].message}"
             return self._faulty(port, host, unreachable, message)
-        return _Finding(UrlState.SERVED) if applied.tasks == wanted.tasks else catching_up
+        return _Finding(UrlState.SERVED) if applied.tasks == desired.tasks else catching_up
 
     def _faulty(self, port: _Port, host: str, faults: Sequence[RouteFault], message: str) -> _Finding:
         """Return a NOT_SERVED finding that has lasted since the host first reported one of these faults."""
@@ -285,15 +285,15 @@ def _objection(port: _Port, name: str | None, facts: IngressFacts | None) -> _Fi
 
     The result is None if neither the app's labels nor the settings of the ingress rule it out.
     """
-    owned, route = port.owned, port.requested
+    app_routes, route = port.owned, port.requested
 
     if facts and not facts.serves(route):
         reason = UrlReason.OTHER_GROUP
         message = f"its group {', '.join(route.groups)} is not one of the ingress: {', '.join(sorted(facts.groups))}"
-    elif route in owned.exposure.refused:
-        problems = (problem for problem in owned.exposure.label_problems if problem.port_index == route.index)
+    elif route in app_routes.exposure.refused:
+        problems = (problem for problem in app_routes.exposure.label_problems if problem.port_index == route.index)
         reason, message = UrlReason.BAD_LABEL, next(problem.sentence for problem in problems if problem.ends_service)
-    elif holder := owned.holder(route, f"host name {name}" if name else f"port {route.port}"):
+    elif holder := app_routes.holder(route, f"host name {name}" if name else f"port {route.port}"):
         reason, message = UrlReason.TAKEN, f"it belongs to {holder}"
     elif name is None and route.port is None:
         reason, message = UrlReason.BAD_LABEL, f"the port with the index {route.index} has no host name or service port"
@@ -333,17 +333,17 @@ def _loopback_warning(host: str) -> AppWarning:
     )
 
 
-def _is_asked_for(owned: AppRoutes, route: IngressRoute) -> bool:
+def _is_asked_for(app_routes: AppRoutes, route: IngressRoute) -> bool:
     """Return whether the app's labels explicitly ask for this port to be served.
 
     That is so if the port has `HAPROXY_n_` labels of its own. `HAPROXY_GROUP` without any such labels asks only for the
     first port, because the others may be unused.
     """
-    labels = owned.app.labels
+    labels = app_routes.app.labels
     if any(name.startswith(f"HAPROXY_{route.index}_") for name in labels):
         return True
     # Both lists are in the order of the ports.
-    served, refused = owned.exposure.routes, owned.exposure.refused
+    served, refused = app_routes.exposure.routes, app_routes.exposure.refused
     if "HAPROXY_GROUP" not in labels or route.index != min(first.index for first in (*served[:1], *refused[:1])):
         return False
     prefixes = tuple(f"HAPROXY_{other.index}_" for other in (*served, *refused))

@@ -101,11 +101,11 @@ class DefinitionReviews:
         self._reviews: dict[str, DefinitionReview] = {}
 
     def of(self, spec: RunSpec) -> DefinitionReview:
-        review = self._reviews.get(spec.id)
-        if review is None or review.configuration != config_version(spec):
+        cached = self._reviews.get(spec.id)
+        if cached is None or cached.configuration != config_version(spec):
             is_oversized = bool(excess(with_instances(spec, 1), ServerLimits()))
-            review = self._reviews[spec.id] = DefinitionReview(config_version(spec), _defect(spec), is_oversized)
-        return review
+            cached = self._reviews[spec.id] = DefinitionReview(config_version(spec), _defect(spec), is_oversized)
+        return cached
 
     def forget(self, id: str) -> None:
         self._reviews.pop(id, None)
@@ -127,8 +127,8 @@ def _defect(spec: RunSpec) -> str | None:
     for violation in overlong_volumes(spec):
         return f"no agent can create its volume: {violation.path} {violation.message}"
 
-    of_volumes = (constraint for _, volume in persistent_volumes(spec) for constraint in volume.constraints)
-    for constraint in (*spec.constraints, *of_volumes):
+    volume_constraints = (constraint for _, volume in persistent_volumes(spec) for constraint in volume.constraints)
+    for constraint in (*spec.constraints, *volume_constraints):
         if constraint.operator in ("LIKE", "UNLIKE"):
             try:
                 check_pattern(constraint.value or "")

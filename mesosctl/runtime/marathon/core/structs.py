@@ -320,8 +320,8 @@ def origin(task_id: str) -> tuple[str, str]:
     The id of an app's task has the form `shop_db.UUID`. The task ids of pods, and of apps in earlier releases, begin
     with the instance's id.
     """
-    name, dot, rest = task_id.partition(_INSTANCE)
-    if dot:
+    name, separator, rest = task_id.partition(_INSTANCE)
+    if separator:
         return f"/{name.replace('_', '/')}", f"{name}{_INSTANCE}{rest.partition('.')[0]}"
     name, _, number = task_id.rpartition(".")
     return f"/{name.replace('_', '/')}", f"{name}.marathon-{number}"

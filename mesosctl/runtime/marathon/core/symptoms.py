@@ -105,11 +105,11 @@ class Symptoms:
 
         It describes the instance that has been in that state the longest, and says how long the app may take to start.
         """
-        unproven = [instance for instance in running if app.checked and not self._health.healthy(instance)]
-        if not unproven:
+        not_healthy = [instance for instance in running if app.checked and not self._health.healthy(instance)]
+        if not not_healthy:
             return
 
-        instance = max(unproven, key=self._seconds_unproven)
+        instance = max(not_healthy, key=self._seconds_unproven)
         assert instance.agent
         # Do not count the time before this leader began, which has no earlier results, or before the deployment.
         lasted = min(self._seconds_unproven(instance), self._clock.monotonic() - self._began)
@@ -178,8 +178,8 @@ class Symptoms:
             return instance.condition in _CHANGING
         if instance.goal is not Goal.RUNNING:
             return True
-        is_present = config_version(instance.app) == config_version(self._definition(instance))
-        return is_present and not self._ready(instance)
+        is_up_to_date = config_version(instance.app) == config_version(self._definition(instance))
+        return is_up_to_date and not self._ready(instance)
 
     def _deployment_standstill(self, deployment: Deployment) -> float:
         """Return for how long none of the deployment's apps has changed, but at most the deployment's age."""

@@ -94,8 +94,8 @@ def task_info(
     `secrets` comes from `SecretStore.resolve`. If the app has a custom executor, the command and the container go to
     that executor instead of the task.
     """
-    plain = environment(app, task_id, match.agent.host, match.ports, options.env_vars_prefix)
-    variables = environment_of({**plain, **app.env}, secrets)
+    plain_variables = environment(app, task_id, match.agent.host, match.ports, options.env_vars_prefix)
+    variables = environment_of({**plain_variables, **app.env}, secrets)
     account = options.task_users.default(app.id)
     command = _command(app, variables, _user(app, account))
     container = _container(app, match.ports, secrets, _confinement(app, account))
@@ -105,19 +105,19 @@ def task_info(
     # A Mesos task can have only one health check.
     health_check = next(filter(run_by_agent, app.healthChecks), None)
     executor = app.executor or options.executor
-    own_executor = executor not in _COMMAND_EXECUTORS
+    has_custom_executor = executor not in _COMMAND_EXECUTORS
     return TaskInfo(
         name=hostname(app.id),
         task_id=TaskID(task_id),
         agent_id=AgentID(match.agent.id),
         resources=(*match.resources, *match.volumes),
-        executor=_executor(executor, app, task_id, command, container) if own_executor else None,
-        command=None if own_executor else command,
-        container=None if own_executor else container,
+        executor=_executor(executor, app, task_id, command, container) if has_custom_executor else None,
+        command=None if has_custom_executor else command,
+        container=None if has_custom_executor else container,
         health_check=_agent_health_check(app, health_check, match.ports) if health_check else None,
         check=_agent_check(app, match.ports),
         kill_policy=kill_policy(app),
-        data=app.cmd.encode() if own_executor and app.cmd else None,
+        data=app.cmd.encode() if has_custom_executor and app.cmd else None,
         labels=labels_of(app.labels | (check_labels(health_check.host) if health_check else {})),
         discovery=_discovery(app, match.ports),
         limits=limits_of(app.resourceLimits),
@@ -265,8 +265,8 @@ def _container(
 
     # The Mesos containerizer takes the port mappings as a part of the first network.
     mappings = tuple(
-        NetworkInfo.PortMapping(host_port=host, container_port=inside, protocol=protocol)
-        for host, inside, protocol in _mappings(app, ports)
+        NetworkInfo.PortMapping(host_port=host_port, container_port=container_port, protocol=protocol)
+        for host_port, container_port, protocol in _mappings(app, ports)
     )
     if networks and mappings:
         first = networks[0]
@@ -286,11 +286,11 @@ def _docker_info(app: App, docker: Docker, ports: Sequence[int | None], confinem
         image=docker.image,
         network=_DockerNetwork[app.network],
         port_mappings=tuple(
-            DockerInfo.PortMapping(host_port=host, container_port=inside, protocol=protocol)
-            for host, inside, protocol in _mappings(app, ports)
+            DockerInfo.PortMapping(host_port=host_port, container_port=container_port, protocol=protocol)
+            for host_port, container_port, protocol in _mappings(app, ports)
         ),
         privileged=docker.privileged,
-        parameters=(*(Parameter(given.key, given.value) for given in docker.parameters), *confinement),
+        parameters=(*(Parameter(parameter.key, parameter.value) for parameter in docker.parameters), *confinement),
         force_pull_image=docker.forcePullImage,
     )
 
@@ -313,10 +313,10 @@ def _image(app: App) -> Image | None:
 
 def _mappings(app: App, ports: Sequence[int | None]) -> Iterator[tuple[int, int, str]]:
     """Yield the host port, the container port and the protocol of each port mapping that has a host port."""
-    for mapping, host in zip(app.ports, ports, strict=True):
-        if isinstance(mapping, PortMapping) and host is not None:
+    for mapping, host_port in zip(app.ports, ports, strict=True):
+        if isinstance(mapping, PortMapping) and host_port is not None:
             for protocol in mapping.protocol.split(","):
-                yield host, mapping.containerPort or host, protocol
+                yield host_port, mapping.containerPort or host_port, protocol
 
 
 def _volumes(volumes: Sequence[AppVolume], secrets: SecretValues) -> Iterator[Volume]:
@@ -343,19 +343,19 @@ def _volumes(volumes: Sequence[AppVolume], secrets: SecretValues) -> Iterator[Vo
 def _discovery(app: App, ports: Sequence[int | None]) -> DiscoveryInfo:
     """Return the app's ports for service discovery: for each, its host port, or else its container port."""
     discovered = []
-    for asked, host in zip(app.ports, ports, strict=True):
-        inside = asked.port if isinstance(asked, PortDefinition) else asked.containerPort
+    for definition, host_port in zip(app.ports, ports, strict=True):
+        container_port = definition.port if isinstance(definition, PortDefinition) else definition.containerPort
         scope = {}
         if app.network != "host":
-            scope["network-scope"] = "container" if host is None else "host"
+            scope["network-scope"] = "container" if host_port is None else "host"
 
-        for protocol in asked.protocol.split(","):
+        for protocol in definition.protocol.split(","):
             discovered.append(
                 Port(
-                    number=host if host is not None else inside,
-                    name=asked.name,
+                    number=host_port if host_port is not None else container_port,
+                    name=definition.name,
                     protocol=protocol,
-                    labels=labels_of({**asked.labels, **scope}),
+                    labels=labels_of({**definition.labels, **scope}),
                 )
             )
 
@@ -411,18 +411,18 @@ def _of_ports(app: App, ports: Sequence[int | None], prefix: str) -> dict[str, s
     """
     variables: dict[str, str] = {}
     assigned = [port for port in ports if port is not None]
-    asked_ports = [port.port if isinstance(port, PortDefinition) else port.containerPort for port in app.ports]
-    free = (port for port in range(_FIRST_FREE_PORT, 2**16) if port not in assigned and port not in asked_ports)
+    declared_ports = [port.port if isinstance(port, PortDefinition) else port.containerPort for port in app.ports]
+    free = (port for port in range(_FIRST_FREE_PORT, 2**16) if port not in assigned and port not in declared_ports)
 
-    for number, (asked, inside, host) in enumerate(zip(app.ports, asked_ports, ports, strict=True)):
-        shown = host if host is not None else inside
+    for index, (definition, declared_port, host_port) in enumerate(zip(app.ports, declared_ports, ports, strict=True)):
+        port_number = host_port if host_port is not None else declared_port
         # The app accepts any port in its container. That has an address of its own, so any unused number will do.
-        if not shown:
-            shown = next(free)
-            assigned.append(shown)
-        variables[f"PORT{number}"] = variables[f"PORT_{inside or shown}"] = str(shown)
-        if asked.name:
-            variables[f"PORT_{_sanitised(asked.name)}"] = str(shown)
+        if not port_number:
+            port_number = next(free)
+            assigned.append(port_number)
+        variables[f"PORT{index}"] = variables[f"PORT_{declared_port or port_number}"] = str(port_number)
+        if definition.name:
+            variables[f"PORT_{_sanitised(definition.name)}"] = str(port_number)
 
     if assigned:
         variables["PORT"] = str(assigned[0])
@@ -511,7 +511,7 @@ def _port_in_container(app: App, index: int, ports: Sequence[int | None]) -> int
     """Return the container port of the app's port with this index, or else its host port, or else 0."""
     if index >= len(ports):
         return 0
-    asked, host = app.ports[index], ports[index]
-    if isinstance(asked, PortMapping) and asked.containerPort:
-        return asked.containerPort
-    return host or 0
+    definition, host_port = app.ports[index], ports[index]
+    if isinstance(definition, PortMapping) and definition.containerPort:
+        return definition.containerPort
+    return host_port or 0
