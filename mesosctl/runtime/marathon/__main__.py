@@ -1,4 +1,4 @@
-"""`python -m mesosctl.runtime.marathon`"""
+"""Starts Marathon: `python -m mesosctl.runtime.marathon`."""
 
 from mesosctl.runtime.launch import launch
 from mesosctl.runtime.marathon.version import VERSION

@@ -1,4 +1,8 @@
-"""The times of a schedule, by cronsim, which follows Debian's cron when daylight saving time begins and ends."""
+"""Validates the cron schedules of Marathon's jobs, and computes when they are due.
+
+The times come from the library cronsim, which behaves like Debian's cron when daylight saving time begins or ends. All
+times are in seconds since the epoch.
+"""
 
 from __future__ import annotations
 
@@ -33,23 +37,26 @@ _NICKNAMES = {
 
 
 def normalized(schedule: JobSchedule) -> JobSchedule:
-    """The same schedule in the form that is stored, and that earlier releases read too."""
+    """Return the schedule in the form that is stored, which earlier releases can also read.
+
+    A nickname such as `@daily` becomes five fields, and the time zone `Z` becomes `UTC`.
+    """
     line = _NICKNAMES.get(schedule.cron.strip().lower(), schedule.cron)
     return replace(schedule, cron=line, timezone="UTC" if schedule.timezone == "Z" else schedule.timezone)
 
 
 def next_time(schedule: JobSchedule, after: float) -> float:
-    """The first planned time after this one; infinite if there is none."""
+    """Return the first scheduled time later than `after`, or infinity if there is none."""
     return next((at for at in _times(schedule, after, reverse=False) if at > after), math.inf)
 
 
 def times_until(schedule: JobSchedule, until: float) -> Iterator[float]:
-    """The planned times up to this one, the latest first."""
+    """Yield the scheduled times up to and including `until`, going backwards."""
     return (at for at in _times(schedule, math.floor(until) + 1, reverse=True) if at <= until)
 
 
 def violations(schedule: JobSchedule, now: float, path: str) -> Iterator[Violation]:
-    """Why a normalized schedule cannot be used."""
+    """Yield the errors that make a normalized schedule unusable. `path` is its position in the job's definition."""
     if schedule.timezone not in _zones():
         yield Violation(f"{path}/timezone", "is not a known time zone", fix=_zone_advice(schedule.timezone))
     elif problem := _line_problem(schedule, now):
@@ -57,7 +64,10 @@ def violations(schedule: JobSchedule, now: float, path: str) -> Iterator[Violati
 
 
 def warnings(schedule: JobSchedule, now: float, path: str) -> Iterator[Violation]:
-    """The ways in which a valid schedule may not mean what its author thinks, each with its next runs."""
+    """Yield a warning for each way in which a valid schedule may not mean what its author thinks.
+
+    Each warning lists the next few runs.
+    """
     readings = [("cron", reading) for reading in other_readings(schedule.cron)]
     if reading := zone_reading(schedule.timezone):
         readings.append(("timezone", reading))
@@ -67,29 +77,35 @@ def warnings(schedule: JobSchedule, now: float, path: str) -> Iterator[Violation
 
 
 def _line_problem(schedule: JobSchedule, now: float) -> str | None:
+    """Return what is wrong with a schedule's cron line, or None if it is valid and matches some date."""
     from cronsim import CronSimError
 
     fields = schedule.cron.split()
     if schedule.cron.lstrip().startswith("@"):
         return f"must have five fields, or be one of {', '.join(_NICKNAMES)}"
+    # A sixth field, the year, is tolerated only if it is `*`.
     if len(fields) < _FIELDS or fields[_FIELDS:] not in ([], ["*"]) or len(schedule.cron) > _LONGEST:
         rule = "must have five fields: minute, hour, day of month, month, day of week"
         return f"{rule}; seconds and years are not supported"
+
     try:
         return "matches no date" if next_time(schedule, now) == math.inf else None
     except CronSimError as error:
         return f"is not valid: {str(error).lower()}"
-    except TypeError:  # a step over a list with L or #
+    # cronsim raises this for a step over a list that contains L or #.
+    except TypeError:
         return "is not valid: bad step"
 
 
 def _zone_advice(zone: str) -> str:
+    """Return advice for an unknown time zone: the name for a fixed offset, a similar name, or general examples."""
     import difflib
 
     if offset := re.fullmatch(r"(?:GMT|UTC|UT)?([+-])0?(\d{1,2})(?::?00)?", zone):
         fixed = f"Etc/GMT{'-' if offset[1] == '+' else '+'}{offset[2]}"
         if fixed in _zones():
             return f"use a name such as Europe/Berlin, or {fixed} for this fixed offset (its sign is reversed)"
+
     by_lower_case = {name.lower(): name for name in _zones()}
     if close := difflib.get_close_matches(zone[:100].lower(), by_lower_case, n=1, cutoff=0.85):
         return f"did you mean {by_lower_case[close[0]]}?"
@@ -103,7 +119,9 @@ def _next_runs(schedule: JobSchedule, now: float) -> str:
 
 
 def _times(schedule: JobSchedule, start: float, *, reverse: bool) -> Iterator[float]:
-    from cronsim import CronSim  # a Marathon without schedules starts without it
+    """Yield the scheduled times after `start`, or before it with `reverse`."""
+    # The import is here so that a Marathon without schedules starts without loading cronsim.
+    from cronsim import CronSim
 
     line = " ".join(schedule.cron.split()[:_FIELDS])
     return (at.timestamp() for at in CronSim(line, datetime.fromtimestamp(start, ZoneInfo(schedule.timezone)), reverse))
@@ -111,7 +129,10 @@ def _times(schedule: JobSchedule, start: float, *, reverse: bool) -> Iterator[fl
 
 @cache
 def _zones() -> frozenset[str]:
-    """The zones of the package tzdata. Every Marathon has them, even on a host without a time zone database."""
+    """Return the names of the time zones in the package tzdata.
+
+    Every Marathon has those, even on a host without a time zone database.
+    """
     import tzdata
 
     return frozenset(resources.files(tzdata).joinpath("zones").read_text(encoding="utf-8").split())

@@ -1,7 +1,8 @@
-"""Schedules that are valid, but that other schedulers or many people read differently.
+"""Recognizes cron schedules that are valid, but that other schedulers or many people understand differently.
 
-They keep their meaning, because stored jobs rely on it. Each function takes the fields of a line, and says what the
-line means here and how to spell each meaning beyond doubt.
+`cron` turns the results into warnings for the author of a job. The meaning of such a schedule cannot be changed,
+because stored jobs rely on it. Each check returns a `ScheduleReading`, or None if the schedule is unambiguous in that
+respect.
 """
 
 from __future__ import annotations
@@ -11,15 +12,19 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 _WEEKS = {"1-7": 1, "8-14": 2, "15-21": 3, "22-28": 4}
-"""Days of the month, and which Monday, Tuesday … falls on them."""
+"""Maps the days of each week of a month to that week's number, as in `MON#2` for the second Monday."""
 
 
 class ScheduleReading(NamedTuple):
+    """What an ambiguous schedule means here, and how to write each possible meaning unambiguously."""
+
     meaning: str
     fix: str
 
 
 class _CronLine(NamedTuple):
+    """The five fields of a cron line. It prints as the line in double quotes."""
+
     minute: str
     hour: str
     day: str
@@ -31,20 +36,26 @@ class _CronLine(NamedTuple):
 
 
 def other_readings(cron: str) -> Iterator[ScheduleReading]:
-    """For a valid line."""
+    """Yield an explanation for each ambiguity in a valid cron line."""
     fields = cron.split()
     line = _CronLine(*fields[: len(_CronLine._fields)])
     if len(fields) > len(line):
         yield _six_fields(line, with_seconds=_CronLine(*fields[1:]))
-        return  # its other fields may not be what they seem
+        # If the first field was meant as seconds, all others are shifted, so checking them would mislead.
+        return
+
     readings = (_both_day_fields(line), _every_minute(line), _uneven_minutes(line), _uneven_hours(line))
     yield from (reading for reading in readings if reading)
 
 
 def zone_reading(zone: str) -> ScheduleReading | None:
-    """These zones have the sign of POSIX, which is the opposite of everybody else's."""
+    """Explain a time zone such as `Etc/GMT+2`, which is behind UTC. Return None for any other zone.
+
+    These zones use the sign of POSIX, which is the opposite of the usual one.
+    """
     match = re.fullmatch(r"Etc/GMT\+([1-9]\d?)", zone)
-    if match is None:  # whoever writes a minus has usually looked it up
+    # `Etc/GMT-2` gets no warning, because whoever writes a minus has usually looked it up.
+    if match is None:
         return None
     fix = f"use a name such as Europe/Berlin or America/New_York, or Etc/GMT-{match[1]} for a zone ahead of UTC"
     return ScheduleReading(f"is {match[1]} h behind UTC, not ahead of it", fix)
@@ -56,8 +67,11 @@ def _six_fields(line: _CronLine, with_seconds: _CronLine) -> ScheduleReading:
 
 
 def _both_day_fields(line: _CronLine) -> ScheduleReading | None:
-    if line.day.startswith("*") or line.weekday.startswith("*"):  # then both must match, here as in Metronome
+    """Explain a line that restricts both the day of the month and the weekday, so that either one is enough."""
+    # If either field begins with `*`, both must match, here as in Metronome.
+    if line.day.startswith("*") or line.weekday.startswith("*"):
         return None
+
     meaning = "runs when the day of the month OR the day of the week matches, as in cron; Metronome requires both"
     by_day, by_weekday = line._replace(weekday="*"), line._replace(day="*")
     if line.day in _WEEKS and line.weekday.isalnum():
@@ -68,6 +82,7 @@ def _both_day_fields(line: _CronLine) -> ScheduleReading | None:
 
 
 def _every_minute(line: _CronLine) -> ScheduleReading | None:
+    """Explain a line such as `* 3 * * *`, which runs in every minute of that hour and not just once."""
     if line.minute != "*" or not re.fullmatch(r"\d+|\*/\d+", line.hour):
         return None
     once, always = line._replace(minute="0"), line._replace(minute="*/1")
@@ -91,7 +106,10 @@ def _uneven_hours(line: _CronLine) -> ScheduleReading | None:
 
 
 def _uneven_step(field: str, period: int) -> tuple[int, str] | None:
-    """The step of `*/N` and the list that it stands for, if the gap at the end of the period is another one."""
+    """Return N and the values that `*/N` stands for, if `field` has that form and N does not divide `period`.
+
+    In that case the gap after the last value is shorter than the others.
+    """
     match = re.fullmatch(r"\*/(\d+)", field)
     if match is None or period % int(match[1]) == 0:
         return None

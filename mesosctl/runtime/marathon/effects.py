@@ -1,4 +1,8 @@
-"""Carries out the core's decisions: calls to the master, writes to the store, events and probes."""
+"""Performs the I/O that Marathon's core asks for: calls to the Mesos master, writes to the store, events and probes.
+
+The core is synchronous and does no I/O itself. It calls the interface `core.effects.MarathonEffects`, which documents
+the methods, and `Effects` implements that. A "probe" is one attempt of a health, readiness or port check.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,7 @@ log = logging.getLogger(__name__)
 
 
 class Effects:
-    """The core's `MarathonEffects`. `run` makes the calls to the master; `probed` gets the results of probes."""
+    """Queues the core's calls to the master, and forwards its other requests to the store, event bus and prober."""
 
     def __init__(self, scheduler: Scheduler, writer: Writer, bus: Bus, prober: Prober) -> None:
         self._scheduler = scheduler
@@ -31,9 +35,13 @@ class Effects:
         self._prober = prober
         self._calls: asyncio.Queue[Coroutine[Any, Any, object]] = asyncio.Queue()
         self.probed: Callable[[Probe, ProbeResult], None]
+        """The core's callback for the results of probes. It is set once the core has been created."""
 
     async def run(self) -> None:
-        """Make the calls in their order. Reconciliation makes up for lost ones. Never returns."""
+        """Send the queued calls to the master one at a time, forever.
+
+        A call that gets lost is not repeated here. Task reconciliation makes up for it.
+        """
         while True:
             call = await self._calls.get()
             try:
@@ -47,10 +55,12 @@ class Effects:
     async def _accept(
         self, offers: Sequence[Offer], operations: Sequence[Offer.Operation], refuse_seconds: float
     ) -> None:
+        """Perform operations on offers, and decline the offers if the master refuses that."""
         try:
             await self._scheduler.operate(offers, operations, refuse_seconds=refuse_seconds)
         except RefusedError:
-            await self._scheduler.decline(offers, refuse_seconds=refuse_seconds)  # or Marathon would keep them forever
+            # Otherwise Marathon would hold these offers forever.
+            await self._scheduler.decline(offers, refuse_seconds=refuse_seconds)
             raise
 
     def decline(self, offers: Sequence[Offer], refuse_seconds: float) -> None:
@@ -58,8 +68,8 @@ class Effects:
 
     def kill(self, task_id: str, agent_id: str | None, policy: KillPolicy | None) -> None:
         agent = None if agent_id is None else AgentID(agent_id)
-        # If the kill overtook the stored decision and this leader died, the next one would count the task as serving,
-        # and stop others in its place.
+        # Send the kill only after all earlier writes have been stored. If it overtook the stored decision and this
+        # leader died, the next leader would count the task as serving, and stop others in its place.
         self._writer.write({}, lambda: self._calls.put_nowait(self._scheduler.kill(TaskID(task_id), agent, policy)))
 
     def revive(self) -> None:

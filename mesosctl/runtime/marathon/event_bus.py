@@ -1,4 +1,10 @@
-"""Marathon's event bus: every subscriber gets every event as JSON, and a slow one delays nobody."""
+"""Marathon's event bus, which delivers events as JSON to the clients of `/v2/events` and to HTTP callbacks.
+
+Each subscriber has its own queue, so a slow one delays nobody, and is disconnected if it falls too far behind.
+
+An event about a deployment contains its plan, with the whole tree of groups and apps before and after the change.
+Encoding those trees is expensive, so the bus keeps the JSON of the previous ones, and encodes only what has changed.
+"""
 
 from __future__ import annotations
 
@@ -18,19 +24,19 @@ log = logging.getLogger(__name__)
 Event = dict[str, Any]
 
 MAX_WAITING = 10_000
-"""Number of events that a subscriber may be behind before it is disconnected."""
+"""How many events may be queued for a subscriber before it is disconnected."""
 MAX_WAITING_BYTES = 128 * 2**20
-"""The same in bytes: every event about a deployment has its plan, which has all apps twice."""
+"""The same limit in bytes. Every event about a deployment contains its plan, which lists all apps twice."""
 
 _TREES = ("original", "target")
-"""The large parts of a deployment's plan."""
+"""The keys of a deployment's plan that hold the tree of groups before and after the change."""
 _encode = msgspec.json.Encoder().encode
 Written = dict[int, tuple[App | Pod, msgspec.Raw]]
-"""The JSON of apps and pods, by their `id()`."""
+"""Apps and pods with their JSON, by the `id()` of the Python object."""
 
 
 class WrittenGroup(NamedTuple):
-    """A group with its JSON, and that of everything in it."""
+    """A group with its JSON, and with the JSON of its apps and pods (`items`) and of its subgroups."""
 
     group: Group
     json: msgspec.Raw
@@ -39,9 +45,11 @@ class WrittenGroup(NamedTuple):
 
 
 class Subscription:
-    """One subscriber. `light` omits the trees in deployments' plans; without `kinds` it gets all events.
+    """The queue of events for one subscriber.
 
-    `cut_off` is called once it is too far behind. It still gets the events that wait for it then, but no later ones.
+    `kinds` are the event types that it wants, or empty for all. With `light`, the trees are left out of deployment
+    plans. `cut_off` is called when the subscriber is too far behind. It then still gets the events that are already
+    queued, but no later ones.
     """
 
     def __init__(self, kinds: frozenset[str], light: bool, cut_off: Callable[[], None]) -> None:
@@ -56,18 +64,20 @@ class Subscription:
         return not self._kinds or kind in self._kinds
 
     def put(self, kind: str, text: bytes) -> None:
+        """Queue an event, or end the subscription if its queue is full."""
         if self._closed:
             return
         if self._waiting.qsize() < MAX_WAITING and self._waiting_bytes < MAX_WAITING_BYTES:
             self._waiting.put_nowait((kind, text))
             self._waiting_bytes += len(text)
             return
+
         log.warning("Disconnecting a slow event subscriber: %d bytes are queued for it", self._waiting_bytes)
         self.close()
         self._cut_off()
 
     async def next(self) -> tuple[str, bytes] | None:
-        """Kind and JSON of the next event; None at the end."""
+        """Wait for the next event, and return its type and JSON. Return None once the subscription has ended."""
         event = await self._waiting.get()
         if event is not None:
             self._waiting_bytes -= len(event[1])
@@ -80,14 +90,17 @@ class Subscription:
 
 
 class Bus:
+    """Distributes Marathon's events to the current subscriptions."""
+
     def __init__(self) -> None:
         self._subscriptions: set[Subscription] = set()
         self._trees: tuple[WrittenGroup, ...] = ()
-        """Those that were sent last: the next ones share most of their groups and apps."""
+        """The trees of the plan that was sent last. The next plan usually shares most of their groups and apps."""
         self._prepared: Written = {}
+        """The JSON that `prepare` has computed for the next plan."""
 
     def publish(self, event: Event) -> None:
-        """Send an event to all subscribers. It is encoded once for all that want the same form."""
+        """Send an event to all subscribers that want it. It is encoded at most once in full, and once in light form."""
         kind = event["eventType"]
         texts: dict[bool, bytes] = {}
         for subscription in self._subscriptions:
@@ -99,7 +112,7 @@ class Bus:
                 subscription.put(kind, texts[light])
 
     def say(self, kind: str, **fields: Any) -> None:
-        """Publish an event that happens now."""
+        """Publish an event of type `kind` with these fields and the current time."""
         self.publish({**fields, "eventType": kind, "timestamp": version_text(time.time())})
 
     def subscribe(
@@ -110,7 +123,10 @@ class Bus:
         return subscription
 
     async def prepare(self, root: Group) -> None:
-        """Write the apps and pods of a tree before a plan has them. Thousands take long: others have their turn."""
+        """Encode the apps and pods of a tree in advance, for the next event that has it in its plan.
+
+        Thousands of apps take a long time, so this lets other tasks run in between, which `publish` cannot do.
+        """
         specs = tuple(run_specs(root).values())
         written = await in_turns(_written, specs)
         self._prepared = {id(spec): encoded for spec, encoded in zip(specs, written, strict=True)}
@@ -123,8 +139,10 @@ class Bus:
             subscription.close()
 
     def _plan(self, plan: Event, light: bool) -> Event:
+        """Return a deployment's plan with its two trees replaced by their JSON, or without them if `light`."""
         if light:
             return {name: value for name, value in plan.items() if name not in _TREES}
+
         trees: tuple[WrittenGroup, ...] = ()
         for name in _TREES:
             trees += (_tree(plan[name], trees + self._trees, self._prepared),)
@@ -133,10 +151,14 @@ class Bus:
 
 
 def _tree(group: Group, known: Sequence[WrittenGroup], prepared: Written) -> WrittenGroup:
-    """Write a group. What is in `known`, older groups with the same id, or in `prepared` is not encoded again."""
+    """Encode a group and everything in it, reusing earlier JSON for the objects that have not changed.
+
+    `known` are earlier encodings of the group with the same id, and `prepared` has further apps and pods.
+    """
     for earlier in known:
         if earlier.group is group:
             return earlier
+
     sources = [known_group.items for known_group in known] + [prepared]
 
     def once(item: App | Pod) -> msgspec.Raw:
@@ -149,6 +171,7 @@ def _tree(group: Group, known: Sequence[WrittenGroup], prepared: Written) -> Wri
         id: _tree(below, [known_group.groups[id] for known_group in known if id in known_group.groups], prepared)
         for id, below in group.groups.items()
     }
+
     view = group_json(replace(group, apps={}, pods={}, groups={})) | {
         "apps": [once(app) for app in group.apps.values()],
         "groups": [below.json for below in groups.values()],

@@ -1,7 +1,7 @@
-"""Event callbacks (`--event_subscriber http_callback`): every event is posted to each subscribed URL, in its order.
+"""Posts Marathon's events to webhooks, if Marathon runs with `--event_subscriber http_callback`.
 
-An event that a URL refuses is not sent again, and a URL that is too slow misses some. `/v2/events` disconnects such a
-client instead.
+Each subscribed URL gets all events, in order. An event that a URL refuses is not sent again, and a URL that is too slow
+misses some events. In contrast, `/v2/events` disconnects a client that is too slow.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ TIMEOUT_SECONDS = 10.0
 
 
 class Callbacks:
-    """Posts events. `run` it while this Marathon leads; what it has begun ends when it is cancelled."""
+    """Keeps one task for each subscribed URL, which posts the events to it. Only the leading Marathon runs this."""
 
     def __init__(self, bus: Bus) -> None:
         self._bus = bus
@@ -35,7 +35,7 @@ class Callbacks:
         return [*self._posting]
 
     async def run(self, urls: list[str]) -> None:
-        """Post to these URLs from the start. Never returns."""
+        """Post events to `urls`, and to any that are added later, until this is cancelled."""
         timeout = aiohttp.ClientTimeout(total=TIMEOUT_SECONDS)
         async with aiohttp.ClientSession(timeout=timeout, cookie_jar=aiohttp.DummyCookieJar()) as self._session:
             try:
@@ -55,6 +55,7 @@ class Callbacks:
             posting.cancel()
 
     async def _post(self, url: str) -> None:
+        """Post every event to `url`, forever. If the bus ends the subscription for being slow, subscribe again."""
         while True:
             subscription = self._bus.subscribe(frozenset(), light=False)
             try:

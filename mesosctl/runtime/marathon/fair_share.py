@@ -1,4 +1,8 @@
-"""Queues and pools that apps or jobs share, so that one with much or hanging work cannot hold up the others."""
+"""A queue and a pool that Marathon's apps and jobs share fairly.
+
+An app or job with a lot of work, or with work that hangs, must not hold up the others. `TurnQueue` serves its owners
+round-robin. `FairShare` divides a limited number of slots, such as those for concurrent health checks.
+"""
 
 from __future__ import annotations
 
@@ -12,11 +16,13 @@ _RESERVED_FRACTION = 4
 
 
 class TurnQueue(Generic[Work]):
-    """Waiting work by key. Its owners take turns, and each one's work keeps its order."""
+    """A queue of work items with unique keys. The items' owners take turns, and each owner's items stay in order."""
 
     def __init__(self) -> None:
         self._of_owner: OrderedDict[str, OrderedDict[str, Work]] = OrderedDict()
+        """The waiting work by owner and key. The owner whose turn it is comes first."""
         self._owners: dict[str, str] = {}
+        """The owner of each key."""
 
     def __bool__(self) -> bool:
         return bool(self._owners)
@@ -35,18 +41,19 @@ class TurnQueue(Generic[Work]):
                 del self._of_owner[owner]
 
     def owners(self) -> list[str]:
-        """The one whose turn it is comes first."""
+        """Return the owners that have waiting work, beginning with the one whose turn it is."""
         return list(self._of_owner)
 
     def work_of(self, owner: str) -> list[Work]:
         return list(self._of_owner.get(owner, {}).values())
 
     def end_turn(self, owner: str) -> None:
+        """Move an owner to the back of the line."""
         if owner in self._of_owner:
             self._of_owner.move_to_end(owner)
 
     def take(self) -> tuple[str, Work]:
-        """Remove the next work, and return it with its key. The queue must not be empty."""
+        """Remove the next work item, and return its key and the item. The queue must not be empty."""
         owner, waiting = next(iter(self._of_owner.items()))
         key, work = next(iter(waiting.items()))
         self.discard(key)
@@ -55,10 +62,10 @@ class TurnQueue(Generic[Work]):
 
 
 class FairShare(Generic[Work]):
-    """A pool of slots that apps share. The app that holds the fewest goes next.
+    """A pool of slots that apps share. The app that holds the fewest slots goes next.
 
-    An app gets a further slot only while it holds fewer than are free beyond the reserve. So an app whose work hangs
-    takes at most half of the unreserved slots.
+    An app that already has a slot gets another only while it holds fewer than are free, not counting a reserve. An app
+    whose work hangs therefore takes at most half of the unreserved slots.
     """
 
     def __init__(self, slots: int) -> None:
@@ -67,7 +74,7 @@ class FairShare(Generic[Work]):
         self._held: Counter[str] = Counter()
         self._waiting: dict[str, deque[Work]] = {}
         self._without_slot: OrderedDict[str, None] = OrderedDict()
-        """The apps that wait and hold no slot, the longest waiting first."""
+        """The apps that have waiting work and hold no slot, beginning with the one that has waited longest."""
 
     def add(self, app_id: str, work: Work) -> None:
         self._waiting.setdefault(app_id, deque()).append(work)
@@ -75,10 +82,11 @@ class FairShare(Generic[Work]):
             self._without_slot[app_id] = None
 
     def take(self) -> Work | None:
-        """The next work that may begin. It holds a slot until `release`."""
+        """Return the next work that may begin, or None if there is none. It holds a slot until `release` is called."""
         app_id = self._next_app()
         if app_id is None:
             return None
+
         self._free -= 1
         self._held[app_id] += 1
         self._without_slot.pop(app_id, None)
@@ -96,9 +104,11 @@ class FairShare(Generic[Work]):
                 self._without_slot[app_id] = None
 
     def _next_app(self) -> str | None:
+        """Return the app that gets the next slot, or None if no app may have one now."""
         if not self._free or not self._waiting:
             return None
         if self._without_slot:
             return next(iter(self._without_slot))
-        app_id = min(self._waiting, key=self._held.__getitem__)  # each holds a slot, so they are few
+        # Every waiting app holds a slot at this point, so there are few of them to search.
+        app_id = min(self._waiting, key=self._held.__getitem__)
         return app_id if self._held[app_id] < self._free - self._reserved else None

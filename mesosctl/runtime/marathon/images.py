@@ -1,4 +1,8 @@
-"""The Docker images that agents must keep: those that each app and pod has now, and had before, and those of jobs."""
+"""Tells agents which of their Docker images Marathon still needs, so that they do not delete those.
+
+An agent sends a list of images in a framework message (see `runtime.needed_images`). An image is needed if an app, a
+pod or a job uses it now, or if an app or a pod used it before its last change of images.
+"""
 
 from __future__ import annotations
 
@@ -14,35 +18,47 @@ from mesosctl.shared.marathon_model import Pod, RunSpec, run_specs
 
 
 class NeededImages:
+    """Answers the agents' questions about images, and caches the images of each app and pod."""
+
     def __init__(self, marathon: Marathon, archive: Archive) -> None:
         self._marathon = marathon
         self._archive = archive
         self._known: dict[str, tuple[RunSpec, frozenset[str]]] = {}
-        """By id: the definition at the last question, with its current and previous images."""
+        """For each app or pod id: its definition at the last question, and its current and previous images."""
 
     async def answer(self, data: bytes) -> bytes | None:
-        """Answer an agent's question; None if it is malformed."""
+        """Return the encoded list of those images in an agent's question that are needed.
+
+        Returns None if the question is malformed.
+        """
         question = needed_images.read(data)
         if question is None:
             return None
+
         known = {}
         for id, spec in run_specs(self._marathon.root).items():
             if id in self._known and self._known[id][0] is spec:
                 known[id] = self._known[id]
             else:
                 known[id] = spec, _images(spec) | self._previous(spec)
-                await asyncio.sleep(0)  # earlier versions have to be decoded
+                # Decoding earlier versions takes time, so let other tasks run.
+                await asyncio.sleep(0)
         self._known = known
+
         needed = {image for _, images in known.values() for image in images}
         needed.update(*map(_images, self._marathon.jobs.apps))
         # A deployment may still run older versions, and returns to them if it is cancelled.
         for progress in self._marathon.deployments:
             for id in progress.deployment.affected:
                 needed.update(*(_images(instance.app) for instance in self._marathon.instances(id)))
+
         return msgspec.json.encode(needed_images.ImageList(question.question, question.images & needed))
 
     def _previous(self, spec: RunSpec) -> frozenset[str]:
-        """The images of the latest version that had other ones. Scaling and restarts make versions too."""
+        """Return the images of the latest version of an app or pod whose images differ from the current ones.
+
+        That need not be the previous version, because scaling and restarts also create versions.
+        """
         current = _images(spec)
         earlier = (_images(version) for version in self._versions(spec) if version)
         return next((images for images in earlier if images != current), frozenset())

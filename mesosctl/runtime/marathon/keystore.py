@@ -1,11 +1,14 @@
-"""Reads keystores of `--ssl_keystore_path`: PKCS #12, which Java's keytool writes since Java 9, and JKS, its older
-format.
+"""Reads the Java keystore that Marathon's `--ssl_keystore_path` names, without Java.
 
-A JKS file has 0xFEEDFEED, a version, the number of entries, and each entry with its kind, alias and time. A key (kind
-1) has the encrypted key and its chain, a trusted certificate (2) the certificate. The last part is the SHA-1 digest of
-the password, a fixed text and everything before. Numbers are big-endian, passwords UTF-16. The key is XORed with SHA-1
-digests: each is that of the password and the previous digest, the first that of the password and a salt, which precedes
-the key. The digest of password and key follows it.
+Two formats are supported. PKCS #12, which keytool writes since Java 9, is read by the cryptography library. The older
+JKS is parsed here. In JKS, numbers are big-endian and passwords are UTF-16. A file consists of:
+
+- the magic number 0xFEEDFEED, a version, and the number of entries;
+- the entries, each with a kind, an alias and a time, followed by an encrypted key and its certificate chain (kind 1)
+  or by a trusted certificate (kind 2);
+- the SHA-1 digest of the password, a fixed text, and everything before the digest.
+
+`_decrypt_key` describes how a key is encrypted.
 """
 
 from __future__ import annotations
@@ -25,12 +28,14 @@ _MAGIC = 0xFEEDFEED
 _KEY, _TRUSTED = 1, 2
 _DIGEST_BYTES = 20
 _WHITENER = b"Mighty Aphrodite"
+"""The fixed text that goes into a JKS file's digest."""
 _SEQUENCE, _OCTETS = 0x30, 0x04
+"""The DER tags of a SEQUENCE and an OCTET STRING."""
 
 
 @dataclass(frozen=True)
 class Keystore:
-    """A key, its certificate followed by the chain that signs it, and the trusted certificates."""
+    """The content of a keystore: a private key, its certificate followed by its issuers', and trusted certificates."""
 
     key: PrivateKeyTypes | None
     chain: tuple[Certificate, ...]
@@ -50,13 +55,16 @@ def read_keystore(path: str, password: str | None) -> Keystore:
 
 
 def _read_jks(data: bytes, password: bytes) -> Keystore:
+    """Verify the digest of a JKS file and parse its entries. If it has several keys, the first is used."""
     whole, digest = data[:-_DIGEST_BYTES], data[-_DIGEST_BYTES:]
     if not hmac.compare_digest(hashlib.sha1(password + _WHITENER + whole).digest(), digest):
         raise ValueError("Invalid password or damaged keystore")
+
     reader = _KeystoreReader(whole)
     _, version, entries = reader.numbers(">III")
     if version not in (1, 2):
         raise ValueError(f"JKS version {version} is not supported")
+
     key: PrivateKeyTypes | None = None
     chain: tuple[Certificate, ...] = ()
     trusted = []
@@ -78,17 +86,20 @@ def _read_jks(data: bytes, password: bytes) -> Keystore:
 
 
 class _KeystoreReader:
+    """Reads the fields of a JKS file one after another."""
+
     def __init__(self, data: bytes) -> None:
         self._data = data
         self._at = 0
 
     def numbers(self, form: str) -> tuple[int, ...]:
+        """Read numbers in the `struct` format `form`."""
         unpacked = struct.unpack_from(form, self._data, self._at)
         self._at += struct.calcsize(form)
         return unpacked
 
     def block(self, form: str) -> bytes:
-        """As many bytes as the number in front of them says; `form` is the number's."""
+        """Read a length in the `struct` format `form`, and then that many bytes."""
         (length,) = self.numbers(form)
         content = self._data[self._at : self._at + length]
         if len(content) < length:
@@ -101,27 +112,35 @@ class _KeystoreReader:
 
     def certificate(self, version: int) -> Certificate:
         if version > 1:
-            self.text()  # X.509
+            # Skip the certificate's type, which is "X.509".
+            self.text()
         return load_der_x509_certificate(self.block(">I"))
 
 
 def _key(encrypted: bytes, password: bytes) -> PrivateKeyTypes:
-    """`encrypted` is an EncryptedPrivateKeyInfo."""
+    """Decrypt the private key of a JKS entry, given as a DER EncryptedPrivateKeyInfo.
+
+    Its data are a salt, the encrypted key, and the SHA-1 digest of the password and the plain key. The key is XORed
+    with a stream of SHA-1 digests. The first is that of the password and the salt, and each further one that of the
+    password and the previous digest.
+    """
     _, secret = _elements(_value(encrypted, _SEQUENCE))
     data = _value(secret, _OCTETS)
     salt, body, check = data[:_DIGEST_BYTES], data[_DIGEST_BYTES:-_DIGEST_BYTES], data[-_DIGEST_BYTES:]
+
     stream, block = b"", salt
     while len(stream) < len(body):
         block = hashlib.sha1(password + block).digest()
         stream += block
     plain = bytes(a ^ b for a, b in zip(body, stream, strict=False))
+
     if not hmac.compare_digest(hashlib.sha1(password + plain).digest(), check):
         raise ValueError("The key's password differs from the keystore's")
     return load_der_private_key(plain, None)
 
 
 def _value(element: bytes, tag: int) -> bytes:
-    """The content of a DER element with this tag. Raises ValueError."""
+    """Return the content of a DER element. Raises ValueError unless the element has this tag."""
     if element[0] != tag:
         raise ValueError("The keystore's key is in an unknown format")
     start, length = _extent(element)
@@ -136,7 +155,7 @@ def _elements(value: bytes) -> Iterator[bytes]:
 
 
 def _extent(element: bytes) -> tuple[int, int]:
-    """Start and length of a DER element's content."""
+    """Return the offset and the length of a DER element's content."""
     first = element[1]
     if first < 0x80:
         return 2, first

@@ -1,6 +1,7 @@
-"""Leader election between several Marathons, in ZooKeeper below `<path>/leader`. A single Marathon leads at once.
+"""Elects the leader among several Marathon servers, using the ZooKeeper nodes below `<path>/leader`.
 
-A deposed leader exits; its service restarts it as a candidate.
+A single Marathon without ZooKeeper leads at once. A leader that loses its leadership exits, and its service manager
+restarts it as a candidate.
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ from mesosctl.runtime.protocol.cluster import MasterInfo
 log = logging.getLogger(__name__)
 
 _DOUBT_SECONDS = 0.05
+"""How often `wait_until_certain` checks whether the leadership has been confirmed."""
 
 
 class LostLeadershipError(Exception):
@@ -29,21 +31,27 @@ class LostLeadershipError(Exception):
 
 
 class MarathonLeadership:
-    """Takes part in the election while `run` runs. Needs a running event loop."""
+    """This Marathon's part in the election, and what it knows about the leader.
+
+    It needs a running event loop, and the caller must run `election.run()` if there is an election.
+    """
 
     def __init__(self, own: HostPort, zookeeper: ZooKeeperUrl | None, session_timeout: float) -> None:
-        """`own` is the address of this Marathon for others; without `zookeeper` it is the only one. Timeout in
-        seconds."""
+        """Prepare the candidacy.
+
+        `own` is the address at which others reach this Marathon. Without `zookeeper`, there is no election, and this
+        Marathon is the only one. `session_timeout` is in seconds.
+        """
         self.own = str(own)
         self.ready = False
-        """Whether this Marathon leads and has loaded the store. Set by the program."""
+        """Whether this Marathon leads and has loaded the store. `program` sets this."""
         self.election: Election | None = None
         if zookeeper:
             below = msgspec.structs.replace(zookeeper, path=f"{zookeeper.path}/leader")
             self.election = Election(below, _info(own), session_timeout)
         self._abdicated = asyncio.Event()
         self.follow: Callable[[], None] = lambda: None
-        """Called before this Marathon is elected, whenever another leader may be known."""
+        """A callback that is called whenever the leader may have changed, as long as this Marathon is not elected."""
 
     @property
     def elected(self) -> bool:
@@ -51,17 +59,24 @@ class MarathonLeadership:
 
     @property
     def serves(self) -> bool:
-        """Whether this Marathon may answer for the cluster. One that was frozen is still `ready` when it wakes up."""
+        """Whether this Marathon may answer requests for the cluster.
+
+        `ready` alone is not enough: a leader that was frozen, and replaced meanwhile, is still `ready` when it wakes
+        up.
+        """
         return self.ready and self.elected
 
     async def certain(self) -> None:
-        """Wait while another Marathon may lead: until ZooKeeper confirms this one, or `hold` ends it."""
+        """Wait for as long as another Marathon might be the leader.
+
+        This returns when ZooKeeper confirms that this one leads. If it does not, `hold` ends the program.
+        """
         while not self.elected:
             await asyncio.sleep(_DOUBT_SECONDS)
 
     @property
     def leader(self) -> str | None:
-        """host:port of the leader, if it is known."""
+        """The leader's host:port, or None if it is not known."""
         if self.election is None:
             return self.own
         return _address(self.election.leader) if self.election.leader and self.election.valid else None
@@ -77,7 +92,7 @@ class MarathonLeadership:
         log.info("Elected")
 
     async def hold(self) -> None:
-        """Wait until this Marathon does not lead any more, then raise LostLeadershipError."""
+        """Wait until this Marathon abdicates or loses its leadership, and then raise LostLeadershipError."""
         abdicated = asyncio.create_task(self._abdicated.wait())
         try:
             while True:
@@ -96,6 +111,7 @@ class MarathonLeadership:
         self._abdicated.set()
 
     async def _changed(self) -> None:
+        """Wait until the state of the election changes. Without an election, wait forever."""
         if self.election is None:
             await asyncio.get_running_loop().create_future()
         else:
@@ -104,7 +120,7 @@ class MarathonLeadership:
 
 
 def _info(own: HostPort) -> MasterInfo:
-    """The candidate's data, in the same form as a master's."""
+    """Return the data that a candidate stores in ZooKeeper. It has the same form as a Mesos master's."""
     return MasterInfo(
         id=str(uuid.uuid4()),
         ip=ip_number(own.host),

@@ -1,4 +1,8 @@
-"""Passes the events of the Mesos master on to the core. What the core does about them goes back through `effects`."""
+"""Receives the events of the Mesos master, such as offers and status updates, and passes them to Marathon's core.
+
+This is the inbound half of Marathon's connection to the master. The calls with which the core responds go out through
+`effects`.
+"""
 
 from __future__ import annotations
 
@@ -22,9 +26,16 @@ log = logging.getLogger(__name__)
 
 
 async def pass_on(scheduler: Scheduler, marathon: Marathon, context: Context) -> None:
-    """Never returns. Raises AbortedError if the master has removed this framework, and RefusedError."""
+    """Handle the master's events one by one, forever.
+
+    Most go to the core. Two kinds of framework messages are special: an agent's question about which Docker images to
+    keep, and the master's news about an agent. All other messages are published on the event bus.
+
+    Raises AbortedError if the master has removed this framework, and RefusedError if it refuses the subscription.
+    """
     images = NeededImages(marathon, context.writer.archive)
     turns = Turns()
+
     async for event in scheduler:
         match event:
             case Event.Subscribed():
@@ -40,7 +51,8 @@ async def pass_on(scheduler: Scheduler, marathon: Marathon, context: Context) ->
                 marathon.status(status)
             case Event.Message(agent_id=agent_id, executor_id=needed_images.EXECUTOR_ID, data=data):
                 if answer := await images.answer(data):
-                    with suppress(RefusedError):  # without an answer the agent keeps its images
+                    # If the answer is refused, no harm is done: the agent keeps its images.
+                    with suppress(RefusedError):
                         await scheduler.message(agent_id, needed_images.EXECUTOR_ID, answer)
             case Event.Message(agent_id=agent_id, executor_id=agent_news.EXECUTOR_ID, data=data):
                 if info := agent_news.read(data):
@@ -67,17 +79,22 @@ def _region(event: Event.Subscribed) -> str | None:
 
 
 async def _subscribed(event: Event.Subscribed, scheduler: Scheduler, context: Context) -> None:
-    """Store the framework's id before anything is launched under it."""
+    """Store a new framework id, remember the master's address, and publish the registration as an event.
+
+    This waits for the id to be stored, so that no task is launched under an id that a restart would forget.
+    """
     writer, framework_id = context.writer, event.framework_id.value
     is_new = writer.archive.framework_id != framework_id
     if is_new:
         writer.write(writer.archive.subscribed(framework_id), lambda: None)
         await writer.flush()
+
     master = event.master_info
     address = address_text(master.hostname or "", master.port) if master else ""
     if address and scheduler.master_endpoint:
         url, tls = scheduler.master_endpoint
         context.master = LeadingMaster(f"{url.scheme}://{address}/", url, tls)
+
     if is_new:
         context.bus.say("scheduler_registered_event", frameworkId=framework_id, master=address)
     else:

@@ -1,4 +1,8 @@
-"""Settings from Marathon's flags: for its decisions, and for its registration with the master."""
+"""Converts Marathon's command-line flags into the settings that its parts need.
+
+These are the `Options` of the core, the `Setup` with which app definitions are validated, and the FrameworkInfo and
+credential with which Marathon registers at the Mesos master.
+"""
 
 from __future__ import annotations
 
@@ -22,47 +26,51 @@ _Kind = FrameworkInfo.Capability.Type
 
 
 class Options(msgspec.Struct, frozen=True, kw_only=True):
-    """Settings of Marathon's decisions, from its flags. Times are in seconds."""
+    """The settings of Marathon's core. Times are in seconds."""
 
     role: str = "*"
-    """`--mesos_role`; `*` for none."""
+    """The role from `--mesos_role`, or `*` if there is none."""
     principal: str | None = None
-    """`--mesos_authentication_principal`."""
+    """The principal from `--mesos_authentication_principal`."""
     default_accepted_roles: tuple[str, ...] = ()
-    """`--default_accepted_resource_roles`; empty means `role` and `*`."""
+    """The roles from `--default_accepted_resource_roles`. Empty means `role` and `*`."""
     env_vars_prefix: str = ""
     executor: str = "//cmd"
     task_user: str | None = None
-    """Each task names it, because the master keeps the user that the framework first registered with."""
+    """The default user of tasks. It is set in each task, because the master keeps the user with which the framework
+    first registered.
+    """
     group_users: bool = False
     decline_seconds: float = 120.0
     """How long declined resources are not offered again."""
     revive_seconds: float | None = None
-    """Minimum time between two revives. None leaves their pace to `Revives`."""
+    """The minimum time between two REVIVE calls. If it is None, `Revives` sets the pace."""
     launch_timeout: float = 300.0
-    """`--task_launch_timeout`: a task that is still staging after it is killed."""
+    """How long a task may be staging before it is killed (`--task_launch_timeout`)."""
     confirm_timeout: float = 300.0
-    """`--task_launch_confirm_timeout`: a launch that the master has not confirmed after it is given up."""
+    """How long the master may take to confirm a launch before it is given up (`--task_launch_confirm_timeout`)."""
     reconcile_first: float = 15.0
+    """The delay before tasks are first reconciled with the master."""
     reconcile_interval: float = 600.0
     scale_first: float = 15.0
+    """The delay before the number of instances is first checked."""
     scale_interval: float = 300.0
     kill_chunk: int = 100
-    """Number of kills in progress at a time."""
+    """How many kills may be in progress at a time."""
     kill_retry: float = 30.0
     max_deployments: int = 100
     max_instances_per_offer: int | None = None
-    """None means as many as fit."""
+    """How many instances are launched from one offer at most. None means as many as fit."""
     gpu_policy: str = "unrestricted"
-    """`--gpu_scheduling_behavior`."""
+    """The value of `--gpu_scheduling_behavior`."""
     maintenance: bool = True
-    """Decline offers of agents under maintenance (the feature `maintenance_mode`)."""
+    """Whether to decline the offers of agents under maintenance (the feature `maintenance_mode`)."""
     draining_seconds: float = 0.0
-    """How long before its maintenance an agent gets no new tasks."""
+    """How long before its maintenance window an agent stops getting new tasks."""
     local_port_min: int = 10000
-    """The first service port that is assigned."""
+    """The lowest service port that is assigned."""
     local_port_max: int = 20000
-    """One more than the last."""
+    """One more than the highest service port that is assigned."""
     apache_mesos: bool = False
     limits: ServerLimits = ServerLimits()
 
@@ -72,10 +80,11 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def options(flags: MarathonFlags) -> Options:
-    """The settings of the core."""
+    """Return the settings of the core, with the flags' milliseconds converted to seconds."""
     role = flags.mesos_role or "*"
     by_behavior = {"unreserved": "*", "reserved": role}.get(flags.accepted_resource_roles_default_behavior or "", "")
     roles = (flags.default_accepted_resource_roles or by_behavior).split(",")
+
     most, revive_interval = flags.max_instances_per_offer, flags.min_revive_offers_interval
     return Options(
         role=role,
@@ -108,7 +117,7 @@ def options(flags: MarathonFlags) -> Options:
 
 
 def setup(flags: MarathonFlags) -> Setup:
-    """The settings that decide which definitions are accepted."""
+    """Return the settings that decide which definitions of apps and pods are accepted."""
     role = flags.mesos_role or "*"
     return Setup(
         network_name=flags.default_network_name,
@@ -123,12 +132,16 @@ def setup(flags: MarathonFlags) -> Setup:
 
 
 def framework_info(flags: MarathonFlags, own: str, framework_id: str | None) -> FrameworkInfo:
-    """The FrameworkInfo of Marathon. `own`: its host:port; `framework_id`: that of the previous leader."""
+    """Return the FrameworkInfo with which Marathon subscribes to the master.
+
+    `own` is this Marathon's host:port. `framework_id` is the id that an earlier leader has stored, if any.
+    """
     kinds = [_Kind.PARTITION_AWARE, _Kind.REGION_AWARE]
     if "task_killing" in flags.features:
         kinds.append(_Kind.TASK_KILLING_STATE)
     if "gpu_resources" in flags.features:
         kinds.append(_Kind.GPU_RESOURCES)
+
     scheme = "http" if flags.http else "https"
     return FrameworkInfo(
         user=flags.mesos_user or getpass.getuser(),
@@ -146,11 +159,16 @@ def framework_info(flags: MarathonFlags, own: str, framework_id: str | None) -> 
 
 
 def credential(flags: MarathonFlags) -> Credential | None:
-    """Marathon's login at the master. Raises OSError, and ValueError for flags that exclude each other."""
+    """Return Marathon's credential for the master, or None without `--mesos_authentication`.
+
+    Raises OSError if the secret's file cannot be read, and ValueError if the flags are incomplete or contradict each
+    other.
+    """
     if not flags.mesos_authentication:
         return None
     if flags.mesos_authentication_principal is None:
         raise ValueError("--mesos_authentication needs --mesos_authentication_principal")
+
     secret = flags.mesos_authentication_secret
     if flags.mesos_authentication_secret_file:
         if secret is not None:

@@ -1,4 +1,8 @@
-"""Sends the checks of health, readiness and ports for the core: one HTTP(S) request or one TCP connection each."""
+"""Sends the health, readiness and port checks that Marathon itself makes on tasks.
+
+A "probe" is one attempt of such a check: one HTTP(S) request or one TCP connection. The core decides when to probe and
+what the result means. This module limits how many probes run at once, and shares that limit fairly among the apps.
+"""
 
 from __future__ import annotations
 
@@ -22,19 +26,23 @@ from mesosctl.runtime.marathon.fair_share import FairShare
 log = logging.getLogger(__name__)
 
 MAX_BODY_BYTES = 10_000
-"""Bytes that are read of a readiness check's answer."""
+"""The most bytes that are read of the response to a readiness check."""
 _HANG_UP_SECONDS = 0.2
+"""How long a port check waits to see whether the other side closes the connection at once."""
 
 Found = Callable[[Probe, ProbeResult], None]
 
 
 class Prober:
+    """Runs probes concurrently. It must be entered with `async with` before the first one is started."""
+
     def __init__(self, at_once: int = 256) -> None:
-        """`at_once`: how many probes may be in progress. A new leader has to probe all tasks."""
+        """Allow `at_once` probes at a time. The limit matters for a new leader, which has to probe all tasks."""
         self._slots: FairShare[tuple[Probe, Found]] = FairShare(at_once)
 
     async def __aenter__(self) -> Self:
-        # Certificates of tasks are seldom signed by anybody: a check asks whether they answer, not who they are.
+        # Do not verify certificates. Those of tasks are seldom signed by a CA, and a check asks whether a task answers,
+        # not who it is.
         connector = aiohttp.TCPConnector(ssl=False, limit=0, force_close=True)
         self._session = aiohttp.ClientSession(connector=connector, cookie_jar=aiohttp.DummyCookieJar())
         self._running: set[asyncio.Task[None]] = set()
@@ -46,12 +54,12 @@ class Prober:
         await self._session.close()
 
     def start(self, probe: Probe, found: Found) -> None:
-        """Send a probe once it is its turn. `found` gets the result within the probe's timeout."""
+        """Queue a probe. Once it has been sent, `found` is called with the result within the probe's timeout."""
         self._slots.add(probe.app_id, (probe, found))
         self._begin_next()
 
     def _begin_next(self) -> None:
-        # The core's timers keep running until the program ends.
+        # The core's timers keep asking for probes until the program ends, even after the session is closed.
         while not self._session.closed and (turn := self._slots.take()):
             task = start_one_off(self._run(*turn))
             self._running.add(task)
@@ -64,6 +72,7 @@ class Prober:
             self._begin_next()
 
     async def _run(self, probe: Probe, found: Found) -> None:
+        """Send one probe, and call `found` with its result. Every error becomes a failed result."""
         try:
             async with asyncio.timeout(probe.timeout):
                 result = await (_connect(probe) if probe.protocol == "TCP" else self._request(probe))
@@ -72,16 +81,19 @@ class Prober:
         except (OSError, aiohttp.ClientError, ValueError) as error:
             refused = isinstance(error, ConnectionRefusedError)
             result = ProbeResult(connected=False, cause=_cause(probe, error), refused=refused)
-        except Exception as error:  # the next probe of this check is sent only after a result
+        # Always report a result, because the next probe of this check is sent only after one.
+        except Exception as error:
             log.exception("A probe of %s has ended unexpectedly", probe.app_id)
             result = ProbeResult(connected=False, cause=f"Unexpected error: {error!r}")
         found(probe, result)
 
     async def _request(self, probe: Probe) -> ProbeResult:
+        """Send a GET request without following redirects. The body is read only for a readiness check."""
         path = probe.path if probe.path.startswith("/") else f"/{probe.path}"
         url = URL(f"{probe.protocol.lower()}://{HostPort(probe.host, probe.port)}{path}", encoded=True)
         headers = {hdrs.HOST: probe.host_name} if probe.host_name else None
         tls_name = probe.host_name if url.scheme == "https" else None
+
         async with self._session.get(url, allow_redirects=False, headers=headers, server_hostname=tls_name) as answer:
             body = b""
             if probe.purpose is Purpose.READINESS:
@@ -96,12 +108,14 @@ class Prober:
 
 
 def _cause(probe: Probe, error: Exception) -> str:
-    if getattr(error, "errno", None) == errno.ECONNREFUSED:  # the usual case, which the libraries describe at length
+    # This is the usual failure, for which the libraries' own messages are very long.
+    if getattr(error, "errno", None) == errno.ECONNREFUSED:
         return f"Connection refused by {HostPort(probe.host, probe.port)}"
     return str(error) or type(error).__name__
 
 
 async def _connect(probe: Probe) -> ProbeResult:
+    """Open a TCP connection and close it again. A port check also notes whether the other side hangs up at once."""
     reader, writer = await asyncio.open_connection(probe.host, probe.port)
     try:
         hung_up = probe.purpose is Purpose.PORT and await _hangs_up(reader)
@@ -113,6 +127,7 @@ async def _connect(probe: Probe) -> ProbeResult:
 
 
 async def _hangs_up(reader: asyncio.StreamReader) -> bool:
+    """Check whether the other side closes or resets the connection right away, without sending anything."""
     try:
         return not await asyncio.wait_for(reader.read(1), _HANG_UP_SECONDS)
     except TimeoutError:

@@ -1,4 +1,9 @@
-"""The main function of marathon: once elected, it loads the store, subscribes to the master and keeps apps running."""
+"""Marathon's main program, which builds its parts from the flags and runs them.
+
+Every Marathon serves the REST API and takes part in the leader election. One that does not lead forwards requests to
+the leader. Once elected, it loads the stored state, subscribes to the Mesos master, and starts the core, which keeps
+the apps running.
+"""
 
 from __future__ import annotations
 
@@ -53,29 +58,36 @@ log = logging.getLogger(PROGRAM)
 ZOOKEEPER_FAILED, LOST_LEADERSHIP, REFUSED_BY_MASTER, FAILED, UNKNOWN_FLAG = 101, 103, 106, 107, 112
 """Marathon's exit statuses."""
 _REMOVED = "removed"
-"""Part of the master's message to a framework that was torn down, or disconnected for too long."""
+"""Part of the master's error message to a framework that was torn down, or was disconnected for too long."""
 
 
 async def run(flags: MarathonFlags) -> None:
-    """Run until SIGTERM or SIGINT. Raises LostLeadershipError, and other errors that end the program."""
+    """Serve the API, and lead when elected, until SIGTERM or SIGINT.
+
+    Raises LostLeadershipError or another error that ends the program. `DAEMON` maps those to exit statuses.
+    """
     zookeeper = _zookeeper(flags)
     port = flags.http_port if flags.http else flags.https_port
     own = HostPort(flags.hostname or socket.gethostname(), port)
     leadership = MarathonLeadership(own, zookeeper if flags.ha else None, flags.zk_session_timeout / 1000)
+
     max_value_bytes = flags.zk_max_node_size if zookeeper else None
     writer = Writer(_storage(flags, zookeeper, leadership), flags.zk_max_versions, max_value_bytes)
     bus = Bus()
     context = Context(flags, leadership, bus, writer, Callbacks(bus))
     tls = _tls(flags)
+
     async with AsyncExitStack() as stack:
         proxy = await stack.enter_async_context(_proxy(flags, leadership, tls))
         runner = await _serve(flags, application(context, proxy), tls)
         stack.push_async_callback(runner.cleanup)
         stack.callback(context.bus.close)
         log.info("Marathon is listening on %s", leadership.own)
+
         stop = asyncio.Event()
         for number in (signal.SIGTERM, signal.SIGINT):
             asyncio.get_running_loop().add_signal_handler(number, stop.set)
+
         parts: list[Coroutine[Any, Any, object]] = [stop.wait(), _lead(context)]
         if leadership.election:
             parts.append(leadership.election.run())
@@ -83,13 +95,18 @@ async def run(flags: MarathonFlags) -> None:
 
 
 async def _lead(context: Context) -> None:
-    """Lead, once elected. Never returns."""
+    """Wait for the election, load the store, connect to the master, and run the core until an error ends it.
+
+    The API uses the core from the moment that `leadership.ready` is set.
+    """
     flags, leadership, writer = context.flags, context.leadership, context.writer
     await leadership.wait()
     await writer.open()
+
     async with AsyncExitStack() as stack:
         stack.push_async_callback(writer.close)
         prober = await stack.enter_async_context(Prober(flags.max_concurrent_marathon_health_checks))
+
         info = framework_info(flags, leadership.own, writer.archive.framework_id)
         master = flags.master.removeprefix("http://").rstrip("/")
         scheduler = Scheduler(
@@ -100,16 +117,19 @@ async def _lead(context: Context) -> None:
             acknowledge=False,
             guard=leadership.certain,
         )
+
         effects = Effects(scheduler, writer, context.bus, prober)
         keys = partial(read_keys, flags.secret_keys) if flags.secret_keys else None
         secrets = SecretStore(writer.archive.secrets, keys, apache_mesos=flags.apache_mesos)
         marathon = Marathon(options(flags), LoopClock(), effects, secrets=secrets)
         effects.probed = marathon.probed
         marathon.start(writer.archive.snapshot())
+
         await stack.enter_async_context(scheduler)
         context.core = marathon
         leadership.ready = True
         log.info("This Marathon is now the leader")
+
         try:
             parts = [writer.run(), effects.run(), leadership.hold(), pass_on(scheduler, marathon, context)]
             if flags.event_subscriber == HTTP_CALLBACK:
@@ -125,19 +145,27 @@ async def _lead(context: Context) -> None:
 
 
 async def _forget_framework(writer: Writer) -> None:
-    """Delete the framework's id: its tasks have ended with it, and the next Marathon registers as a new framework."""
+    """Delete the stored framework id, so that the next Marathon registers as a new framework.
+
+    The master has removed the old framework, and its tasks have ended with it.
+    """
     writer.write(writer.archive.subscribed(None), lambda: None)
     await run_until_one_ends([writer.run(), writer.flush()])
 
 
 def _zookeeper(flags: MarathonFlags) -> ZooKeeperUrl | None:
-    """Raises ValueError, and OSError if a file with the URL cannot be read."""
+    """Return the ZooKeeper URL from `--zk`, or None if the state is kept in a directory or in memory.
+
+    A `file://` path is either a file that contains the URL, or the directory for the state. Raises ValueError if the
+    flags are not valid, and OSError if that file cannot be read.
+    """
     text = flags.zk
     is_folder = False
     if text.startswith(FILE_SCHEME):
         path = Path(text.removeprefix(FILE_SCHEME))
         is_folder = not path.is_file()
         text = text if is_folder else path.read_text(encoding="utf-8").strip()
+
     if is_folder or flags.internal_store_backend == "mem":
         if flags.ha:
             raise ValueError(
@@ -149,6 +177,7 @@ def _zookeeper(flags: MarathonFlags) -> ZooKeeperUrl | None:
 
 
 def _storage(flags: MarathonFlags, zookeeper: ZooKeeperUrl | None, leadership: MarathonLeadership) -> Storage:
+    """Return the backend for Marathon's state: memory, a directory, or ZooKeeper."""
     if flags.internal_store_backend == "mem":
         return MemoryStorage()
     if zookeeper is None:
@@ -159,10 +188,14 @@ def _storage(flags: MarathonFlags, zookeeper: ZooKeeperUrl | None, leadership: M
 
 
 def _tls(flags: MarathonFlags) -> Tls | None:
-    """Raises OSError, and ValueError where nothing is to be served."""
+    """Return the TLS settings of Marathon's ports, or None for plain HTTP only.
+
+    Raises OSError, and ValueError if HTTP is disabled and there is no certificate for HTTPS.
+    """
     tls: Tls | None = None
     if flags.ssl_keystore_path is not None or has_certificate(os.environ):
-        from mesosctl.runtime.marathon.tls import own_tls  # keystores take long to load, and most have none
+        # This is imported late because the code for keystores is slow to load, and most Marathons have none.
+        from mesosctl.runtime.marathon.tls import own_tls
 
         tls = own_tls(flags, os.environ)
     if tls is None and not flags.http:
@@ -171,6 +204,7 @@ def _tls(flags: MarathonFlags) -> Tls | None:
 
 
 def _proxy(flags: MarathonFlags, leadership: MarathonLeadership, tls: Tls | None) -> Proxy:
+    """Return the proxy that forwards requests to the leader."""
     return Proxy(
         leadership,
         "http" if flags.http else "https",
@@ -181,9 +215,13 @@ def _proxy(flags: MarathonFlags, leadership: MarathonLeadership, tls: Tls | None
 
 
 async def _serve(flags: MarathonFlags, app: web.Application, tls: Tls | None) -> web.AppRunner:
-    """Raises OSError if a port is not available."""
+    """Open the HTTP and HTTPS ports that the flags ask for, and return the runner.
+
+    The HTTP port also accepts TLS if the settings allow both on one port. Raises OSError if a port is not available.
+    """
     connections = Connections(ConnectionLimits.of(flags), needs_login=bool(flags.logins or flags.http_credentials))
     connections.install(app)
+
     runner = web.AppRunner(
         app,
         access_log=None,
@@ -193,6 +231,7 @@ async def _serve(flags: MarathonFlags, app: web.Application, tls: Tls | None) ->
         auto_decompress=False,  # compressed bodies are refused
     )
     await runner.setup()
+
     everywhere = all_addresses(flags.hostname or "")
     try:
         if flags.http:
@@ -220,3 +259,4 @@ DAEMON = Daemon(
     ),
     UNKNOWN_FLAG,
 )
+"""The description of this program for the common launcher, with the message and exit status for each error."""

@@ -1,4 +1,7 @@
-"""Reads the file of `--secret_keys`: a random key on each line. The first one encrypts, and all of them decrypt."""
+"""Reads the keys with which Marathon encrypts the secrets of apps, from the file that `--secret_keys` names.
+
+The file has one random key per line. The first key encrypts, and all of them are used to decrypt.
+"""
 
 from __future__ import annotations
 
@@ -11,9 +14,9 @@ _FIX = "`mesosctl bootstrap` writes it again"
 
 
 def read_keys(path: str) -> list[bytes]:
-    """Read for each use, so a new key needs no restart, and a lost file stops only what needs a secret.
+    """Return the keys in the file. Raises UnavailableSecretError if it is missing or damaged.
 
-    Raises UnavailableSecretError.
+    This is called for each use. A new key therefore needs no restart, and a lost file stops only what needs a secret.
     """
     try:
         keys = Path(path).read_bytes().split()

@@ -1,4 +1,8 @@
-"""The account of a command or a pod that names no `user`."""
+"""Chooses the Unix account for the tasks of an app or pod whose definition has no `user`.
+
+By default they all run as `--task_user`. With `--group_users`, each top-level group of Marathon has its own account,
+named `TASK_USER-GROUP`.
+"""
 
 from __future__ import annotations
 
@@ -12,23 +16,31 @@ _DIGEST_CHARACTERS = 8
 
 
 class TaskUsers(NamedTuple):
-    """`--task_user` and `--group_users`."""
+    """The values of `--task_user` (`shared`) and `--group_users` (`by_group`)."""
 
     shared: str | None = None
     by_group: bool = False
 
     def default(self, id: str) -> str | None:
-        """Apps outside any group share an account: there may be thousands of them."""
+        """Return the account for the app or pod with this id, or None if `--task_user` is not set.
+
+        Apps outside any group use the shared account, because there may be thousands of them.
+        """
         return (self.of_group(id) if id.count("/") > 1 else None) or self.shared
 
     def of_group(self, id: str) -> str | None:
-        """The account of the top-level group that an id is, or is in; None if groups have none."""
+        """Return the account of the top-level group in `id`, or None if groups have no accounts.
+
+        If the name would be too long, or the group's name has a dot, it is shortened and gets a digest as a suffix.
+        """
         if not (self.by_group and self.shared):
             return None
+
         group = id.split("/")[1]
         name = f"{self.shared}-{group}"
         if len(name) <= _LONGEST_NAME and "." not in group:
             return name
-        # No group has an underscore, so this is never the plain name of another.
+
+        # Group names cannot contain an underscore, so this never collides with the plain name of another group.
         start = f"{self.shared}-{group.replace('.', '-')}"[: _LONGEST_NAME - _DIGEST_CHARACTERS - 1]
         return f"{start}_{hashlib.sha256(group.encode()).hexdigest()[:_DIGEST_CHARACTERS]}"

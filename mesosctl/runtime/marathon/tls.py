@@ -1,5 +1,7 @@
-"""TLS of Marathon's own ports: with the key and certificates of `--ssl_keystore_path`, or else with those that Marathon
-shows to masters (`LIBPROCESS_SSL_CERT_FILE`).
+"""Builds the TLS settings for Marathon's own ports, and for the requests that it forwards to the leading Marathon.
+
+The key and certificates come from the Java keystore in `--ssl_keystore_path`. Without one, Marathon uses those that it
+presents to the Mesos masters (`LIBPROCESS_SSL_CERT_FILE`).
 """
 
 from __future__ import annotations
@@ -18,17 +20,20 @@ from mesosctl.shared import client_tls
 
 
 def own_tls(flags: MarathonFlags, environment: Mapping[str, str]) -> tls.Tls | None:
-    """The settings of the ports and of requests to the leading Marathon. None: Marathon speaks plain HTTP alone.
+    """Return Marathon's TLS settings, or None if it speaks only plain HTTP. Raises OSError or ValueError.
 
-    Raises OSError and ValueError.
+    Without a keystore, the certificate from the environment is used only if HTTP is disabled, or if the environment
+    allows TLS and plain HTTP on the same port.
     """
     given = tls.client(environment)
     plain_too = given is not None and given.downgrades
+
     path, password = flags.ssl_keystore_path, flags.ssl_keystore_password
     if path is not None:
         context = client_context(path, password, ignore_hostname=flags.leader_proxy_ssl_ignore_hostname)
         tls.trust_named(context, environment)
         return tls.Tls(server_context(path, password), tls.Client(context, False, plain_too), plain_too)
+
     if given is None or not tls.has_certificate(environment) or (flags.http and not plain_too):
         return None
     made = tls.tls(environment)
@@ -38,15 +43,22 @@ def own_tls(flags: MarathonFlags, environment: Mapping[str, str]) -> tls.Tls | N
 
 
 def server_context(path: str, password: str | None) -> ssl.SSLContext:
-    """The context of the server. Raises OSError, and ValueError if the password is wrong."""
+    """Return the server's context, with the key from the keystore at `path`.
+
+    Raises OSError, and ValueError if the password is wrong or the keystore has no key.
+    """
     keystore = read_keystore(path, password)
     if keystore.key is None or not keystore.chain:
         raise ValueError(f"{path} contains no private key with a certificate")
-    passphrase = os.urandom(16).hex()  # OpenSSL reads files only; the key is never written in clear
+
+    # OpenSSL reads keys only from files. Encrypt the key with a throwaway passphrase, so that it is never written to
+    # disk in clear text.
+    passphrase = os.urandom(16).hex()
     encoded = keystore.key.private_bytes(
         Encoding.PEM, PrivateFormat.PKCS8, BestAvailableEncryption(passphrase.encode())
     )
     chain = b"".join(certificate.public_bytes(Encoding.PEM) for certificate in keystore.chain)
+
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
     with tempfile.NamedTemporaryFile() as file:
         file.write(encoded + chain)
@@ -56,8 +68,10 @@ def server_context(path: str, password: str | None) -> ssl.SSLContext:
 
 
 def client_context(path: str | None, password: str | None, *, ignore_hostname: bool) -> ssl.SSLContext:
-    """The context for requests to the leader, whose certificate must be signed by a trusted one of ours or of the
-    system's."""
+    """Return the context for requests to the leader.
+
+    It trusts the system's CAs, and all certificates in the keystore at `path`.
+    """
     context = client_tls.create_context()
     if path is not None:
         keystore = read_keystore(path, password)
