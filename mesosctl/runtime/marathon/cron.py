@@ -102,13 +102,13 @@ def _zone_advice(zone: str) -> str:
     import difflib
 
     if offset := re.fullmatch(r"(?:GMT|UTC|UT)?([+-])0?(\d{1,2})(?::?00)?", zone):
-        fixed = f"Etc/GMT{'-' if offset[1] == '+' else '+'}{offset[2]}"
-        if fixed in _zones():
-            return f"use a name such as Europe/Berlin, or {fixed} for this fixed offset (its sign is reversed)"
+        fixed_zone = f"Etc/GMT{'-' if offset[1] == '+' else '+'}{offset[2]}"
+        if fixed_zone in _zones():
+            return f"use a name such as Europe/Berlin, or {fixed_zone} for this fixed offset (its sign is reversed)"
 
     by_lower_case = {name.lower(): name for name in _zones()}
-    if close := difflib.get_close_matches(zone[:100].lower(), by_lower_case, n=1, cutoff=0.85):
-        return f"did you mean {by_lower_case[close[0]]}?"
+    if close_matches := difflib.get_close_matches(zone[:100].lower(), by_lower_case, n=1, cutoff=0.85):
+        return f"did you mean {by_lower_case[close_matches[0]]}?"
     return "use a name such as Europe/Berlin or UTC"
 
 

@@ -75,10 +75,12 @@ def _both_day_fields(line: _CronLine) -> ScheduleReading | None:
     meaning = "runs when the day of the month OR the day of the week matches, as in cron; Metronome requires both"
     by_day, by_weekday = line._replace(weekday="*"), line._replace(day="*")
     if line.day in _WEEKS and line.weekday.isalnum():
-        both = f"write {by_weekday._replace(weekday=f'{line.weekday}#{_WEEKS[line.day]}')}"
+        how_to_require_both = f"write {by_weekday._replace(weekday=f'{line.weekday}#{_WEEKS[line.day]}')}"
     else:
-        both = f"write {by_day} and let the command check `date +%u`"
-    return ScheduleReading(meaning, f"to require both, {both}; for these runs, use two jobs, {by_day} and {by_weekday}")
+        how_to_require_both = f"write {by_day} and let the command check `date +%u`"
+    return ScheduleReading(
+        meaning, f"to require both, {how_to_require_both}; for these runs, use two jobs, {by_day} and {by_weekday}"
+    )
 
 
 def _every_minute(line: _CronLine) -> ScheduleReading | None:

@@ -79,10 +79,10 @@ class Effects:
         self._calls.put_nowait(self._scheduler.suppress())
 
     def reconcile(self, tasks: Iterable[tuple[str, str | None]] | None) -> None:
-        asked = None
+        task_ids = None
         if tasks is not None:
-            asked = [(TaskID(task), None if agent is None else AgentID(agent)) for task, agent in tasks]
-        self._calls.put_nowait(self._scheduler.reconcile(asked))
+            task_ids = [(TaskID(task), None if agent is None else AgentID(agent)) for task, agent in tasks]
+        self._calls.put_nowait(self._scheduler.reconcile(task_ids))
 
     def acknowledge(self, status: TaskStatus) -> None:
         self._calls.put_nowait(self._scheduler.acknowledge(status))

@@ -102,14 +102,14 @@ class Bus:
     def publish(self, event: Event) -> None:
         """Send an event to all subscribers that want it. It is encoded at most once in full, and once in light form."""
         kind = event["eventType"]
-        texts: dict[bool, bytes] = {}
+        json_by_light: dict[bool, bytes] = {}
         for subscription in self._subscriptions:
             if subscription.wants(kind):
                 light = subscription.light
-                if light not in texts:
+                if light not in json_by_light:
                     plan = event.get("plan")
-                    texts[light] = _encode(event | {"plan": self._plan(plan, light)} if plan else event)
-                subscription.put(kind, texts[light])
+                    json_by_light[light] = _encode(event | {"plan": self._plan(plan, light)} if plan else event)
+                subscription.put(kind, json_by_light[light])
 
     def say(self, kind: str, **fields: Any) -> None:
         """Publish an event of type `kind` with these fields and the current time."""
@@ -128,8 +128,8 @@ class Bus:
         Thousands of apps take a long time, so this lets other tasks run in between, which `publish` cannot do.
         """
         specs = tuple(run_specs(root).values())
-        written = await in_turns(_written, specs)
-        self._prepared = {id(spec): encoded for spec, encoded in zip(specs, written, strict=True)}
+        encoded_specs = await in_turns(_written, specs)
+        self._prepared = {id(spec): encoded for spec, encoded in zip(specs, encoded_specs, strict=True)}
 
     def leave(self, subscription: Subscription) -> None:
         self._subscriptions.discard(subscription)
@@ -168,13 +168,13 @@ def _tree(group: Group, known: Sequence[WrittenGroup], prepared: Written) -> Wri
 
     items: Written = {}
     groups = {
-        id: _tree(below, [known_group.groups[id] for known_group in known if id in known_group.groups], prepared)
-        for id, below in group.groups.items()
+        id: _tree(subgroup, [known_group.groups[id] for known_group in known if id in known_group.groups], prepared)
+        for id, subgroup in group.groups.items()
     }
 
     view = group_json(replace(group, apps={}, pods={}, groups={})) | {
         "apps": [once(app) for app in group.apps.values()],
-        "groups": [below.json for below in groups.values()],
+        "groups": [subgroup.json for subgroup in groups.values()],
         "pods": [once(pod) for pod in group.pods.values()],
     }
     return WrittenGroup(group, msgspec.Raw(_encode(view)), items, groups)

@@ -67,9 +67,9 @@ class Callbacks:
     async def _send(self, url: str, event: bytes) -> None:
         headers = {"Content-Type": "application/json"}
         try:
-            async with self._session.post(url, data=event, headers=headers, ssl=_tls_context()) as answer:
-                if answer.status >= 400:
-                    log.warning("%s responded to an event with status %d", url, answer.status)
+            async with self._session.post(url, data=event, headers=headers, ssl=_tls_context()) as response:
+                if response.status >= 400:
+                    log.warning("%s responded to an event with status %d", url, response.status)
         except (aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
             log.warning("Cannot post an event to %s: %s", url, str(error) or type(error).__name__)
 

@@ -56,26 +56,26 @@ def read_keystore(path: str, password: str | None) -> Keystore:
 
 def _read_jks(data: bytes, password: bytes) -> Keystore:
     """Verify the digest of a JKS file and parse its entries. If it has several keys, the first is used."""
-    whole, digest = data[:-_DIGEST_BYTES], data[-_DIGEST_BYTES:]
-    if not hmac.compare_digest(hashlib.sha1(password + _WHITENER + whole).digest(), digest):
+    content, digest = data[:-_DIGEST_BYTES], data[-_DIGEST_BYTES:]
+    if not hmac.compare_digest(hashlib.sha1(password + _WHITENER + content).digest(), digest):
         raise ValueError("Invalid password or damaged keystore")
 
-    reader = _KeystoreReader(whole)
-    _, version, entries = reader.numbers(">III")
+    reader = _KeystoreReader(content)
+    _, version, entry_count = reader.numbers(">III")
     if version not in (1, 2):
         raise ValueError(f"JKS version {version} is not supported")
 
     key: PrivateKeyTypes | None = None
     chain: tuple[Certificate, ...] = ()
     trusted = []
-    for _ in range(entries):
+    for _ in range(entry_count):
         (kind,) = reader.numbers(">I")
         reader.text()  # the alias
         reader.numbers(">Q")  # when it was made
         if kind == _KEY:
             encrypted = reader.block(">I")
-            (length,) = reader.numbers(">I")
-            certificates = tuple(reader.certificate(version) for _ in range(length))
+            (chain_length,) = reader.numbers(">I")
+            certificates = tuple(reader.certificate(version) for _ in range(chain_length))
             if key is None:
                 key, chain = _key(encrypted, password), certificates
         elif kind == _TRUSTED:
@@ -126,7 +126,7 @@ def _key(encrypted: bytes, password: bytes) -> PrivateKeyTypes:
     """
     _, secret = _elements(_value(encrypted, _SEQUENCE))
     data = _value(secret, _OCTETS)
-    salt, body, check = data[:_DIGEST_BYTES], data[_DIGEST_BYTES:-_DIGEST_BYTES], data[-_DIGEST_BYTES:]
+    salt, body, expected_digest = data[:_DIGEST_BYTES], data[_DIGEST_BYTES:-_DIGEST_BYTES], data[-_DIGEST_BYTES:]
 
     stream, block = b"", salt
     while len(stream) < len(body):
@@ -134,7 +134,7 @@ def _key(encrypted: bytes, password: bytes) -> PrivateKeyTypes:
         stream += block
     plain = bytes(a ^ b for a, b in zip(body, stream, strict=False))
 
-    if not hmac.compare_digest(hashlib.sha1(password + plain).digest(), check):
+    if not hmac.compare_digest(hashlib.sha1(password + plain).digest(), expected_digest):
         raise ValueError("The key's password differs from the keystore's")
     return load_der_private_key(plain, None)
 

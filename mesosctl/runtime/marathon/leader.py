@@ -47,8 +47,8 @@ class MarathonLeadership:
         """Whether this Marathon leads and has loaded the store. `program` sets this."""
         self.election: Election | None = None
         if zookeeper:
-            below = msgspec.structs.replace(zookeeper, path=f"{zookeeper.path}/leader")
-            self.election = Election(below, _info(own), session_timeout)
+            election_url = msgspec.structs.replace(zookeeper, path=f"{zookeeper.path}/leader")
+            self.election = Election(election_url, _info(own), session_timeout)
         self._abdicated = asyncio.Event()
         self.follow: Callable[[], None] = lambda: None
         """A callback that is called whenever the leader may have changed, as long as this Marathon is not elected."""

@@ -65,7 +65,7 @@ async def pass_on(scheduler: Scheduler, marathon: Marathon, context: Context) ->
                     message=b64encode(data).decode(),
                 )
             case Event.Rescind() | Event.InverseOffers() | Event.RescindInverseOffer() | Event.UpdateOperationStatus():
-                pass  # an offer is used up, or given back, as soon as it comes
+                pass  # Marathon holds no offers: it uses or declines each one as soon as it arrives
             case Event.Failure(agent_id=agent_id, executor_id=executor_id):
                 log.warning("Failure of agent %s, executor %s", agent_id, executor_id)
             case Event.Error(message=message):

@@ -82,10 +82,12 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
 def options(flags: MarathonFlags) -> Options:
     """Return the settings of the core, with the flags' milliseconds converted to seconds."""
     role = flags.mesos_role or "*"
-    by_behavior = {"unreserved": "*", "reserved": role}.get(flags.accepted_resource_roles_default_behavior or "", "")
-    roles = (flags.default_accepted_resource_roles or by_behavior).split(",")
+    roles_from_behavior = {"unreserved": "*", "reserved": role}.get(
+        flags.accepted_resource_roles_default_behavior or "", ""
+    )
+    roles = (flags.default_accepted_resource_roles or roles_from_behavior).split(",")
 
-    most, revive_interval = flags.max_instances_per_offer, flags.min_revive_offers_interval
+    max_instances, revive_interval = flags.max_instances_per_offer, flags.min_revive_offers_interval
     return Options(
         role=role,
         principal=flags.mesos_authentication_principal,
@@ -105,7 +107,7 @@ def options(flags: MarathonFlags) -> Options:
         kill_chunk=flags.kill_chunk_size,
         kill_retry=flags.kill_retry_timeout / 1000,
         max_deployments=flags.max_running_deployments,
-        max_instances_per_offer=flags.max_tasks_per_offer if most is None else most,
+        max_instances_per_offer=flags.max_tasks_per_offer if max_instances is None else max_instances,
         gpu_policy=flags.gpu_scheduling_behavior,
         maintenance="maintenance_mode" in flags.features if flags.maintenance_mode is None else flags.maintenance_mode,
         draining_seconds=flags.draining_seconds,
@@ -136,11 +138,11 @@ def framework_info(flags: MarathonFlags, own: str, framework_id: str | None) -> 
 
     `own` is this Marathon's host:port. `framework_id` is the id that an earlier leader has stored, if any.
     """
-    kinds = [_Kind.PARTITION_AWARE, _Kind.REGION_AWARE]
+    capabilities = [_Kind.PARTITION_AWARE, _Kind.REGION_AWARE]
     if "task_killing" in flags.features:
-        kinds.append(_Kind.TASK_KILLING_STATE)
+        capabilities.append(_Kind.TASK_KILLING_STATE)
     if "gpu_resources" in flags.features:
-        kinds.append(_Kind.GPU_RESOURCES)
+        capabilities.append(_Kind.GPU_RESOURCES)
 
     scheme = "http" if flags.http else "https"
     return FrameworkInfo(
@@ -153,7 +155,7 @@ def framework_info(flags: MarathonFlags, own: str, framework_id: str | None) -> 
         hostname=own.rpartition(":")[0].strip("[]"),
         principal=flags.mesos_authentication_principal,
         webui_url=flags.webui_url or f"{scheme}://{own}",
-        capabilities=tuple(FrameworkInfo.Capability(type=kind) for kind in kinds),
+        capabilities=tuple(FrameworkInfo.Capability(type=kind) for kind in capabilities),
         labels=Labels((needed_images.LABEL, agent_news.LABEL)),
     )
 

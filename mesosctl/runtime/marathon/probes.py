@@ -94,15 +94,15 @@ class Prober:
         headers = {hdrs.HOST: probe.host_name} if probe.host_name else None
         tls_name = probe.host_name if url.scheme == "https" else None
 
-        async with self._session.get(url, allow_redirects=False, headers=headers, server_hostname=tls_name) as answer:
+        async with self._session.get(url, allow_redirects=False, headers=headers, server_hostname=tls_name) as response:
             body = b""
             if probe.purpose is Purpose.READINESS:
-                body = await answer.content.read(MAX_BODY_BYTES)
+                body = await response.content.read(MAX_BODY_BYTES)
             return ProbeResult(
                 connected=True,
-                status=answer.status,
-                cause="" if answer.status < 400 else f"{answer.status} {answer.reason}",
-                content_type=answer.headers.get(hdrs.CONTENT_TYPE),
+                status=response.status,
+                cause="" if response.status < 400 else f"{response.status} {response.reason}",
+                content_type=response.headers.get(hdrs.CONTENT_TYPE),
                 body=body.decode(errors="replace") if body else None,
             )
 

@@ -68,8 +68,8 @@ async def run(flags: MarathonFlags) -> None:
     """
     zookeeper = _zookeeper(flags)
     port = flags.http_port if flags.http else flags.https_port
-    own = HostPort(flags.hostname or socket.gethostname(), port)
-    leadership = MarathonLeadership(own, zookeeper if flags.ha else None, flags.zk_session_timeout / 1000)
+    own_address = HostPort(flags.hostname or socket.gethostname(), port)
+    leadership = MarathonLeadership(own_address, zookeeper if flags.ha else None, flags.zk_session_timeout / 1000)
 
     max_value_bytes = flags.zk_max_node_size if zookeeper else None
     writer = Writer(_storage(flags, zookeeper, leadership), flags.zk_max_versions, max_value_bytes)
@@ -232,13 +232,13 @@ async def _serve(flags: MarathonFlags, app: web.Application, tls: Tls | None) ->
     )
     await runner.setup()
 
-    everywhere = all_addresses(flags.hostname or "")
+    any_address = all_addresses(flags.hostname or "")
     try:
         if flags.http:
-            secure = tls if tls and tls.plain_too else None
-            await site(runner, flags.http_address or everywhere, flags.http_port, secure, connections).start()
+            http_port_tls = tls if tls and tls.plain_too else None
+            await site(runner, flags.http_address or any_address, flags.http_port, http_port_tls, connections).start()
         if tls and (flags.ssl_keystore_path is not None or not flags.http):
-            await site(runner, flags.https_address or everywhere, flags.https_port, tls, connections).start()
+            await site(runner, flags.https_address or any_address, flags.https_port, tls, connections).start()
     except OSError:
         await runner.cleanup()
         raise

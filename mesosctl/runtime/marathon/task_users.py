@@ -42,5 +42,5 @@ class TaskUsers(NamedTuple):
             return name
 
         # Group names cannot contain an underscore, so this never collides with the plain name of another group.
-        start = f"{self.shared}-{group.replace('.', '-')}"[: _LONGEST_NAME - _DIGEST_CHARACTERS - 1]
-        return f"{start}_{hashlib.sha256(group.encode()).hexdigest()[:_DIGEST_CHARACTERS]}"
+        prefix = f"{self.shared}-{group.replace('.', '-')}"[: _LONGEST_NAME - _DIGEST_CHARACTERS - 1]
+        return f"{prefix}_{hashlib.sha256(group.encode()).hexdigest()[:_DIGEST_CHARACTERS]}"

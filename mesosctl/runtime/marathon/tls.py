@@ -25,8 +25,8 @@ def own_tls(flags: MarathonFlags, environment: Mapping[str, str]) -> tls.Tls | N
     Without a keystore, the certificate from the environment is used only if HTTP is disabled, or if the environment
     allows TLS and plain HTTP on the same port.
     """
-    given = tls.client(environment)
-    plain_too = given is not None and given.downgrades
+    environment_client = tls.client(environment)
+    plain_too = environment_client is not None and environment_client.downgrades
 
     path, password = flags.ssl_keystore_path, flags.ssl_keystore_password
     if path is not None:
@@ -34,12 +34,12 @@ def own_tls(flags: MarathonFlags, environment: Mapping[str, str]) -> tls.Tls | N
         tls.trust_named(context, environment)
         return tls.Tls(server_context(path, password), tls.Client(context, False, plain_too), plain_too)
 
-    if given is None or not tls.has_certificate(environment) or (flags.http and not plain_too):
+    if environment_client is None or not tls.has_certificate(environment) or (flags.http and not plain_too):
         return None
-    made = tls.tls(environment)
-    if made and flags.leader_proxy_ssl_ignore_hostname:
-        made.client.context.check_hostname = False
-    return made
+    settings = tls.tls(environment)
+    if settings and flags.leader_proxy_ssl_ignore_hostname:
+        settings.client.context.check_hostname = False
+    return settings
 
 
 def server_context(path: str, password: str | None) -> ssl.SSLContext:
