@@ -1,4 +1,9 @@
-"""The interfaces of containerizers and isolators, and the limits that they set."""
+"""The interfaces of containerizers and isolators, and the calculation of a container's limits.
+
+A `Containerizer` starts and destroys the containers of an agent, either as plain processes (`mesos.py`) or in Docker
+(`docker.py`). An `Isolator` adds one kind of restriction to the plain processes, such as a memory limit. Both take
+their limits from a `Holding`, the resources that a container holds.
+"""
 
 from __future__ import annotations
 
@@ -20,19 +25,23 @@ Json = dict[str, Any]
 
 
 class Holding(msgspec.Struct, frozen=True):
-    """The resources of an executor with its tasks, and their limits if these are higher. Memory in bytes."""
+    """The resources of a container, summed over its executor and tasks, and any higher limits that the tasks set.
+
+    Memory and disk are in bytes.
+    """
 
     cpus: float
     memory: int
     disk: int
     cpus_limit: float | None = None
-    """Infinite: no limit. None: the limit is `cpus`."""
+    """The CPU limit. It is infinite if there is no limit, and None if the tasks set none, so that `cpus` applies."""
     memory_limit: float | None = None
     executor_cpus: float = 0.0
-    """The part of `cpus` and of its limit that the agent adds for a command's executor. No offer included it."""
+    """The part of `cpus`, and of `cpus_limit`, that the agent adds for a command executor. It was not in any offer."""
 
 
 def holding(executor: ExecutorRecord) -> Holding:
+    """Return the resources and limits of an executor's container, with its current tasks."""
     held = executor.held()
     return Holding(
         cpus=held.scalar("cpus"),
@@ -45,7 +54,7 @@ def holding(executor: ExecutorRecord) -> Holding:
 
 
 def holding_of(resources: Resources, limits: Mapping[str, Value.Scalar]) -> Holding:
-    """Return what a nested container holds that does not share its parent's control groups."""
+    """Return the resources and limits of a nested container that has cgroups of its own."""
     memory = limit_of(limits, "mem")
     return Holding(
         cpus=resources.scalar("cpus"),
@@ -57,15 +66,19 @@ def holding_of(resources: Resources, limits: Mapping[str, Value.Scalar]) -> Hold
 
 
 def used_of(name: str, amount: int) -> tuple[Resource, ...]:
-    """Make a resource of the bytes of `mem` or `disk` that a container used."""
+    """Return the bytes of `mem` or `disk` that a container has used as a Mesos resource in MB, for a task status."""
     return (Resource(name=name, type=Value.Type.SCALAR, scalar=Value.Scalar(float(amount // MB))),)
 
 
 def _limit(executor: ExecutorRecord, name: str) -> float | None:
-    """Sum up the limits of the executor's tasks; one without a limit counts as its resources. None: no limits."""
+    """Return the container's limit for `cpus` or `mem`, or None if none of its tasks sets one.
+
+    It is the sum over the executor and its tasks. Whichever has no limit contributes the amount that it requested.
+    """
     tasks = list(executor.tasks())
     if not any(name in task.info.limits for task in tasks):
         return None
+
     amounts = [executor.own_resources.scalar(name)]
     for task in tasks:
         limit = limit_of(task.info.limits, name)
@@ -74,11 +87,11 @@ def _limit(executor: ExecutorRecord, name: str) -> float | None:
 
 
 Limited = Callable[[str, Ending], None]
-"""Called with the id of a container that exceeded a limit: it must be destroyed."""
+"""A callback for a container that has exceeded a limit and must be destroyed. It gets the id and the reason."""
 
 
 class Containerizer(Protocol):
-    """Starts and ends containers. A container has ended when its first process has exited."""
+    """Starts and destroys containers. A container has ended once its first process has exited."""
 
     def supports(self, container: ContainerInfo | None) -> bool:
         """Check whether this containerizer runs such containers."""
@@ -87,35 +100,38 @@ class Containerizer(Protocol):
         """Launch an executor, whose sandbox already exists. Raises LaunchError. May be cancelled."""
 
     def update(self, executor: ExecutorRecord) -> None:
-        """Set the limits to the resources that the executor has now."""
+        """Set the container's limits to the resources that the executor and its tasks have now."""
 
     def destroy(self, executor: ExecutorRecord) -> None:
-        """Kill the processes that are not in the session of the first process."""
+        """Kill the container's processes. The caller itself kills those in the session of the first process."""
 
     async def clean_up(self, container_id: str) -> None:
         """Kill and remove what is left of a container."""
 
     def limitation(self, container_id: str) -> Ending | None:
-        """Return the limit that a container exceeded, if it did."""
+        """Return the resource limit that a container has exceeded, or None."""
 
     async def usage(self, executors: Sequence[ExecutorRecord]) -> dict[str, ResourceStatistics]:
-        """Read what containers use, by container id, as far as possible. `timestamp` is not set."""
+        """Return the resource usage of the containers by id, as far as it can be read. `timestamp` is left at 0."""
 
     def metrics(self) -> dict[str, float]:
         """Return its metrics, by the names that Mesos uses."""
 
     async def recover(self, executors: Sequence[ExecutorRecord]) -> None:
-        """Adopt these executors of the previous agent, and remove all other containers that it left."""
+        """Take over these executors from the previous agent process, and remove all other containers that it left."""
 
     async def close(self) -> None:
         """Close connections and files. Containers keep running."""
 
 
 class Isolator:
-    """One kind of limit or separation for containers of the mesos containerizer. This base class does nothing."""
+    """One kind of limit or separation for the containers of the mesos containerizer.
+
+    Every method of this base class does nothing, so an isolator overrides only those that it needs.
+    """
 
     def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
-        """Prepare a container. Returns fields of the `Preparation` for its first process.
+        """Prepare a container before its first process starts. Returns fields for the `Preparation` of that process.
 
         Raises OSError, and ValueError if the executor asks for something impossible.
         """
@@ -125,13 +141,13 @@ class Isolator:
         """Set the limits to these resources. Raises OSError."""
 
     def nest(self, name: str, held: Holding | None) -> None:
-        """Prepare a nested container, with limits of its own if `held` is given. `name`: see `cgroups.group_name`.
+        """Prepare a nested container, with limits of its own if `held` is given. Raises OSError.
 
-        Raises OSError.
+        `name` identifies the container and its parents (see `cgroups.group_name`).
         """
 
     def cgroups(self, name: str) -> list[str]:
-        """Return the directories of the control groups that a new process of a container joins."""
+        """Return the directories of the cgroups that a new process of a container must join."""
         return []
 
     def processes(self, name: str) -> set[int] | None:
@@ -139,26 +155,31 @@ class Isolator:
         return None
 
     def limitation(self, container_id: str) -> Ending | None:
-        """Return the limit that the container exceeded, if it did."""
+        """Return the resource limit that the container has exceeded, or None."""
         return None
 
     def usage(self, container_id: str) -> Json:
-        """Return fields of its ResourceStatistics. Called in another thread. Raises OSError."""
+        """Return the fields of the container's ResourceStatistics that this isolator knows.
+
+        This is called in another thread. Raises OSError.
+        """
         return {}
 
     def destroy(self, container_id: str) -> None:
         """Kill all processes of the container, in whatever session they are. Raises OSError."""
 
     def clean_up(self, container_id: str) -> bool:
-        """Undo `prepare`. Returns False if that must wait, because a process is still running. Raises OSError."""
+        """Undo `prepare`. Returns False if it must be tried again, because a process is still running. Raises
+        OSError.
+        """
         return True
 
     def adopt(self, executor: ExecutorRecord, held: Holding) -> None:
         """Take over a container that the previous agent prepared."""
 
     def hand_over(self) -> None:
-        """Prepare the containers for the next agent, which may be of an earlier release."""
+        """Prepare the containers for the next agent process, which may be of an earlier release. Called on exit."""
 
     def orphans(self, container_ids: set[str]) -> set[str]:
-        """Return the containers that the previous agent prepared, except these. Raises OSError."""
+        """Return the ids of the containers that the previous agent prepared, except `container_ids`. Raises OSError."""
         return set()

@@ -1,6 +1,8 @@
-"""The isolators cgroups/cpu, cgroups/mem and cgroups/pids: they set limits in a container's control groups.
+"""The isolators cgroups/cpu, cgroups/mem and cgroups/pids, which limit a container through its control groups.
 
-`ProcessTracker` gives every container a group without limits, whatever the isolation.
+They apply to tasks that run as plain processes, and support both cgroup v1 and v2 ("version" here). `base.Isolator`
+describes their methods, and `cgroups.py` finds the groups. `ProcessTracker` sets no limits. It gives every container a
+group, whatever `--isolation` says, so that all its processes can be found.
 """
 
 from __future__ import annotations
@@ -22,17 +24,18 @@ SHARES_PER_CPU, MIN_SHARES = 1024, 2
 PERIOD_MICROSECONDS, MIN_QUOTA_MICROSECONDS = 100_000, 1000
 MIN_MEMORY = 32 * MB
 _NO_LIMIT = 2**62
-"""Version 1 shows a missing limit as a number above this."""
+"""In cgroup v1, a limit that is not set reads as a number above this."""
 
 
 class CgroupIsolator(Isolator):
-    """Base class: creates, adopts and removes the groups of containers."""
+    """The base class, which creates, adopts and removes the cgroups of containers. Subclasses set the limits."""
 
     def __init__(self, *groups: ContainerGroups) -> None:
-        """`groups`: those of all controllers that are needed, the main one first."""
+        """`groups` has one item for each controller that the isolator needs, with the main controller first."""
         self._groups = groups
         self._main = groups[0]
         self._held: dict[str, Holding] = {}
+        """The resources for which each container's limits were last set."""
 
     def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
         for groups in self._groups:
@@ -46,7 +49,7 @@ class CgroupIsolator(Isolator):
             self._held[container_id] = held
 
     def limit(self, container_id: str, held: Holding, *, first: bool) -> None:
-        """Set the limits of a container. Raises OSError."""
+        """Write a container's limits to its cgroup. `first` is true for a new group. Raises OSError."""
 
     def nest(self, name: str, held: Holding | None) -> None:
         if held and self._main.path(name).parent.is_dir() and self._main.governs(name):
@@ -75,10 +78,11 @@ class CgroupIsolator(Isolator):
 
 
 class ProcessTracker(CgroupIsolator):
-    """Holds all processes of a container in a group, which they cannot leave by forking or by starting a session."""
+    """Keeps all processes of a container in one cgroup, which they cannot leave by forking or by starting a session."""
 
     def nest(self, name: str, held: Holding | None) -> None:
-        if self._main.path(name).parent.is_dir():  # an agent of an earlier release made none
+        # A parent that was started by an earlier release has no group.
+        if self._main.path(name).parent.is_dir():
             self._main.create(name)
 
     def processes(self, name: str) -> set[int] | None:
@@ -95,7 +99,8 @@ class CpuIsolator(CgroupIsolator):
 
     def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
         prepared = super().prepare(executor, held)
-        # It must report and run checks even while its task uses up their weight or their quota.
+        # A built-in executor gets priority, because it must send updates and run health checks even while its task uses
+        # up the CPU weight or the quota that they share.
         is_built_in = executor.is_command or executor.info.type is ExecutorInfo.Type.DEFAULT
         return prepared | {"runs_first": is_built_in and self._main.is_in_slice(executor.container_id)}
 
@@ -108,29 +113,37 @@ class CpuIsolator(CgroupIsolator):
             self._help_to_reconnect(container_id)
 
     def _help_to_reconnect(self, container_id: str) -> None:
-        """An executor has only seconds for that, so until the next `update` its own cpus count too."""
+        """Raise a container's CPU limits by the executor's own cpus, until the next `update`.
+
+        An executor has only seconds to reconnect to a restarted agent, and its task must not starve it meanwhile.
+        """
         if self._main.is_in_slice(container_id):
             with suppress(OSError):
                 self.update(container_id, replace(self._held[container_id], executor_cpus=0.0))
 
     def limit(self, container_id: str, held: Holding, *, first: bool) -> None:
+        """Set a container's CPU weight from its cpus, and a quota if it has a limit."""
         if self._main.is_in_slice(container_id):
             held = _as_in_docker(held)
+
         default_ceiling = held.cpus if self._enable_cfs else math.inf
         ceiling = default_ceiling if held.cpus_limit is None else held.cpus_limit
         has_ceiling = 0 < ceiling < math.inf
         quota = max(int(ceiling * PERIOD_MICROSECONDS), MIN_QUOTA_MICROSECONDS) if has_ceiling else None
+
         write = self._main.write
         if self._main.version == 2:
             write(container_id, "cpu.weight", cpu_weight(held.cpus))
             write(container_id, "cpu.max", f"{quota or 'max'} {PERIOD_MICROSECONDS}")
             return
+
         write(container_id, "cpu.shares", max(int(held.cpus * SHARES_PER_CPU), MIN_SHARES))
         if quota or not first:
             write(container_id, "cpu.cfs_period_us", PERIOD_MICROSECONDS)
             write(container_id, "cpu.cfs_quota_us", quota or -1)
 
     def usage(self, container_id: str) -> Json:
+        """Return the container's CPU times in seconds, and how often and how long it was throttled."""
         throttling = self._main.numbers(container_id, "cpu.stat")
         if self._main.version == 2:
             user, system = throttling["user_usec"] / 1e6, throttling["system_usec"] / 1e6
@@ -140,6 +153,7 @@ class CpuIsolator(CgroupIsolator):
             times = self._groups[-1].numbers(container_id, "cpuacct.stat")
             user, system = times["user"] / ticks, times["system"] / ticks
             throttled = throttling["throttled_time"] / 1e9
+
         return {
             "cpus_user_time_secs": user,
             "cpus_system_time_secs": system,
@@ -150,7 +164,11 @@ class CpuIsolator(CgroupIsolator):
 
 
 def _as_in_docker(held: Holding) -> Holding:
-    """Leave out the executor's cpus, unless it has no others. A task of 0.1 would get twice what a container gets."""
+    """Return the holding without the cpus that were added for the command executor, unless it has no others.
+
+    This makes the task's weight comparable with that of Docker containers. A task with 0.1 cpus would otherwise get
+    twice as much CPU time as the same task in Docker.
+    """
     cpus = round(held.cpus - held.executor_cpus, 3)
     limit = None if held.cpus_limit is None else round(held.cpus_limit - held.executor_cpus, 3)
     return replace(held, cpus=cpus or held.cpus, cpus_limit=limit)
@@ -163,9 +181,10 @@ class MemoryIsolator(CgroupIsolator):
         super().__init__(groups)
         self._limit_swap = limit_swap
         self._nested: dict[str, list[str]] = {}
-        """The groups of nested containers that may have limits of their own, by outermost container."""
+        """For each top-level container, the groups of its nested containers that may have limits of their own."""
 
     def limit(self, container_id: str, held: Holding, *, first: bool) -> None:
+        """Set or raise a container's memory limit, and its swap limit if it has one. A limit is never lowered."""
         hard = held.memory_limit if held.memory_limit is not None else held.memory
         amount = None if hard == math.inf else max(int(hard), MIN_MEMORY)
         if self._main.version == 2:
@@ -180,23 +199,29 @@ class MemoryIsolator(CgroupIsolator):
             limits = [("memory.limit_in_bytes", -1 if amount is None else amount)]
             if self._has_swap_limit(container_id, "memory.memsw.limit_in_bytes", first=first):
                 limits.append(("memory.memsw.limit_in_bytes", -1 if amount is None else 2 * amount))
-            # The second is for memory and swap together, and must never be below the first.
+            # The memsw limit is for memory and swap together, and must never be below the memory limit. So when both
+            # are raised, it is written first.
             for name, value in limits if first else reversed(limits):
                 self._main.write(container_id, name, value)
 
     def _has_swap_limit(self, container_id: str, name: str, *, first: bool) -> bool:
-        """The flag decides for a new container. A running one keeps what it started with."""
+        """Check whether the swap limit in the cgroup file `name` should be set for a container.
+
+        For a new container, the flag decides. A running one has a swap limit only if it was started with one.
+        """
         if not self._main.path(container_id).joinpath(name).exists():
             return False  # this kernel does not account for swap
+
         if first:
             return self._limit_swap
         now = self._main.read(container_id, name).strip()
         return now != "max" and int(now) < _NO_LIMIT
 
     def _grows(self, container_id: str, amount: int | None, name: str) -> bool:
-        """Check whether a limit would grow.
+        """Check whether `amount` (None for unlimited) is above the current limit in the cgroup file `name`.
 
-        It is never lowered, as in Mesos: the kernel could kill a process for memory that it was granted.
+        As in Mesos, a limit is never lowered, because the kernel could then kill a process for memory that it was
+        granted.
         """
         now = self._main.read(container_id, name).strip()
         return now != "max" and (amount is None or amount > int(now))
@@ -224,14 +249,19 @@ class MemoryIsolator(CgroupIsolator):
         return self._limitation(container_id)
 
     def _limitation(self, container_id: str) -> Ending | None:
+        """Return the reason for ending a container if the kernel has killed a process in its cgroup for lack of
+        memory.
+        """
         events = "memory.events" if self._main.version == 2 else "memory.oom_control"
         if not self._main.numbers(container_id, events).get("oom_kill"):
             return None
+
         limit, peak = (
             ("memory.max", "memory.peak")
             if self._main.version == 2
             else ("memory.limit_in_bytes", "memory.max_usage_in_bytes")
         )
+
         text = f"Memory limit exceeded: Requested: {self._megabytes(container_id, limit)}"
         used: tuple[Resource, ...] = ()
         with suppress(OSError):  # older kernels have no peak
@@ -258,7 +288,10 @@ class MemoryIsolator(CgroupIsolator):
 
 
 class PidsIsolator(CgroupIsolator):
-    """Counts processes and threads, and limits them if `most` is given. Mesos has no resource for them."""
+    """Counts processes and threads, and limits their number to `most` if that is given.
+
+    The limit is the same for all containers, because Mesos has no resource for processes.
+    """
 
     def __init__(self, groups: ContainerGroups, most: int | None = None) -> None:
         super().__init__(groups)

@@ -1,11 +1,12 @@
-"""Finds the control groups of this host (cgroups(7), version 1 or 2), and manages those of containers.
+"""Finds the control group hierarchies of this host (cgroups(7), v1 or v2), and manages the groups of containers.
 
-A container's group is `CGROUPS_ROOT/AGENT/CONTAINER` in the hierarchy of each controller. AGENT stands for the work
-directory, so that two agents on one host leave each other's containers alone. The groups of nested containers are
-within their parent's (see `group_name`).
+A container's group is `CGROUPS_ROOT/AGENT/CONTAINER` in the hierarchy of each controller. AGENT is a hash of the work
+directory, so that two agents on one host leave each other's containers alone. The group of a nested container is inside
+that of its parent (see `group_name`).
 
-With `--enforce_container_cpus` a new group is `SLICE/AGENT-CONTAINER` instead (see `task_slice`). No group ever moves,
-so an agent looks in both places, whatever its flags.
+With `--enforce_container_cpus`, new groups are created as `SLICE/AGENT-CONTAINER` instead, in the systemd slice that
+Docker's containers use too (see `task_slice.py`). A group is never moved, so an agent looks in both places, whatever
+its flags are now.
 """
 
 from __future__ import annotations
@@ -25,8 +26,9 @@ from mesosctl.runtime.process.control_groups import numbers
 
 _MOUNTS = Path("/proc/self/mountinfo")
 NESTED = "nested-"
+"""The prefix of the group of a nested container."""
 _LEAF = "leaf"
-"""Version 2 allows no processes in a group whose subgroups have limits. They move into this subgroup."""
+"""A subgroup for a container's own processes, since cgroup v2 allows none in a group whose subgroups have limits."""
 
 
 @dataclass(frozen=True)
@@ -37,7 +39,10 @@ class Hierarchy:
 
 
 def hierarchies(mountinfo: str, below: str) -> dict[str, Hierarchy]:
-    """Return the usable controllers of hierarchies mounted at or below a path. `mountinfo`: see proc(5)."""
+    """Return, for each usable controller, its hierarchy among those that are mounted at or below the path `below`.
+
+    `mountinfo` is the content of /proc/self/mountinfo (see proc(5)).
+    """
     by_controller: dict[str, Hierarchy] = {}
     for line in mountinfo.splitlines():
         fields, _, rest = line.partition(" - ")
@@ -45,6 +50,8 @@ def hierarchies(mountinfo: str, below: str) -> dict[str, Hierarchy]:
         kind, _, options = rest.split(maxsplit=2)
         if not path.is_relative_to(below):
             continue
+
+        # In v1, the mount options name the controllers. In v2, a file lists them.
         if kind == "cgroup":
             for controller in options.split(","):
                 by_controller.setdefault(controller, Hierarchy(path, 1))
@@ -56,12 +63,15 @@ def hierarchies(mountinfo: str, below: str) -> dict[str, Hierarchy]:
 
 
 def host_hierarchies(below: str) -> dict[str, Hierarchy]:
-    """Return the hierarchies of this host. Raises OSError."""
+    """Return this host's hierarchy for each controller, among those mounted at or below `below`. Raises OSError."""
     return hierarchies(_MOUNTS.read_text(), below)
 
 
 def tracking_hierarchy(below: str) -> Hierarchy | None:
-    """Return a hierarchy whose groups can hold processes without limiting them. Raises OSError."""
+    """Return a hierarchy whose groups can hold processes without limiting them, or None. Raises OSError.
+
+    That is the one of the v1 controller `freezer`, or else the v2 hierarchy.
+    """
     mountinfo = _MOUNTS.read_text()
     unified = (Path(line.split()[4]) for line in mountinfo.splitlines() if " - cgroup2 " in line)
     fallback = next((Hierarchy(path, 2) for path in unified if path.is_relative_to(below)), None)
@@ -69,12 +79,12 @@ def tracking_hierarchy(below: str) -> Hierarchy | None:
 
 
 def group_name(ids: Sequence[str]) -> str:
-    """Return the name of a container's group. `ids`: from the outermost container on."""
+    """Return the name of a container's group, from its id and those of its parents, the outermost first."""
     return f"/{NESTED}".join(ids)
 
 
 def _read_pids(procs: TreeEntry) -> list[int]:
-    """Read a file `cgroup.procs`. It lists the processes of other pid namespaces as 0, and these are left out."""
+    """Return the pids in a file `cgroup.procs`. Processes of other pid namespaces appear as 0, and are left out."""
     try:
         with open(os.open(procs.name, os.O_RDONLY, dir_fd=procs.parent), "rb") as file:
             return [pid for pid in map(int, file.read().split()) if pid]
@@ -83,12 +93,19 @@ def _read_pids(procs: TreeEntry) -> list[int]:
 
 
 class ContainerGroups:
-    """The groups of one agent's containers for one controller."""
+    """The cgroups of one agent's containers, for one controller.
+
+    A group's `name` is a container id, or a result of `group_name` for a nested container.
+    """
 
     def __init__(
         self, hierarchy: Hierarchy, root: str, work_dir: str, controller: str | None, *, use_slice: bool = False
     ) -> None:
-        """Create the parent of new groups. Raises OSError if that is not permitted."""
+        """Create the parent of the agent's groups, and enable the controller there. Raises OSError if not permitted.
+
+        `root` is the flag `cgroups_root`. `controller` is None for groups that only track processes. With `use_slice`,
+        new groups are created in the slice.
+        """
         self._controller = controller
         self.version = hierarchy.version
         self._agent = agent_key(work_dir)
@@ -96,8 +113,9 @@ class ContainerGroups:
         self._slice = hierarchy.path / slice_name(root)
         self._use_slice = use_slice
 
-        # In the slice the agent's group stays empty. While it hands a controller down, the kernel does not let systemd
-        # take that controller from the slice, as it would when the last Docker container ends.
+        # In the slice, the agent's group holds no containers, and only keeps the controller enabled. systemd would take
+        # the controller from the slice when the last Docker container ends, but the kernel forbids that while a child
+        # group has it in its `subtree_control`.
         agent_group = self._slice / self._agent if use_slice else self._own_parent
         agent_group.mkdir(parents=True, exist_ok=True)
         if self.version == 2 and controller:
@@ -105,17 +123,18 @@ class ContainerGroups:
                 group.joinpath("cgroup.subtree_control").write_text(f"+{controller}")
 
     def path(self, name: str) -> Path:
-        """Return where a group is, or else where it will be."""
+        """Return the directory of a group: where it is if it exists, and otherwise where it would be created."""
         return self._slice / f"{self._agent}-{name}" if self.is_in_slice(name) else self._own_parent / name
 
     def is_in_slice(self, name: str) -> bool:
+        """Check whether a container's group is in the slice or, if it does not exist yet, would be created there."""
         outermost = name.partition("/")[0]
         if self._use_slice:
             return not self._own_parent.joinpath(outermost).is_dir()
         return self._slice.joinpath(f"{self._agent}-{outermost}").is_dir()
 
     def governs(self, name: str) -> bool:
-        """Check whether the controller applies to a container. An agent with other flags may have started it."""
+        """Check whether this controller applies to a container. It may not if an agent with other flags started it."""
         group = self.path(name.partition("/")[0])
         if not group.is_dir():
             return False
@@ -131,6 +150,7 @@ class ContainerGroups:
         """Create the group of a nested container, so that it can have limits of its own."""
         parent = self.path(name).parent
         if self.version == 2:
+            # Move the parent's own processes to a subgroup first, or the kernel would refuse to enable the controller.
             parent.joinpath(_LEAF).mkdir(exist_ok=True)
             for pid in parent.joinpath("cgroup.procs").read_text().split():
                 with suppress(ProcessLookupError):
@@ -139,7 +159,10 @@ class ContainerGroups:
         self.create(name)
 
     def joined_by(self, name: str) -> str | None:
-        """Return the directory for a new process of a container: its own group or the closest one around it."""
+        """Return the directory of the group that a new process of a container should join, or None if there is none.
+
+        That is the container's own group, or else that of its closest ancestor.
+        """
         while name and not self.path(name).is_dir():
             name = name.rpartition("/")[0]
         if not name:
@@ -148,6 +171,7 @@ class ContainerGroups:
         return str(leaf if leaf.is_dir() else leaf.parent)
 
     def names(self) -> set[str]:
+        """Return the ids of all top-level containers of this agent that have a group."""
         own = {group.name for group in self._own_parent.glob("*") if group.is_dir()}
         return own | {group.name.partition("-")[2] for group in self._slice.glob(f"{self._agent}-*")}
 
@@ -158,11 +182,11 @@ class ContainerGroups:
         return self.path(container_id).joinpath(name).read_text()
 
     def numbers(self, container_id: str, name: str) -> dict[str, int]:
-        """Read a file with a name and a number on each line."""
+        """Parse a file of a container's group that has a key and a number on each line, such as `cpu.stat`."""
         return numbers(self.path(container_id) / name)
 
     def processes(self, container_id: str) -> Iterator[int]:
-        """Yield the processes of a container's group and of those within it."""
+        """Yield the pids in a container's group and in its subgroups."""
         with suppress(FileNotFoundError):
             for entry in walk_tree(self.path(container_id), on_error=lambda error: None):
                 if entry.name == "cgroup.procs":
@@ -174,7 +198,7 @@ class ContainerGroups:
                 os.kill(pid, signal.SIGKILL)
 
     def remove(self, container_id: str) -> bool:
-        """Remove a container's group and those within it. Returns False if there are still processes in them."""
+        """Remove a container's group and its subgroups. Returns False if there are still processes in them."""
         try:
             with suppress(FileNotFoundError):
                 for entry in walk_tree(self.path(container_id), on_error=lambda error: None):

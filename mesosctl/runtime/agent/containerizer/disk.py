@@ -1,4 +1,4 @@
-"""The isolator disk/du: adds up the files of each sandbox from time to time, and enforces the limit."""
+"""The isolator disk/du, which regularly measures the sandbox of each container and enforces its disk limit."""
 
 from __future__ import annotations
 
@@ -24,8 +24,10 @@ class _Sandbox:
 
 
 class DiskIsolator(Isolator):
+    """Measures sandboxes in a background task. With `enforce`, it reports those that exceed their `disk` resource."""
+
     def __init__(self, interval: float, *, enforce: bool) -> None:
-        """`interval`: seconds between two measurements."""
+        """`interval` is the number of seconds between two measurements."""
         self._interval = interval
         self._enforce = enforce
         self._sandboxes: dict[str, _Sandbox] = {}
@@ -60,7 +62,7 @@ class DiskIsolator(Isolator):
         return {"disk_used_bytes": sandbox.used, "disk_limit_bytes": sandbox.limit} if sandbox else {}
 
     async def _measure(self) -> None:
-        """Measure as long as there are containers."""
+        """Measure all sandboxes at each interval, until there are no containers left."""
         while self._sandboxes:
             await asyncio.sleep(self._interval)
             for sandbox in list(self._sandboxes.values()):

@@ -1,8 +1,11 @@
-"""The docker containerizer: runs executors and tasks in containers of a Docker engine.
+"""The docker containerizer, which runs executors and tasks in the containers of a Docker engine.
 
-The agent pulls the image. An executor process (see `mesosctl.runtime.executor.docker`) creates and watches the
-container, so that it keeps running while the agent is down, as in Apache Mesos. Containers are named
-`mesos-<container id>`. They are removed some time after they have ended, so that one can inspect them.
+The agent pulls the image, and collects the container's settings in a `ContainerPlace`. It passes that to an executor
+process on the host (`mesosctl.runtime.executor.docker`), which creates and watches the container. As in Apache Mesos,
+the container therefore keeps running while the agent is down.
+
+Containers are named `mesos-<container id>`. They are removed only some time after they have ended, so that they can be
+inspected. `base.Containerizer` describes the public methods.
 """
 
 from __future__ import annotations
@@ -72,16 +75,16 @@ _CLEAN_UP_TRIES = 10
 _CLEAN_UP_SECONDS = 0.5
 _RETRY_SECONDS = 1.0
 _PULL_TRIES = 3
-"""If the disk has no room for an image. More is freed before each."""
+"""How often a pull is tried if the disk has no room for the image. More space is freed before each retry."""
 _CLOSE_SECONDS = 5.0
 _INFO_SECONDS = 60.0
-"""How long the engine's drivers are remembered: it runs several programs to answer."""
+"""How long the engine's `info` is cached. Asking is slow, because the engine runs several programs to answer."""
 _USAGE_SECONDS = 10.0
-"""The engine's time to report usage; then it is unknown."""
+"""How long to wait for a container's statistics. After that, its usage is reported as unknown."""
 
 
 class DockerContainerizer:
-    """Must be created in a running event loop."""
+    """The `Containerizer` for tasks with a Docker image. Must be created in a running event loop."""
 
     def __init__(
         self,
@@ -91,33 +94,44 @@ class DockerContainerizer:
         executors: Callable[[], Iterable[ExecutorRecord]],
         make_room: Callable[[Path], Awaitable[bool]],
     ) -> None:
-        """`executors` returns those that are not completed. `make_room` frees some of a disk, if it can."""
+        """Create the client of the engine, and the helpers that watch it and prune its images.
+
+        `executors` returns the agent's current executors. `make_room` tries to free space on the disk of a path, and
+        returns whether it has freed any.
+        """
         self._make_room = make_room
         self._executors = executors
         self._flags = flags
         self._fork_server = fork_server
         self._clock = clock
+
         self.engine = Engine(flags.docker_socket)
         self.watch = EngineWatch(self.engine, flags.docker_socket)
         self.images = ImagePruner(self.engine, flags.work_dir, flags.image_retention, clock.now)
         self._info = EngineInfo()
         self._info_until = -math.inf
+
         self._slice = slice_name(flags.cgroups_root)
         if flags.enforce_container_cpus:
             declare_slice(self._slice)
+
         self.garbage = DockerGarbage(
             self.engine, self.images, flags.work_dir, partial(_images_of, executors), clock.monotonic
         )
         self._secrets = SecretFiles(flags.work_dir, flags.runtime_dir)
         self._variables = configured_variables(flags.executor_environment_variables)
+
         self._updating = asyncio.Lock()
         self._pulls = Timings()
         self._pull_shares = Shares(PULLS)
         self._private = PrivateImages(flags.work_dir) if flags.private_images else None
+
         self._pending: set[asyncio.Task[None]] = set()
+        """Calls to the engine that are running in the background."""
         self._leftovers: set[str] = set()
-        """The names of containers without an executor that may still run, because the engine was away."""
+        """The names of containers that should have been killed while the engine was down, and may still be running."""
         self._retries: set[asyncio.Task[None]] = set()
+        """Background tasks that wait for the engine to come back."""
 
     def supports(self, container: ContainerInfo | None) -> bool:
         return in_docker(container)
@@ -127,39 +141,56 @@ class DockerContainerizer:
         try:
             await self._launch(executor, environment)
         except LaunchError:
-            await self.watch.require_engine()  # if it has stopped meanwhile, as during a pull, the task is not to blame
+            # If the engine has stopped meanwhile, for example during the pull, report that instead. It is not the
+            # task's fault.
+            await self.watch.require_engine()
             raise
 
     async def _launch(self, executor: ExecutorRecord, environment: Mapping[str, str]) -> None:
+        """Work out the container's settings, pull its image, and start the executor process that creates it.
+
+        Raises LaunchError if any step fails.
+        """
         variables = dict(environment)
         container = executor.info.container
         assert container is not None
         try:
-            await self._end_leftovers()  # one of them may use the volume of this task
+            # A leftover container may still be using the volume of this task.
+            await self._end_leftovers()
             place = await self._with_log_limits(self._place(executor))
             place = msgspec.structs.replace(place, has_cgroup_v2=(await self._engine_info()).has_cgroup_v2)
             if self._flags.enforce_container_cpus:
                 place = msgspec.structs.replace(place, shared_group=await self._shared_group())
+
+            # The requests are built only so that an invalid task fails before its image is pulled.
             if executor.is_command:
                 task_request(place, next(executor.tasks()).info)
             else:
                 variables[CUSTOM_EXECUTOR] = encode(executor.info).decode()
                 create_request(place, container, executor.info.command or CommandInfo(shell=False))
+
             docker = docker_info(container)
             async with self.images.using(docker.image, executor.info.framework_id):
                 await self._provide(docker, executor)
+
             if container.type is ContainerInfo.Type.MESOS:
                 place = await self._as_in_mesos(place, docker.image, executor.user)
             place = await self._with_user(place, container, executor)
             variables[DOCKER_PLACE] = msgspec.json.encode(place).decode()
         except (EngineError, OSError, ValueError, LookupError) as error:
             raise LaunchError(str(error)) from None
+
         self._fork_server.launch(SpawnRequest(executor.container_id, executor.directory, variables))
 
     def _place(self, executor: ExecutorRecord) -> ContainerPlace:
-        # The executor of a command task runs outside the container, whose limits are those of the task.
+        """Return the basic settings of an executor's container: name, limits, mounts and variables.
+
+        This also writes the files of the container's secret volumes.
+        """
+        # A command executor runs outside the container, so its own resources are not added to the limits.
         own = executor.info.resources if not executor.is_command else ()
         held = Resources.of([*own, *(resource for task in executor.tasks() for resource in task.info.resources)])
+
         return ContainerPlace(
             socket=self._flags.docker_socket,
             name=f"{NAME_PREFIX}{executor.container_id}",
@@ -177,14 +208,17 @@ class DockerContainerizer:
         )
 
     def _shared_variables(self, executor: ExecutorRecord) -> dict[str, str]:
-        """Return the variables that a container has besides those of its command."""
+        """Return the variables that a container gets besides those of its command: the proxy's and the agent's."""
         commands = (executor.info.command, *(task.info.command for task in executor.tasks()))
         environments = (command.environment for command in commands if command and command.environment)
         own_names = (variable.name for environment in environments for variable in environment.variables)
         return container_proxy([*own_names, *self._variables]) | self._variables
 
     async def _as_in_mesos(self, place: ContainerPlace, image: str, user: str | None) -> ContainerPlace:
-        """A container of type MESOS runs as the task's user, and in the sandbox unless its image sets a directory."""
+        """Return the settings for a container of type MESOS that has a Docker image.
+
+        It runs as the task's user, and in the sandbox unless its image sets a working directory.
+        """
         return msgspec.structs.replace(
             place,
             user=str(ids_of(user)) if user else None,
@@ -194,12 +228,17 @@ class DockerContainerizer:
     async def _with_user(
         self, place: ContainerPlace, container: ContainerInfo, executor: ExecutorRecord
     ) -> ContainerPlace:
-        """Find out who the container runs as, and give that user its volumes and its sandbox."""
+        """Work out which user the container runs as, and give that user its sandbox and its persistent volumes.
+
+        For a container that is marked "never root" (see `container_rights.py`), the returned settings name that user.
+        Nothing is done if the agent is not root, or if the container has no volumes and needs no user from its image.
+        """
         docker, command = docker_info(container), executor.info.command or CommandInfo(shell=False)
         volumes = volume_paths(self._flags.work_dir, executor.resources())
         wanted = wanted_user((parameter.key, parameter.value) for parameter in docker.parameters)
         if docker.network is ContainerInfo.DockerInfo.Network.HOST or executor.user is None:
-            wanted = None  # on the host's network, an id is an identity
+            # On the host's network, a uid identifies a process to the host's services, so the task may not choose one.
+            wanted = None
         is_user_of_image = command.user is not None and not has_account(command.user)
         if os.geteuid() != ROOT.uid or not (volumes or is_user_of_image or wanted is not None):
             return place
@@ -209,7 +248,8 @@ class DockerContainerizer:
             place = msgspec.structs.replace(place, user=str(self._unprivileged(wanted, image, executor)))
         ids = image.resolve(create_request(place, container, command, executor.resources()).get("User"))
         if ids is None:
-            return place  # the engine knows better, or says what is wrong
+            # The user cannot be resolved here. The engine either knows it, or reports the error.
+            return place
 
         if ids.uid != ROOT.uid:
             os.chown(executor.directory, *ids)
@@ -219,6 +259,7 @@ class DockerContainerizer:
         return place
 
     def _unprivileged(self, wanted: str, image: ImageAccounts, executor: ExecutorRecord) -> Ids:
+        """Return the ids for a "never root" container. If they are not the image's, say why in the task's stderr."""
         assert executor.user is not None
         setuid_works = not self._flags.confines(executor.user)
         chosen = unprivileged_user(wanted, image, ids_of(executor.user), setuid_works=setuid_works)
@@ -228,7 +269,9 @@ class DockerContainerizer:
         return chosen.ids
 
     async def _with_log_limits(self, place: ContainerPlace) -> ContainerPlace:
-        """The engine keeps its own copy of a container's output, for `docker logs`."""
+        """Return the settings with the agent's limits for logs, which the engine applies to its copy for `docker
+        logs`.
+        """
         if not self._flags.task_log_size:
             return place
         driver = (await self._engine_info()).logging_driver
@@ -236,7 +279,7 @@ class DockerContainerizer:
         return msgspec.structs.replace(place, log_driver=driver, log_options=options)
 
     async def _shared_group(self) -> SharedGroup | None:
-        """Return the slice, in the words of the engine's driver. None: the engine has no control groups."""
+        """Return the cgroup slice for tasks, spelled for the engine's cgroup driver. None if it uses no cgroups."""
         info = await self._engine_info()
         parent = {"systemd": self._slice, "cgroupfs": f"/{self._slice}"}.get(info.cgroup_driver)
         return SharedGroup(parent, version=2 if info.has_cgroup_v2 else 1) if parent else None
@@ -248,7 +291,7 @@ class DockerContainerizer:
         return self._info
 
     async def _provide(self, docker: ContainerInfo.DockerInfo, executor: ExecutorRecord) -> None:
-        """Pull the image if the task cannot have the cached one, or asks for a fresh one."""
+        """Pull the image, unless it is cached and this task may use the cached one. `force_pull_image` always pulls."""
         owner = owner_of(executor)
         if not docker.force_pull_image and await self._is_cached_for(docker.image, owner):
             return
@@ -264,12 +307,19 @@ class DockerContainerizer:
         return image is not None and self._private.may_use(image.id, owner)
 
     async def _pull(self, docker: ContainerInfo.DockerInfo, executor: ExecutorRecord) -> None:
+        """Pull an image with the right registry credentials, and record the pull. Raises LaunchError if it fails.
+
+        With `--private_images`, an image that was pulled with the task's own credentials is recorded as private to the
+        task's Marathon group.
+        """
         own = docker_image(executor.info.container)
         has_own_login = login_of_task(docker.image, executor.directory, own) is not None
         login = await asyncio.to_thread(find_login, docker.image, executor.directory, self._flags.docker_config, own)
+
         with open_output(executor.directory, "stderr", executor.user) as stderr:
             stderr.write(f"Pulling image '{docker.image}'\n".encode())
         cached = {image.id for image in await self.engine.images()} if self._private and has_own_login else set()
+
         began = self._clock.monotonic()
         try:
             async with self.images.pulling(docker.image):
@@ -277,6 +327,7 @@ class DockerContainerizer:
         except EngineError as error:
             raise LaunchError(f"Failed to pull image '{docker.image}': {error}") from None
         self._pulls.add(self._clock.monotonic() - began)
+
         if self._private and (image := await self.engine.image(docker.image)):
             if has_own_login:
                 self._private.admit(image.id, owner_of(executor), was_cached=image.id in cached)
@@ -284,7 +335,10 @@ class DockerContainerizer:
                 self._private.publish(image.id)
 
     async def _download(self, image: str, login: Mapping[str, str] | None) -> None:
-        """An image can be larger than the space that the collector keeps free. Raises EngineError."""
+        """Pull an image. If the disk runs full, free some space and try again. Raises EngineError.
+
+        That can happen because an image may be larger than the space that the garbage collector keeps free.
+        """
         for tries_left in reversed(range(_PULL_TRIES)):
             try:
                 await self.engine.pull(image, login)
@@ -298,12 +352,15 @@ class DockerContainerizer:
             self._spawn(self._update(f"{NAME_PREFIX}{executor.container_id}", holding(executor)))
 
     async def _update(self, name: str, held: Holding) -> None:
-        async with self._updating:  # otherwise an earlier update could overtake a later one
+        """Set the CPU and memory limits of a running container."""
+        # The lock keeps an earlier update from overtaking a later one.
+        async with self._updating:
             if (details := await self.engine.inspect(name)) is None:
                 return
-            # It stays where it was started, whatever the flags are now.
+
+            # A container stays in the cgroup where it was started, whatever the flags are now.
             is_in_slice = details["HostConfig"].get("CgroupParent", "").lstrip("/") == self._slice
-            # Limits depend on nothing else.
+            # The limits are computed from a `ContainerPlace`, but do not depend on the fields that are left empty.
             place = ContainerPlace(
                 socket="",
                 name="",
@@ -330,8 +387,13 @@ class DockerContainerizer:
         await self._clean_up(f"{NAME_PREFIX}{container_id}")
 
     async def _clean_up(self, name: str) -> None:
+        """Make sure that a container has stopped, and schedule its removal.
+
+        If the engine is down, the container becomes a "leftover", which is killed as soon as the engine is back.
+        """
         try:
-            if self.watch.is_down:  # an engine that hangs would hold back the task's last status
+            # Do not even ask. An engine that hangs would delay the task's last status.
+            if self.watch.is_down:
                 raise EngineAway("Docker is down")
             await self._end(name)
         except EngineAway as error:
@@ -341,10 +403,11 @@ class DockerContainerizer:
             self._leftovers.add(name)
         except EngineError as error:
             log.error("Cannot stop the container %s: %s", name, error)
+
         self._clock.after(self._flags.docker_remove_delay, lambda: self._spawn(self.engine.remove(name)))
 
     async def _end_leftovers(self) -> None:
-        """Raises EngineAway."""
+        """Kill the containers that could not be killed earlier. Raises EngineAway if the engine is still down."""
         while self._leftovers:
             name = min(self._leftovers)
             try:
@@ -356,6 +419,8 @@ class DockerContainerizer:
             self._leftovers.discard(name)
 
     def _when_engine_is_back(self, work: Callable[[], Awaitable[None]]) -> None:
+        """Try `work` every second in the background, until it no longer raises EngineAway."""
+
         async def retry() -> None:
             while True:
                 await asyncio.sleep(_RETRY_SECONDS)
@@ -367,7 +432,10 @@ class DockerContainerizer:
         task.add_done_callback(self._retries.discard)
 
     async def _end(self, name: str) -> None:
-        """Kill a container, even if its executor was killed just before it started the container."""
+        """Kill a container, and wait a few seconds at most until it has stopped.
+
+        One that is only created is removed instead. Its executor may have been killed just before starting it.
+        """
         for _ in range(_CLEAN_UP_TRIES):
             inspection = await self.engine.inspect(name)
             status = (inspection.get("State") or {}).get("Status") if inspection else "dead"
@@ -387,20 +455,23 @@ class DockerContainerizer:
         return {executor.container_id: used for executor, used in zip(executors, usages, strict=True)}
 
     async def _usage(self, executor: ExecutorRecord) -> ResourceStatistics:
-        """Return what a container uses, or no figures if the engine gives none that make sense."""
+        """Return a container's resource usage, or empty statistics if the engine's answer makes no sense."""
         with skip_on_failure(log, f"read the usage of container {executor.container_id}"):
             return await self._read_usage(f"{NAME_PREFIX}{executor.container_id}")
         return ResourceStatistics(timestamp=0.0)
 
     async def _read_usage(self, name: str) -> ResourceStatistics:
+        """Ask the engine for a container's CPU, memory and process figures. They are left unset if it has none."""
         stats = inspection = None
         with suppress(EngineError, TimeoutError):
             async with asyncio.timeout(_USAGE_SECONDS):
                 stats = await self.engine.stats(name)
                 inspection = await self.engine.inspect(name)
+
         statistics = ResourceStatistics(timestamp=0.0)
         if not stats or "usage" not in (stats.get("memory_stats") or {}):
             return statistics
+
         memory, cpu = stats["memory_stats"], stats["cpu_stats"]["cpu_usage"]
         throttling = stats["cpu_stats"].get("throttling_data", {})
         return msgspec.structs.replace(
@@ -426,7 +497,10 @@ class DockerContainerizer:
             self._when_engine_is_back(self._take_over)
 
     async def _take_over(self) -> None:
-        """Raises EngineError."""
+        """Clean up the containers that have no executor any more, and clear the memory protection of the others.
+
+        Raises EngineError.
+        """
         await self._recover_orphans()
         if (await self._engine_info()).has_cgroup_v2:
             for executor in self._executors():
@@ -435,19 +509,20 @@ class DockerContainerizer:
                         await self._unprotect(executor)
 
     async def _unprotect(self, executor: ExecutorRecord) -> None:
-        """Clear the `memory.low` that an earlier release has set, unless the task itself asks for it."""
+        """Clear the `memory.low` that an earlier release has set for a container, unless the task asks for it."""
         docker = executor.info.container.docker if executor.info.container else None
         if docker and any(parameter.key == "memory-reservation" for parameter in docker.parameters):
             return
 
-        # The engine cannot do this: in an update, a reservation of 0 means that it stays as it is.
+        # The engine cannot do this, because in its update call a reservation of 0 means "leave unchanged".
         details = await self.engine.inspect(f"{NAME_PREFIX}{executor.container_id}")
         if details and details["State"]["Pid"] and details["HostConfig"].get("MemoryReservation"):
             await asyncio.to_thread(unprotect_group, container_group(details["State"]["Pid"], details["Id"], "memory"))
 
     async def _recover_orphans(self) -> None:
+        """Clean up each container of this agent that does not belong to a live executor."""
         containers = await self.engine.labelled(f"{LABEL_AGENT}={self._flags.work_dir}")
-        # The engine may have been away for long, so tasks have come and gone since the agent's start.
+        # Use the current executors. If the engine was down for long, tasks have come and gone since the agent started.
         living = (executor for executor in self._executors() if executor.state is not ExecutorState.TERMINATED)
         container_ids = {executor.container_id for executor in living}
         for container in containers:
@@ -455,8 +530,9 @@ class DockerContainerizer:
                 await self._recover_orphan(container)
 
     async def _recover_orphan(self, container: ContainerSummary) -> None:
+        """Clean up a container that has no executor. A running one is killed only with `docker_kill_orphans`."""
         if container.state == "running":
-            # Without our name, nothing says that it is not the container of a running task.
+            # A container without our name prefix cannot be matched to an executor, so it may belong to a running task.
             if not self._flags.docker_kill_orphans or not container.name.startswith(NAME_PREFIX):
                 return
             log.warning("Killing the container %s, which has no executor", container.name)
@@ -464,9 +540,11 @@ class DockerContainerizer:
             await self._clean_up(container.name)
 
     async def close(self) -> None:
-        for retry in self._retries:  # the next agent finds those containers as orphans
+        # The next agent process will find the containers of these retries as orphans.
+        for retry in self._retries:
             retry.cancel()
-        if self._pending:  # such as the kills of an agent that leaves for good
+        # Give pending calls time to finish, such as the kills of an agent that is leaving the cluster for good.
+        if self._pending:
             await asyncio.wait(self._pending, timeout=_CLOSE_SECONDS)
         await self.engine.close()
 
@@ -477,7 +555,11 @@ class DockerContainerizer:
 
 
 def _memory_details(inspection: Json | None, reported: Json) -> Json:
-    """Read the container's control group: what the engine reports lacks swap, and on cgroup v1 shared memory."""
+    """Return the fields of a container's statistics that break down its memory usage.
+
+    They are read from its cgroup if possible, because the engine's figures in `reported` lack swap and, on cgroup v1,
+    shared memory.
+    """
     if inspection:
         with suppress(OSError):
             return memory_statistics(container_group(inspection["State"]["Pid"], inspection["Id"], "memory"))
@@ -498,10 +580,14 @@ def _images_of(executors: Callable[[], Iterable[ExecutorRecord]]) -> dict[str, s
 
 
 def _admit_image_accounts(image: ImageAccounts, volumes: Sequence[Path]) -> None:
-    """Many images start as root, create a directory in their volume, and switch to an account of their own, which then
-    has to pass through the volume's top directory. An account of the host with the same id gets in as well."""
+    """Let the service accounts of an image list and enter the volumes that belong to root.
+
+    Many images start as root, create a directory in their volume, and then switch to an account of their own, which has
+    to pass through the volume's top directory. An account of the host with the same uid gets access too.
+    """
     for volume in volumes:
-        if image.service_uids() and volume.stat().st_uid == ROOT.uid:  # otherwise the volume has its user
+        # A volume that does not belong to root already has its own user.
+        if image.service_uids() and volume.stat().st_uid == ROOT.uid:
             try:
                 let_read(volume, image.service_uids())
             except OSError as error:  # most images do not need it

@@ -1,4 +1,8 @@
-"""Chooses the user of a Docker container that must never be root (see `container_rights`)."""
+"""Chooses the user of a Docker container that must never run as root.
+
+Marathon marks such containers when it runs them for a `deploy` login (see `container_rights.py`). The task names a
+harmless account of the host, and the user that it would prefer. The agent grants that preference if it is safe.
+"""
 
 from __future__ import annotations
 
@@ -14,18 +18,21 @@ from mesosctl.runtime.process.user import ROOT, Ids
 class ChosenUser(NamedTuple):
     ids: Ids
     remark: str = ""
-    """For the task's output, if it does not run as its image expects."""
+    """A note for the task's stderr, if it does not run as the user that its image expects."""
 
 
 def unprivileged_user(wanted: str, image: ImageAccounts, account: Ids, *, setuid_works: bool) -> ChosenUser:
-    """The user that a task wants, or else its image's. If the image's is unsafe, the task's account on the host.
+    """Return the ids of the user `wanted` or, if that is empty, of the image's default user.
 
-    `setuid_works`: the app's author can gain rights on the host by running a setuid program. Raises LaunchError.
+    If the image's default is unsafe, return `account`, the task's account on the host, with a remark. If a user that
+    was explicitly wanted is unsafe, raise LaunchError. `setuid_works` means that the app's author could gain rights on
+    the host by running a setuid program there.
     """
     ids = image.resolve(wanted)
     problem = _problem(ids, account, setuid_works=setuid_works)
     if ids and not problem:
         return ChosenUser(ids)
+
     if wanted:
         raise LaunchError(f"Cannot run as user '{wanted}': {problem}")
     user = image.default_user or "root"
@@ -33,6 +40,7 @@ def unprivileged_user(wanted: str, image: ImageAccounts, account: Ids, *, setuid
 
 
 def _problem(ids: Ids | None, account: Ids, *, setuid_works: bool) -> str:
+    """Return why a container must not run with these ids, or "" if it may."""
     if ids is None:
         return "the image has no such account or group; set user to UID:GID"
     if ids.uid == ROOT.uid:
@@ -43,6 +51,7 @@ def _problem(ids: Ids | None, account: Ids, *, setuid_works: bool) -> str:
 
 
 def _is_known_on_host(ids: Ids) -> bool:
+    """Check whether the host has a user with this uid, or a group with this gid."""
     for look_up, number in ((pwd.getpwuid, ids.uid), (grp.getgrgid, ids.gid)):
         try:
             look_up(number)

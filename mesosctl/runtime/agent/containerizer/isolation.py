@@ -1,4 +1,8 @@
-"""Selects the isolators: those that `--isolation` names, and those that every container has."""
+"""Creates the isolators of the mesos containerizer from the agent's flags.
+
+An isolator adds one kind of limit or separation to tasks that run as plain processes (see `base.py`). Some are always
+used, some are listed in `--isolation`, and some follow from other flags.
+"""
 
 from __future__ import annotations
 
@@ -36,6 +40,7 @@ from mesosctl.runtime.process.spawn import may_join, may_unshare
 log = logging.getLogger(__name__)
 
 _TRIAL = "trial"
+"""The name of a temporary cgroup that tests whether the agent can put processes into cgroups."""
 _ALIASES = {
     "process": ("posix/cpu", "posix/mem"),
     "posix": ("posix/cpu", "posix/mem"),
@@ -54,13 +59,15 @@ _ALWAYS = {
     "volume/sandbox_path",
     "volume/secret",
 }
-"""Always active for containers that ask for them. posix/cpu and posix/mem only measure."""
+"""Isolators that `--isolation` may list, but need not. posix/cpu and posix/mem only measure usage. The others take
+effect whenever a container asks for their feature.
+"""
 
 
 def isolators(flags: AgentFlags) -> list[Isolator]:
     """Return the isolators, in the order in which they prepare a container.
 
-    Raises ValueError if the flag names one that does not exist or cannot work on this host.
+    Raises ValueError if `--isolation` names one that does not exist or cannot work on this host.
     """
     names = _isolator_names(flags.isolation)
     return [
@@ -75,7 +82,7 @@ def isolators(flags: AgentFlags) -> list[Isolator]:
 
 
 def _isolator_names(flag: str) -> list[str]:
-    """The names in the flag, with aliases expanded."""
+    """Return the names in `--isolation`, with aliases expanded and without duplicates."""
     names: list[str] = []
     for written in (part.strip() for part in flag.split(",")):
         names += [name for name in _ALIASES.get(written, (written,)) if name and name not in names]
@@ -83,6 +90,7 @@ def _isolator_names(flag: str) -> list[str]:
 
 
 def _listed_isolators(names: list[str], flags: AgentFlags) -> Iterator[Isolator]:
+    """Yield the isolators that `--isolation` lists. Raises ValueError for an unknown one."""
     for name in names:
         if name.startswith("cgroups/") and name not in IGNORED_ISOLATORS:
             yield _cgroup_isolator(name, flags)
@@ -98,7 +106,10 @@ def _listed_isolators(names: list[str], flags: AgentFlags) -> Iterator[Isolator]
 
 
 def _implied_isolators(names: list[str], flags: AgentFlags) -> Iterator[Isolator]:
-    """Those that other flags ask for. Unlike a listed one, the agent starts without them if they cannot work."""
+    """Yield the cgroup isolators that other flags call for, unless they are listed anyway.
+
+    If one of these cannot work on this host, the agent logs a warning and starts without it.
+    """
     for name, is_wanted, limited in (
         ("cgroups/cpu", flags.enforce_container_cpus, "CPU time"),
         ("cgroups/mem", flags.enforce_container_mem, "memory"),
@@ -112,7 +123,7 @@ def _implied_isolators(names: list[str], flags: AgentFlags) -> Iterator[Isolator
 
 
 def _tracker(flags: AgentFlags) -> list[Isolator]:
-    """Return the process tracker, if this agent can use control groups."""
+    """Return a list with the `ProcessTracker`, or an empty one if this agent cannot put processes into cgroups."""
     with suppress(OSError):
         if os.geteuid() == 0 and (hierarchy := tracking_hierarchy(flags.cgroups_hierarchy)):
             groups = _groups_in(hierarchy, None, flags)
@@ -126,6 +137,7 @@ def _tracker(flags: AgentFlags) -> list[Isolator]:
 
 
 def _cgroup_isolator(name: str, flags: AgentFlags) -> Isolator:
+    """Create the isolator `cgroups/…`. Raises ValueError if it is unknown, or cannot work on this host."""
     try:
         hierarchies = host_hierarchies(flags.cgroups_hierarchy)
         match name:

@@ -1,9 +1,11 @@
-"""Finds the login for an image's registry in a Docker configuration.
+"""Finds the credentials (the "login") with which the agent pulls a Docker image from its registry.
 
-It looks where Apache Mesos does: in the image of a container of type MESOS, in the
-sandbox (`.docker/config.json` and `.dockercfg`, which the task fetched), then
-in the agent's `--docker_config`. As the docker client does, it asks the programs `docker-credential-…` that a
-configuration names (`credHelpers`, `credsStore`), but only those of the agent: a task may not choose what runs as root.
+It looks in the same places as Apache Mesos. First come the task's own credentials: those in the image field of a
+container of type MESOS, and the files `.docker/config.json` and `.dockercfg` that the task has fetched into its
+sandbox. Then comes the agent's `--docker_config`.
+
+Like the docker client, it runs the helper programs `docker-credential-…` that a configuration names in `credHelpers` or
+`credsStore`. It does so only for the agent's configuration, because a task must not choose what runs as root.
 """
 
 from __future__ import annotations
@@ -25,11 +27,14 @@ Json = dict[str, Any]
 _HELPER = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 _HELPER_SECONDS = 30.0
 _NO_LOGIN = "credentials not found"
-"""In what helpers say if they have no login for a registry. Then the image may be public."""
+"""What a helper prints if it has no login for a registry. That is no error, since the image may be public."""
 _TOKEN = "<token>"
-"""The user name of a login that is an identity token."""
+"""The user name by which a helper says that its secret is an identity token."""
 _SETTINGS = {"credHelpers", "credsStore"}
-"""Keys of a configuration that may have no `auths`. Without any of them it is a list of logins, as in `.dockercfg`."""
+"""Keys that identify a `config.json` even if it has no `auths`.
+
+A file with none of the three is in the older format of `.dockercfg`, which has the logins at its top level.
+"""
 _LARGEST_CONFIG_BYTES = 2**20
 DOCKER_HUB = "https://index.docker.io/v1/"
 
@@ -37,9 +42,11 @@ DOCKER_HUB = "https://index.docker.io/v1/"
 def find_login(
     image: str, sandbox: str, agent_config: str | None, own: Image.Docker | None = None
 ) -> Mapping[str, str] | None:
-    """Return the AuthConfig for the registry of an image, or None. Not for an event loop.
+    """Return the login for an image's registry, as an AuthConfig of Docker's API, or None if there is none.
 
-    Raises ValueError for an invalid file, OSError if a helper cannot tell.
+    `agent_config` is the content of `--docker_config`, and `own` the image field of a container of type MESOS. This may
+    block, so do not call it in an event loop. Raises ValueError for an invalid configuration, and OSError if a helper
+    fails.
     """
     if login := login_of_task(image, sandbox, own):
         return login
@@ -50,7 +57,7 @@ def find_login(
 
 
 def login_of_task(image: str, sandbox: str, own: Image.Docker | None) -> Mapping[str, str] | None:
-    """Return the AuthConfig that a task has brought along, or None. Raises ValueError."""
+    """Return the login that the task itself provides for an image's registry, or None. Raises ValueError."""
     registry = registry_of(image)
     if own and own.credential:
         return {
@@ -58,6 +65,7 @@ def login_of_task(image: str, sandbox: str, own: Image.Docker | None) -> Mapping
             "password": own.credential.secret or "",
             "serveraddress": registry,
         }
+
     given = secret_data(own.config, f"The image '{image}'").decode(errors="replace") if own and own.config else None
     for config in (given, _read(sandbox, ".docker/config.json"), _read(sandbox, ".dockercfg")):
         if config and (login := _login(_parse(config), registry)):
@@ -66,7 +74,7 @@ def login_of_task(image: str, sandbox: str, own: Image.Docker | None) -> Mapping
 
 
 def registry_of(image: str) -> str:
-    """Return host and port of the registry. An image name without them means Docker Hub."""
+    """Return the host and port of an image's registry, or `DOCKER_HUB` if its name has none."""
     first, slash, _ = image.partition("/")
     return first if slash and ("." in first or ":" in first or first == "localhost") else DOCKER_HUB
 
@@ -91,13 +99,19 @@ def _parse(config: str) -> Json:
 
 
 def _from_helper(config: Json, registry: str) -> Mapping[str, str] | None:
-    """The login that a program keeps: that of the registry, or else of all others. Raises OSError, ValueError."""
+    """Run the credential helper that a configuration names for a registry, and return its login.
+
+    That is the registry's entry in `credHelpers`, or else `credsStore`. Returns None if there is no helper, or if it
+    has no login for the registry. Raises OSError if the helper fails, and ValueError if its name or its output is
+    invalid.
+    """
     helpers = config.get("credHelpers") or {}
     helper = next((helpers[name] for name in helpers if _is_for(name, registry)), config.get("credsStore"))
     if not helper:
         return None
     if not isinstance(helper, str) or not _HELPER.fullmatch(helper):
         raise ValueError(f"The Docker configuration has an invalid credential helper name: {helper!r}")
+
     program = f"docker-credential-{helper}"
     try:
         ended = subprocess.run(
@@ -105,11 +119,13 @@ def _from_helper(config: Json, registry: str) -> Mapping[str, str] | None:
         )
     except subprocess.TimeoutExpired:
         raise OSError(f"{program} did not respond within {_HELPER_SECONDS:g} s") from None
+
     if ended.returncode != 0:
         problem = (ended.stdout or ended.stderr).strip()
         if _NO_LOGIN in problem:
             return None
         raise OSError(f"{program} has no login for {registry}: {problem or f'status {ended.returncode}'}")
+
     try:
         credentials = json.loads(ended.stdout)
         user, secret = credentials["Username"], credentials["Secret"]
@@ -123,6 +139,7 @@ def _from_helper(config: Json, registry: str) -> Mapping[str, str] | None:
 
 
 def _login(config: Json, registry: str) -> Mapping[str, str] | None:
+    """Return the login for a registry that is written in the configuration itself, or None."""
     for name, entry in config.get("auths", {} if config.keys() & _SETTINGS else config).items():
         if _is_for(name, registry) and entry:
             return _credentials(entry, name)
@@ -130,12 +147,13 @@ def _login(config: Json, registry: str) -> Mapping[str, str] | None:
 
 
 def _is_for(name: str, registry: str) -> bool:
-    """Whether a name in a configuration means this registry."""
+    """Check whether a key of a configuration, which may be a URL, refers to this registry."""
     host = name.removeprefix("https://").removeprefix("http://").partition("/")[0]
     return registry in (name, host) or (registry == DOCKER_HUB and host in ("index.docker.io", "docker.io"))
 
 
 def _credentials(entry: Json, server: str) -> Mapping[str, str]:
+    """Convert one login of a configuration into an AuthConfig. Raises ValueError if its `auth` is not valid base64."""
     if token := entry.get("identitytoken"):
         return {"identitytoken": token, "serveraddress": server}
     if "auth" not in entry:

@@ -1,8 +1,9 @@
-"""Removes the memory protection (`memory.low` of cgroup v2) that agents up to 0.6.0 gave tasks and their parent groups.
+"""Removes the memory protection (`memory.low` of cgroup v2) that agents up to 0.6.0 gave to tasks and their parents.
 
-The kernel extends a parent's protection to the file cache that finished tasks leave behind, which then outranks
-ZooKeeper and the agent. Control groups outlive the agent, so each agent that starts clears what it finds. No task is
-restarted for that, and a failure is only logged.
+That protection was harmful. The kernel extends the protection of a parent group to the page cache that finished tasks
+leave behind, and then keeps that cache in preference to the memory of ZooKeeper and the agent. Control groups outlive
+the agent, so every starting agent clears whatever protection it finds. No task is restarted for this, and a failure is
+only logged.
 """
 
 from __future__ import annotations
@@ -22,10 +23,10 @@ _SYSTEMD_SECONDS = 30.0
 
 
 def unprotect_own_groups(below: str, root: str, work_dir: str) -> None:
-    """Clear the protection of an agent's commands and pods, and of the groups above them. Raises OSError.
+    """Clear the protection of the cgroups of this agent's tasks outside Docker, and of their parents. Raises OSError.
 
-    `below` and `root` are the flags `cgroups_hierarchy` and `cgroups_root`. The flags that chose the place of the
-    groups may have changed since, so this looks in both places (see `cgroups.py`).
+    `below` and `root` are the flags `cgroups_hierarchy` and `cgroups_root`. Groups can be in two places (see
+    `cgroups.py`). Both are searched, because the flags may have changed since the groups were created.
     """
     hierarchy = host_hierarchies(below).get("memory")
     if hierarchy is None or hierarchy.version != 2:

@@ -1,4 +1,9 @@
-"""The mesos containerizer: runs executors as processes of this host, with isolators around them."""
+"""The mesos containerizer, which runs executors as plain processes of the host.
+
+The fork server starts the processes. Isolators (see `base.py`) restrict them, for example with cgroups, mounts or
+resource limits, and this containerizer calls each isolator at every step in the life of a container.
+`base.Containerizer` describes the public methods.
+"""
 
 from __future__ import annotations
 
@@ -26,14 +31,16 @@ from mesosctl.runtime.protocol.tasks import ExecutorInfo
 log = logging.getLogger(__name__)
 
 _LIMITS_SECONDS = 1.0
-"""The interval between checks of the limits."""
+"""How often containers are checked for exceeded limits."""
 _RECONNECT_SECONDS = 15.0
-"""Adopted containers get their usual limits again after this time (see `CpuIsolator.adopt`)."""
+"""How long adopted containers keep the extra CPU that helps them to reconnect (see `CpuIsolator.adopt`)."""
 _CLEAN_UP_TRIES = 100
 _CLEAN_UP_SECONDS = 0.05
 
 
 class MesosContainerizer:
+    """The `Containerizer` for tasks without an image. It calls `limited` for a container that exceeds a limit."""
+
     def __init__(self, isolators: Sequence[Isolator], fork_server: ForkServer, clock: Clock, limited: Limited) -> None:
         self._isolators = isolators
         self._fork_server = fork_server
@@ -47,15 +54,23 @@ class MesosContainerizer:
         return not in_docker(container)
 
     async def launch(self, executor: ExecutorRecord, environment: Mapping[str, str]) -> None:
+        """Let every isolator prepare the container, and then have the fork server start the executor.
+
+        Raises LaunchError if an isolator or the executor's command is invalid.
+        """
         self._enter(executor.container_id)
         preparation: dict[str, Any] = {}
         held = holding(executor)
         command = None
         variables = dict(environment)
+
         try:
             for isolator in self._isolators:
                 for name, value in isolator.prepare(executor, held).items():
+                    # If several isolators return the same field, such as their mounts or cgroups, the values are
+                    # concatenated.
                     preparation[name] = preparation[name] + value if name in preparation else value
+
             if executor.info.type is ExecutorInfo.Type.DEFAULT:
                 variables[KIND] = "default"
             elif not executor.is_command:
@@ -64,6 +79,7 @@ class MesosContainerizer:
                 command = command_line(executor.info.command)
         except (OSError, ValueError, LookupError) as error:
             raise LaunchError(str(error)) from None
+
         if executor.is_command and executor.user is not None:
             variables[TASK_USER] = executor.user
         self._fork_server.launch(
@@ -91,6 +107,7 @@ class MesosContainerizer:
                 isolator.destroy(executor.container_id)
 
     async def clean_up(self, container_id: str) -> None:
+        """Let each isolator undo its work, in reverse order. One that must wait for processes to exit is retried."""
         self._containers.discard(container_id)
         for isolator in reversed(self._isolators):
             for _ in range(_CLEAN_UP_TRIES):
@@ -118,10 +135,14 @@ class MesosContainerizer:
         return await asyncio.to_thread(self._usage, pids) if pids else {}
 
     def _usage(self, pids: Mapping[str, int]) -> dict[str, ResourceStatistics]:
-        """Read the usage of containers. `pids`: their first processes."""
+        """Return the resource usage of containers, given the pid of each one's first process by container id.
+
+        The sums over their processes are the basis, which the isolators override with what they know.
+        """
         of_processes: dict[int, ResourceStatistics] = {}
         with suppress(OSError):
             of_processes = usages_of_processes(pids.values())
+
         statistics = {}
         for container_id, pid in pids.items():
             fields: dict[str, Any] = {}
@@ -150,6 +171,7 @@ class MesosContainerizer:
             await self.clean_up(orphan)
 
     def _update_running(self, executors: Sequence[ExecutorRecord]) -> None:
+        """Restore the usual limits of those of the adopted executors that are still running."""
         for executor in executors:
             if executor.container_id in self._containers:
                 self.update(executor)
@@ -159,13 +181,14 @@ class MesosContainerizer:
             isolator.hand_over()
 
     def _enter(self, container_id: str) -> None:
+        """Add a container to those whose limits are checked, and start the checks if they are not running."""
         self._containers.add(container_id)
         if self._isolators and not self._watching:
             self._watching = True
             self._clock.after(_LIMITS_SECONDS, self._watch)
 
     def _watch(self) -> None:
-        """Report containers that exceeded a limit, as long as there are containers."""
+        """Report the containers that have exceeded a limit, and schedule the next check if any are left."""
         for container_id in list(self._containers):
             with skip_on_failure(log, f"check the limits of container {container_id}"):
                 if ending := self.limitation(container_id):

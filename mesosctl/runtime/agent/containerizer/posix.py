@@ -1,4 +1,8 @@
-"""The isolators that need no control groups: resource limits, privileges, names, volumes and pid namespaces."""
+"""The isolators that need no cgroups: resource limits, privileges, DNS configuration, volumes and pid namespaces.
+
+They apply to tasks that run as plain processes. Each one's `prepare` returns settings, such as a list of mounts, that
+are applied to the container's first process before it runs (see `base.Isolator`).
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,7 @@ from mesosctl.runtime.protocol.resources import Volume
 from mesosctl.runtime.sandbox_files import open_in_sandbox
 
 _RLIMIT_LOCKS = 10
-"""Missing in Python's module `resource`. Linux ignores this limit."""
+"""RLIMIT_LOCKS, which Python's module `resource` lacks. Linux ignores this limit."""
 
 
 class RlimitsIsolator(Isolator):
@@ -33,9 +37,11 @@ class RlimitsIsolator(Isolator):
 
 
 def _rlimit(limit: RLimitInfo.RLimit) -> tuple[int, int, int]:
+    """Return the resource number, soft limit and hard limit for setrlimit(2). Raises ValueError if they are invalid."""
     if limit.type in (None, RLimitInfo.RLimit.Type.UNKNOWN):
         raise ValueError("A resource limit has no valid type")
     assert limit.type is not None
+
     which = getattr(resource, limit.type.replace("RLMT_", "RLIMIT_"), _RLIMIT_LOCKS)
     if (limit.soft is None) != (limit.hard is None):
         raise ValueError(f"{limit.type} needs both a soft and a hard limit, or none for no limit")
@@ -47,7 +53,7 @@ def _rlimit(limit: RLimitInfo.RLimit) -> tuple[int, int, int]:
 
 
 class PrivilegesIsolator(Isolator):
-    """Keeps the tasks of `--confined_users` from gaining rights. `NestedContainers` does so for those of pods."""
+    """Sets `no_new_privileges` for the tasks of `--confined_users`. `NestedContainers` does the same within pods."""
 
     def __init__(self, confines: Callable[[str | None], bool]) -> None:
         self._confines = confines
@@ -57,7 +63,11 @@ class PrivilegesIsolator(Isolator):
 
 
 class NamesIsolator(Isolator):
-    """Mounts the resolv.conf of the names service, which keeps it mounted in the namespaces that are marked."""
+    """Lets a container resolve the cluster's DNS names, by mounting the names service's file over /etc/resolv.conf.
+
+    It also mounts the folder of that service, which marks the container's mount namespace. The service keeps its file
+    mounted in all marked namespaces.
+    """
 
     _folder = Path(published.RUN_DIR, published.FOLDER)
 
@@ -71,17 +81,24 @@ class NamesIsolator(Isolator):
 
 
 class VolumesIsolator(Isolator):
-    """filesystem/linux and volume/…: mounts directories and files, and links secrets into the sandbox."""
+    """filesystem/linux and volume/…: provides the directories, files and secrets in a container's `volumes`."""
 
     def __init__(self, secrets: SecretFiles) -> None:
         self._secrets = secrets
 
     def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
+        """Create the symbolic links for a container's volumes, and return the bind mounts for the others.
+
+        A link is enough for a secret inside the sandbox, and for a second path to a persistent volume. Everything else
+        is mounted, which needs an agent that runs as root.
+        """
         container = executor.info.container
         if container is None:
             return {}
+
         sandbox = Path(executor.directory)
         secrets = self._secrets.write(executor.container_id, container, executor.user)
+
         mounts = []
         for volume in container.volumes:
             path = volume.container_path
@@ -99,7 +116,10 @@ class VolumesIsolator(Isolator):
 
 
 def _linked_volume(executor: ExecutorRecord, mount: Volume) -> Path | None:
-    """Return the directory of the persistent volume, if the mount only gives one a second path in the sandbox."""
+    """If `mount` only gives a persistent volume a second path in the sandbox, return the volume's directory.
+
+    Otherwise return None.
+    """
     if mount.mode is not Volume.Mode.RW or os.path.isabs(mount.container_path):
         return None
     for held in filter(is_volume, executor.resources()):
@@ -109,6 +129,7 @@ def _linked_volume(executor: ExecutorRecord, mount: Volume) -> Path | None:
 
 
 def _mount(volume: Volume, source: Path, sandbox: Path) -> Mount:
+    """Return the bind mount for a volume. A mount point inside the sandbox is created, and any other must exist."""
     target = Path(volume.container_path)
     if target.is_absolute():
         if not target.exists():
@@ -120,6 +141,10 @@ def _mount(volume: Volume, source: Path, sandbox: Path) -> Mount:
 
 
 def _source(volume: Volume, sandbox: Path) -> Path:
+    """Return the path on the host from which a volume is mounted. Raises ValueError if the volume is invalid.
+
+    A relative path is a directory in the sandbox, which is created if necessary. An absolute path must exist.
+    """
     path = volume.host_path
     if volume.source:
         match volume.source.type:
@@ -133,6 +158,7 @@ def _source(volume: Volume, sandbox: Path) -> Path:
                     raise ValueError(f"Path '{path}' in a sandbox must be relative")
             case other:
                 raise ValueError(f"This agent does not support volumes of type {other}")
+
     if path is None:
         raise ValueError(f"The volume at '{volume.container_path}' has no source")
     if not Path(path).is_absolute():
@@ -145,6 +171,7 @@ def _source(volume: Volume, sandbox: Path) -> Path:
 
 
 def _within(sandbox: Path, path: str) -> Path:
+    """Return a relative path joined to the sandbox. Raises ValueError if `..` or a link leads out of the sandbox."""
     if ".." in Path(path).parts:
         raise ValueError(f"The path '{path}' of a volume leads out of the sandbox")
     full_path = sandbox / path
@@ -154,7 +181,7 @@ def _within(sandbox: Path, path: str) -> Path:
 
 
 def _make_like(sandbox: Path, target: Path, source: Path) -> None:
-    """Create a mount point: a directory or a file, like the source."""
+    """Create `target` in the sandbox: as a directory if `source` is one, and otherwise as an empty file."""
     target = _resolved(sandbox, target)
     with directory_within(str(sandbox), target if source.is_dir() else target.parent) as directory:
         if not source.is_dir():
@@ -169,7 +196,7 @@ def _make_for_owner(sandbox: Path, path: Path) -> None:
 
 
 def _resolved(sandbox: Path, path: Path) -> Path:
-    """Return a path without the links that stay within the sandbox. Raises ValueError for others."""
+    """Resolve the symbolic links in a path below the sandbox. Raises ValueError if they lead out of the sandbox."""
     return sandbox / path.resolve().relative_to(sandbox.resolve())
 
 

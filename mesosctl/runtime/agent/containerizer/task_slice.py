@@ -1,7 +1,8 @@
-"""The control group in which commands and Docker containers are siblings, with `--enforce_container_cpus`.
+"""The systemd slice (a cgroup) that holds all tasks of a host when `--enforce_container_cpus` is set.
 
-The kernel compares CPU weights only among siblings. Docker's systemd driver puts containers nowhere but into a slice,
-so the group has the name of one, whichever driver is in use.
+The kernel compares CPU weights only among sibling cgroups. So for a fair split, plain processes and Docker containers
+need the same parent. Docker's systemd cgroup driver accepts only a slice as a parent, so the group is named like one,
+whichever driver is in use.
 """
 
 from __future__ import annotations
@@ -32,12 +33,17 @@ TasksAccounting=yes
 
 
 def slice_name(cgroups_root: str) -> str:
-    """A dash would make it the child of another slice."""
+    """Return the name of the slice, which is derived from the flag `cgroups_root`.
+
+    Special characters become underscores. For systemd, a dash would make it the child of another slice.
+    """
     return re.sub(r"[^A-Za-z0-9]", "_", cgroups_root.strip("/")) + ".slice"
 
 
 def declare_slice(name: str) -> None:
-    """Describe the slice to systemd, which reads this when Docker first asks for the slice."""
+    """Write the slice's unit file, which systemd reads when Docker first asks for the slice. A failure is only
+    logged.
+    """
     if not UNITS.is_dir():
         return
     try:
