@@ -214,8 +214,8 @@ class MemoryIsolator(CgroupIsolator):
 
         if first:
             return self._limit_swap
-        now = self._main.read(container_id, name).strip()
-        return now != "max" and int(now) < _NO_LIMIT
+        current = self._main.read(container_id, name).strip()
+        return current != "max" and int(current) < _NO_LIMIT
 
     def _grows(self, container_id: str, amount: int | None, name: str) -> bool:
         """Check whether `amount` (None for unlimited) is above the current limit in the cgroup file `name`.
@@ -223,8 +223,8 @@ class MemoryIsolator(CgroupIsolator):
         As in Mesos, a limit is never lowered, because the kernel could then kill a process for memory that it was
         granted.
         """
-        now = self._main.read(container_id, name).strip()
-        return now != "max" and (amount is None or amount > int(now))
+        current = self._main.read(container_id, name).strip()
+        return current != "max" and (amount is None or amount > int(current))
 
     def nest(self, name: str, held: Holding | None) -> None:
         super().nest(name, held)
@@ -252,21 +252,21 @@ class MemoryIsolator(CgroupIsolator):
         """Return the reason for ending a container if the kernel has killed a process in its cgroup for lack of
         memory.
         """
-        events = "memory.events" if self._main.version == 2 else "memory.oom_control"
-        if not self._main.numbers(container_id, events).get("oom_kill"):
+        events_file = "memory.events" if self._main.version == 2 else "memory.oom_control"
+        if not self._main.numbers(container_id, events_file).get("oom_kill"):
             return None
 
-        limit, peak = (
+        limit_file, peak_file = (
             ("memory.max", "memory.peak")
             if self._main.version == 2
             else ("memory.limit_in_bytes", "memory.max_usage_in_bytes")
         )
 
-        text = f"Memory limit exceeded: Requested: {self._megabytes(container_id, limit)}"
+        text = f"Memory limit exceeded: Requested: {self._megabytes(container_id, limit_file)}"
         used: tuple[Resource, ...] = ()
         with suppress(OSError):  # older kernels have no peak
-            text += f" Maximum Used: {self._megabytes(container_id, peak)}"
-            used = used_of("mem", int(self._main.read(container_id, peak)))
+            text += f" Maximum Used: {self._megabytes(container_id, peak_file)}"
+            used = used_of("mem", int(self._main.read(container_id, peak_file)))
         return Ending(TaskStatus.Reason.REASON_CONTAINER_LIMITATION_MEMORY, text, used)
 
     def _megabytes(self, container_id: str, name: str) -> str:
@@ -274,15 +274,15 @@ class MemoryIsolator(CgroupIsolator):
         return f"{int(value) // MB}MB" if value.isdigit() else "unlimited"
 
     def usage(self, container_id: str) -> Json:
-        used, limit = (
+        usage_file, limit_file = (
             ("memory.current", "memory.max")
             if self._main.version == 2
             else ("memory.usage_in_bytes", "memory.limit_in_bytes")
         )
-        most = self._main.read(container_id, limit).strip()
+        limit = self._main.read(container_id, limit_file).strip()
         return {
-            "mem_total_bytes": int(self._main.read(container_id, used)),
-            "mem_limit_bytes": int(most) if most.isdigit() else None,
+            "mem_total_bytes": int(self._main.read(container_id, usage_file)),
+            "mem_limit_bytes": int(limit) if limit.isdigit() else None,
             **memory_statistics(self._main.path(container_id)),
         }
 

@@ -188,8 +188,10 @@ class DockerContainerizer:
         This also writes the files of the container's secret volumes.
         """
         # A command executor runs outside the container, so its own resources are not added to the limits.
-        own = executor.info.resources if not executor.is_command else ()
-        held = Resources.of([*own, *(resource for task in executor.tasks() for resource in task.info.resources)])
+        executor_resources = executor.info.resources if not executor.is_command else ()
+        held = Resources.of(
+            [*executor_resources, *(resource for task in executor.tasks() for resource in task.info.resources)]
+        )
 
         return ContainerPlace(
             socket=self._flags.docker_socket,
@@ -235,18 +237,18 @@ class DockerContainerizer:
         """
         docker, command = docker_info(container), executor.info.command or CommandInfo(shell=False)
         volumes = volume_paths(self._flags.work_dir, executor.resources())
-        wanted = wanted_user((parameter.key, parameter.value) for parameter in docker.parameters)
+        preferred_user = wanted_user((parameter.key, parameter.value) for parameter in docker.parameters)
         if docker.network is ContainerInfo.DockerInfo.Network.HOST or executor.user is None:
             # On the host's network, a uid identifies a process to the host's services, so the task may not choose one.
-            wanted = None
+            preferred_user = None
         is_user_of_image = command.user is not None and not has_account(command.user)
-        if os.geteuid() != ROOT.uid or not (volumes or is_user_of_image or wanted is not None):
+        if os.geteuid() != ROOT.uid or not (volumes or is_user_of_image or preferred_user is not None):
             return place
 
-        image = await read_accounts(self.engine, docker.image, place)
-        if wanted is not None:
-            place = msgspec.structs.replace(place, user=str(self._unprivileged(wanted, image, executor)))
-        ids = image.resolve(create_request(place, container, command, executor.resources()).get("User"))
+        accounts = await read_accounts(self.engine, docker.image, place)
+        if preferred_user is not None:
+            place = msgspec.structs.replace(place, user=str(self._unprivileged(preferred_user, accounts, executor)))
+        ids = accounts.resolve(create_request(place, container, command, executor.resources()).get("User"))
         if ids is None:
             # The user cannot be resolved here. The engine either knows it, or reports the error.
             return place
@@ -255,7 +257,7 @@ class DockerContainerizer:
             os.chown(executor.directory, *ids)
         await asyncio.to_thread(give_volumes, self._flags.work_dir, executor.resources(), [ids])
         if self._flags.close_volumes and ids.uid == ROOT.uid:
-            _admit_image_accounts(image, volumes)
+            _admit_image_accounts(accounts, volumes)
         return place
 
     def _unprivileged(self, wanted: str, image: ImageAccounts, executor: ExecutorRecord) -> Ids:
@@ -312,13 +314,15 @@ class DockerContainerizer:
         With `--private_images`, an image that was pulled with the task's own credentials is recorded as private to the
         task's Marathon group.
         """
-        own = docker_image(executor.info.container)
-        has_own_login = login_of_task(docker.image, executor.directory, own) is not None
-        login = await asyncio.to_thread(find_login, docker.image, executor.directory, self._flags.docker_config, own)
+        mesos_image = docker_image(executor.info.container)
+        has_own_login = login_of_task(docker.image, executor.directory, mesos_image) is not None
+        login = await asyncio.to_thread(
+            find_login, docker.image, executor.directory, self._flags.docker_config, mesos_image
+        )
 
         with open_output(executor.directory, "stderr", executor.user) as stderr:
             stderr.write(f"Pulling image '{docker.image}'\n".encode())
-        cached = {image.id for image in await self.engine.images()} if self._private and has_own_login else set()
+        cached_ids = {image.id for image in await self.engine.images()} if self._private and has_own_login else set()
 
         began = self._clock.monotonic()
         try:
@@ -330,7 +334,7 @@ class DockerContainerizer:
 
         if self._private and (image := await self.engine.image(docker.image)):
             if has_own_login:
-                self._private.admit(image.id, owner_of(executor), was_cached=image.id in cached)
+                self._private.admit(image.id, owner_of(executor), was_cached=image.id in cached_ids)
             else:
                 self._private.publish(image.id)
 
@@ -448,7 +452,7 @@ class DockerContainerizer:
             await asyncio.sleep(_CLEAN_UP_SECONDS)
 
     def limitation(self, container_id: str) -> Ending | None:
-        return None  # its executor reports it
+        return None  # the executor process reports that itself
 
     async def usage(self, executors: Sequence[ExecutorRecord]) -> dict[str, ResourceStatistics]:
         usages = await asyncio.gather(*map(self._usage, executors))
@@ -574,7 +578,7 @@ def _images_of(executors: Callable[[], Iterable[ExecutorRecord]]) -> dict[str, s
     images = {}
     for executor in executors():
         if executor.info.container and in_docker(executor.info.container):
-            with suppress(ValueError):  # it names none, so its launch fails
+            with suppress(ValueError):  # the container has no image, so its launch will fail
                 images[executor.container_id] = docker_info(executor.info.container).image
     return images
 
@@ -590,7 +594,7 @@ def _admit_image_accounts(image: ImageAccounts, volumes: Sequence[Path]) -> None
         if image.service_uids() and volume.stat().st_uid == ROOT.uid:
             try:
                 let_read(volume, image.service_uids())
-            except OSError as error:  # most images do not need it
+            except OSError as error:  # only a warning, because most images work without this
                 log.warning("Only root can open the volume %s: %s", volume, error)
 
 

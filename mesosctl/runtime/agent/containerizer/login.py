@@ -66,8 +66,10 @@ def login_of_task(image: str, sandbox: str, own: Image.Docker | None) -> Mapping
             "serveraddress": registry,
         }
 
-    given = secret_data(own.config, f"The image '{image}'").decode(errors="replace") if own and own.config else None
-    for config in (given, _read(sandbox, ".docker/config.json"), _read(sandbox, ".dockercfg")):
+    inline_config = (
+        secret_data(own.config, f"The image '{image}'").decode(errors="replace") if own and own.config else None
+    )
+    for config in (inline_config, _read(sandbox, ".docker/config.json"), _read(sandbox, ".dockercfg")):
         if config and (login := _login(_parse(config), registry)):
             return login
     return None
@@ -114,20 +116,20 @@ def _from_helper(config: Json, registry: str) -> Mapping[str, str] | None:
 
     program = f"docker-credential-{helper}"
     try:
-        ended = subprocess.run(
+        result = subprocess.run(
             [program, "get"], input=registry, capture_output=True, text=True, timeout=_HELPER_SECONDS, check=False
         )
     except subprocess.TimeoutExpired:
         raise OSError(f"{program} did not respond within {_HELPER_SECONDS:g} s") from None
 
-    if ended.returncode != 0:
-        problem = (ended.stdout or ended.stderr).strip()
+    if result.returncode != 0:
+        problem = (result.stdout or result.stderr).strip()
         if _NO_LOGIN in problem:
             return None
-        raise OSError(f"{program} has no login for {registry}: {problem or f'status {ended.returncode}'}")
+        raise OSError(f"{program} has no login for {registry}: {problem or f'status {result.returncode}'}")
 
     try:
-        credentials = json.loads(ended.stdout)
+        credentials = json.loads(result.stdout)
         user, secret = credentials["Username"], credentials["Secret"]
     except (ValueError, KeyError, TypeError):
         raise ValueError(

@@ -139,9 +139,9 @@ class MesosContainerizer:
 
         The sums over their processes are the basis, which the isolators override with what they know.
         """
-        of_processes: dict[int, ResourceStatistics] = {}
+        usage_by_pid: dict[int, ResourceStatistics] = {}
         with suppress(OSError):
-            of_processes = usages_of_processes(pids.values())
+            usage_by_pid = usages_of_processes(pids.values())
 
         statistics = {}
         for container_id, pid in pids.items():
@@ -149,7 +149,7 @@ class MesosContainerizer:
             for isolator in self._isolators:
                 with suppress(OSError):
                     fields |= isolator.usage(container_id)
-            statistics[container_id] = replace(of_processes.get(pid, ResourceStatistics(timestamp=0.0)), **fields)
+            statistics[container_id] = replace(usage_by_pid.get(pid, ResourceStatistics(timestamp=0.0)), **fields)
         return statistics
 
     async def recover(self, executors: Sequence[ExecutorRecord]) -> None:

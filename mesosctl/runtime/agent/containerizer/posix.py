@@ -109,9 +109,8 @@ class VolumesIsolator(Isolator):
             elif os.geteuid() != 0:
                 raise ValueError("This agent cannot mount volumes, because it does not run as root")
             else:
-                mounts.append(
-                    _mount(volume, Path(secrets[path]) if is_secret(volume) else _source(volume, sandbox), sandbox)
-                )
+                mount_source = Path(secrets[path]) if is_secret(volume) else _source(volume, sandbox)
+                mounts.append(_mount(volume, mount_source, sandbox))
         return {"mounts": tuple(mounts)}
 
 
@@ -122,9 +121,9 @@ def _linked_volume(executor: ExecutorRecord, mount: Volume) -> Path | None:
     """
     if mount.mode is not Volume.Mode.RW or os.path.isabs(mount.container_path):
         return None
-    for held in filter(is_volume, executor.resources()):
-        if held.disk and held.disk.volume and held.disk.volume.container_path == mount.host_path:
-            return Path(executor.directory, held.disk.volume.container_path).readlink()
+    for persistent in filter(is_volume, executor.resources()):
+        if persistent.disk and persistent.disk.volume and persistent.disk.volume.container_path == mount.host_path:
+            return Path(executor.directory, persistent.disk.volume.container_path).readlink()
     return None
 
 
