@@ -1,4 +1,4 @@
-"""`python -m mesosctl.runtime.master`: mesos-master."""
+"""Starts the Mesos master when this package is run with `python -m mesosctl.runtime.master`."""
 
 from mesosctl.runtime.launch import launch
 

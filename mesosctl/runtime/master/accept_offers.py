@@ -1,4 +1,10 @@
-"""Handles ACCEPT: performs the operations on the offered resources in order, and frees what is left."""
+"""Handles a framework's ACCEPT call in the Mesos master.
+
+An ACCEPT names offers from one agent, and lists operations on their resources: launching tasks, reserving resources,
+creating volumes and so on. `OfferAcceptor` validates and performs the operations in order, each on what the earlier
+ones have `left`, and returns the rest to the allocator. A task that cannot be launched gets a status update that
+explains why.
+"""
 
 from __future__ import annotations
 
@@ -37,21 +43,28 @@ Owner = TypeVar("Owner", TaskInfo, ExecutorInfo)
 
 
 class OfferAcceptor:
+    """Performs the operations of ACCEPT calls."""
+
     def __init__(self, state: State, offers: Offers, tasks: MasterTasks, operations: Operations) -> None:
         self._state = state
         self._operations = operations
         self._offers = offers
         self._tasks = tasks
         self._shared = NOTHING
-        """Shared volumes in the offers of the current ACCEPT. Its tasks may use further copies of them."""
+        """The shared volumes in the offers of the current ACCEPT. Its tasks may use further copies of them."""
 
     def accept(self, framework: Framework, call: Call.Accept) -> None:
-        """Accept offers. Without operations, or with a LAUNCH of no tasks, they are declined."""
+        """Use up the offers, perform the call's operations on them, and free the resources that remain.
+
+        If the offers are invalid, the whole call is refused. A call without operations, or with a LAUNCH of no tasks,
+        amounts to declining the offers.
+        """
         ids = [offer_id.value for offer_id in call.offer_ids]
         problem = problem_of_offers(ids, self._state.offers, framework) if ids else "No offers specified"
         if problem is not None:
             self._refuse(framework, ids, call.operations, f"Task launched with invalid offers: {problem}")
             return
+
         offers = [self._state.offers[offer_id] for offer_id in ids]
         agent, role = self._state.agents[offers[0].agent_id], offers[0].role
         left = self._shared = NOTHING
@@ -59,19 +72,23 @@ class OfferAcceptor:
         for offer in offers:
             self._offers.remove(offer)
             left += offer.resources
+
         tasks_before = len(agent.tasks)
         for operation in call.operations:
             self._shared = left.shared() + self._shared
             left = self._perform(framework, agent, allocated(operation, role), left)
+
         if left:
             self._state.allocator.recover_resources(framework.id, agent.id, left, call.filters or Filters())
             if len(agent.tasks) > tasks_before:
-                self._offers.freed(agent.id)  # even without a filter: the next task may be waiting for it
+                # Offer the rest again soon, even if the call has no filter: the framework's next task may be waiting
+                # for it.
+                self._offers.freed(agent.id)
 
     def _perform(
         self, framework: Framework, agent: RegisteredAgent, operation: Offer.Operation, left: Resources
     ) -> Resources:
-        """Perform one operation on what is left of the offers. Returns what is left after it."""
+        """Perform one operation on what is left of the offers, and return what is left afterwards."""
         framework.counters["operations", operation.type] += 1
         if operation.type is _Type.LAUNCH and operation.launch:
             for task in operation.launch.task_infos:
@@ -83,9 +100,14 @@ class OfferAcceptor:
         return self._convert(framework, agent, operation, left)
 
     def _launch(self, framework: Framework, agent: RegisteredAgent, task: TaskInfo, left: Resources) -> Resources:
+        """Validate and authorize a task, record it, and send it to the agent. Return what is left of the offers.
+
+        If the task is rejected, its framework gets TASK_ERROR and no resources are used.
+        """
         if task.executor and task.executor.framework_id is None:
             executor = replace(task.executor, framework_id=framework.framework_id)
             task = replace(task, executor=executor)
+
         copies = self._copies([task], left)
         if problem := problem_of_task(task, framework, agent, left + copies):
             self._error(framework, agent, [task], _Reason.REASON_TASK_INVALID, problem)
@@ -93,6 +115,7 @@ class OfferAcceptor:
         if problem := self._forbidden(framework, task):
             self._error(framework, agent, [task], _Reason.REASON_TASK_UNAUTHORIZED, problem)
             return left
+
         self._state.allocator.share(framework.id, agent.id, copies)
         is_new = _is_new(task.executor, framework, agent)
         used = self._enter(framework, agent, [task], task.executor)
@@ -108,9 +131,14 @@ class OfferAcceptor:
         executor: ExecutorInfo,
         left: Resources,
     ) -> Resources:
+        """Validate and authorize a task group, record it, and send it to the agent. Return what is left.
+
+        If the group or any of its tasks is rejected, all of them get TASK_ERROR and no resources are used.
+        """
         if executor.framework_id is None:
             executor = replace(executor, framework_id=framework.framework_id)
         tasks = [task if task.executor else replace(task, executor=executor) for task in tasks]
+
         copies = self._copies(tasks, left)
         if problem := problem_of_group(tasks, executor, framework, agent, left + copies):
             self._error(framework, agent, tasks, _Reason.REASON_TASK_GROUP_INVALID, problem)
@@ -119,6 +147,7 @@ class OfferAcceptor:
             if problem := self._forbidden(framework, task):
                 self._error(framework, agent, tasks, _Reason.REASON_TASK_GROUP_UNAUTHORIZED, problem)
                 return left
+
         self._state.allocator.share(framework.id, agent.id, copies)
         is_new = _is_new(executor, framework, agent)
         used = self._enter(framework, agent, tasks, executor)
@@ -127,14 +156,19 @@ class OfferAcceptor:
         return left + copies - used
 
     def _copies(self, tasks: Iterable[TaskInfo], left: Resources) -> Resources:
-        """Return the copies of shared volumes that tasks need beyond those that are left."""
+        """Return the copies of shared volumes that the tasks need beyond those that are left.
+
+        Only volumes that were in the offers of this ACCEPT can be copied.
+        """
         try:
             needed = sum((resources_of(task.resources) for task in tasks), NOTHING).shared()
         except ResourcesError:
-            return NOTHING  # invalid resources are rejected later
+            # Invalid resources are rejected later, by the validation.
+            return NOTHING
         return (needed - left).filter(lambda kind: bool(self._shared.filter(lambda each: each == kind)))
 
     def _forbidden(self, framework: Framework, task: TaskInfo) -> str | None:
+        """Return an error message if the framework may not run tasks as one of this task's users, otherwise None."""
         permit = self._state.permit(framework.info)
         refused = [user for user in users_of_task(task, framework.info) if not permit.allows("run_tasks", user)]
         return f"Not authorized to launch as user '{refused[0]}'" if refused else None
@@ -142,7 +176,7 @@ class OfferAcceptor:
     def _enter(
         self, framework: Framework, agent: RegisteredAgent, tasks: Iterable[TaskInfo], executor: ExecutorInfo | None
     ) -> Resources:
-        """Record the tasks, and their executor if it is new. Returns the resources that they take."""
+        """Record the tasks, and their executor if it is new. Return the resources that they take."""
         used = NOTHING
         if executor and _is_new(executor, framework, agent):
             share = executor_share(executor, framework, agent)
@@ -158,7 +192,11 @@ class OfferAcceptor:
     def _convert(
         self, framework: Framework, agent: RegisteredAgent, operation: Offer.Operation, left: Resources
     ) -> Resources:
-        """Perform RESERVE, CREATE and the like. The agent stores the result."""
+        """Perform an operation that converts resources, such as RESERVE or CREATE, and return what is left.
+
+        The agent stores the result. If the operation is invalid or cannot be applied, it is reported as failed and
+        nothing changes.
+        """
         problem = (
             problem_of_operation(operation, framework, agent)
             or problem_of_maker(operation, framework.info.principal)
@@ -167,6 +205,7 @@ class OfferAcceptor:
         if problem:
             self._operations.failed(framework, operation, agent, problem)
             return left
+
         try:
             made = conversions(operation)
             converted = apply(left, made)
@@ -174,6 +213,7 @@ class OfferAcceptor:
         except ResourcesError as error:
             self._operations.failed(framework, operation, agent, str(error))
             return left
+
         self._state.allocator.update_allocation(framework.id, agent.id, made)
         result = sum((conversion.converted for conversion in made), NOTHING).messages(framework.form)
         self._operations.finished(framework, operation, agent, result)
@@ -182,10 +222,11 @@ class OfferAcceptor:
     def _refuse(
         self, framework: Framework, ids: Iterable[str], operations: Iterable[Offer.Operation], message: str
     ) -> None:
-        """Refuse an ACCEPT: the offers of the framework are void, and its tasks are dropped."""
+        """Refuse a whole ACCEPT: take back those of its offers that the framework has, and drop its tasks."""
         for offer_id in ids:
             if offer := framework.offers.get(offer_id):
                 self._offers.give_back(offer)
+
         for operation in operations:
             tasks: tuple[TaskInfo, ...] = operation.launch.task_infos if operation.launch else ()
             if operation.launch_group:
@@ -210,6 +251,7 @@ class OfferAcceptor:
         reason: TaskStatus.Reason,
         message: str,
     ) -> None:
+        """Send the framework a TASK_ERROR for each of these tasks."""
         for task in tasks:
             status = self._state.status(
                 framework, task.task_id.value, task.agent_id.value, TaskState.TASK_ERROR, reason, message
@@ -219,14 +261,15 @@ class OfferAcceptor:
 
 
 def _is_new(executor: ExecutorInfo | None, framework: Framework, agent: RegisteredAgent) -> bool:
-    """Check whether a launch starts this executor. A command task always starts its own (`executor` is None)."""
+    """Return whether a launch starts this executor. A command task (`executor` is None) always starts its own."""
     return executor is None or (framework.id, executor.executor_id.value) not in agent.executors
 
 
 def allocated(operation: Offer.Operation, role: str) -> Offer.Operation:
-    """Set `allocation_info` in all resources of an operation, to the role of the offers that it uses.
+    """Return the operation with `allocation_info` set in all its resources, to the role of its offers.
 
-    Frameworks without MULTI_ROLE leave it out, others may. A role that they do name is not changed.
+    Frameworks without the MULTI_ROLE capability always omit that field, and others may. A role that a framework has set
+    is not changed.
     """
 
     def all_of(resources: Iterable[Resource]) -> tuple[Resource, ...]:
@@ -263,6 +306,7 @@ def _task(task: TaskInfo, role: str) -> TaskInfo:
 
 
 def _owner(owner: Owner, role: str) -> Owner:
+    """Return a task or an executor with the allocation role set in its own resources."""
     return replace(owner, resources=tuple(_resource(resource, role) for resource in owner.resources))
 
 

@@ -1,4 +1,11 @@
-"""The actions that the master emits, which `server` carries out in order, and the changes that operators hear of."""
+"""The two kinds of output of the Mesos master's core, which does no I/O itself.
+
+An `Action` is I/O that the core asks for: sending a message, closing a stream, probing a host, or writing to the
+registry, the master's durable storage. `server.py` carries the actions out in order. A `stream` is the id of a
+long-lived connection to a scheduler or an agent.
+
+A `Change` is an event in the cluster that is reported to the subscribers of the operator API.
+"""
 
 from __future__ import annotations
 
@@ -40,35 +47,39 @@ class CloseAgent(NamedTuple):
 
 
 class ProbeHost(NamedTuple):
-    """Find out within a round of `host_watch` whether an agent's host is there, then call `Master.host_probed`."""
+    """Find out whether an agent's host is alive, and pass a `HostAnswer` to the `Master`.
+
+    The answer must arrive within one round of `host_watch.py`.
+    """
 
     agent_id: str
     ip: str
     port: int
     stream: str | None
-    """If the host has acknowledged everything on this stream, no connection to the port is needed."""
+    """The agent's stream. If the host has acknowledged everything sent on it, no connection to the port is needed."""
 
 
 class HostAnswer(Enum):
     """The result of a `ProbeHost`."""
 
     ALIVE = auto()
-    """It has acknowledged the stream, or accepted a connection."""
+    """The host has acknowledged the stream, or accepted a connection."""
     REFUSED = auto()
-    """It is there, but the agent is not listening."""
+    """The host is alive, but the agent is not listening."""
     SILENT = auto()
+    """The host has not answered."""
     UNKNOWN = auto()
     """The probe could not be sent."""
 
 
 class Persist(NamedTuple):
-    """Write these changes to the registry, then call `Master.persisted`. There is one at a time."""
+    """Write these changes to the registry, and tell the `Master` when that is done. Only one is pending at a time."""
 
     changes: Changes
 
 
 class Abort(NamedTuple):
-    """Stop this master. Its service starts it again."""
+    """Stop this master process. Its service manager starts it again."""
 
     reason: str
 
@@ -82,7 +93,7 @@ class TaskAdded(NamedTuple):
 
 
 class TaskUpdated(NamedTuple):
-    """A task has a new state, that of the status."""
+    """A task has changed to the state in `status`."""
 
     task: MasterTask
     status: TaskStatus
@@ -109,4 +120,7 @@ class FrameworkRemoved(NamedTuple):
 
 
 Change = TaskAdded | TaskUpdated | AgentAdded | AgentRemoved | FrameworkAdded | FrameworkUpdated | FrameworkRemoved
-"""A change that is reported to subscribed operators. Read the records at once, as they keep changing."""
+"""A change that is reported to subscribed operators.
+
+The records in it are live and keep changing, so a receiver must read them at once.
+"""

@@ -1,7 +1,8 @@
-"""Passes requests on to agents: their state, the files in sandboxes, and their operator API.
+"""A proxy in the Mesos master for requests to agents: their state, their sandbox files, and their operator API.
 
-So a browser or a laptop only needs to reach the masters. A master with `--logins` never passes a password on, but a
-token that only that agent accepts. The agent decides what the login may do.
+With it, a browser or a laptop only needs to reach the masters. A master that runs with `--logins` never forwards a
+user's password. It *delegates* instead: it sends a token for that user which only that agent accepts. The agent then
+decides what the user may do.
 """
 
 from __future__ import annotations
@@ -33,25 +34,28 @@ _KEPT = (
     *_OF_STREAMS,
 )
 _INERT = {"X-Content-Type-Options": "nosniff", "Content-Security-Policy": "sandbox allow-downloads; default-src 'none'"}
-"""Keeps an agent from running scripts in the master's page, where the browser has a login."""
+"""These keep an agent's response from running scripts in the master's web UI, where the browser is logged in."""
 _PIECE_BYTES = 2**16
 _TIMEOUT = aiohttp.ClientTimeout(total=None, sock_connect=5, sock_read=30)
 _CALL_TIMEOUT = aiohttp.ClientTimeout(total=None, sock_connect=5)
-"""A call may wait for a container, or attach to a silent one."""
+"""API calls have no read timeout, because they may wait for a container or attach to a silent one."""
 
 
 def agent_file_routes(server: Server, tls: Client | None, *, delegates: bool) -> list[web.RouteDef]:
-    """Return the routes `/page/agents/AGENT_ID/…`, and the unreachable agents.
+    """Return the proxy's routes under `/page/agents/AGENT_ID/`, and the route that lists unreachable agents.
 
-    `tls`: see `TlsChoice`. `delegates`: agents get tokens instead of passwords.
+    `tls` has the master's settings for TLS connections (see `TlsChoice`). With `delegates`, agents get tokens instead
+    of passwords.
     """
     state = server.master.state
 
     async def handler(request: web.Request) -> web.StreamResponse:
-        describe(request, changes=False)  # the agent logs what it does
+        # The agent writes the audit log for whatever the request changes.
+        describe(request, changes=False)
         agent = state.agents.get(request.match_info["id"])
         if agent is None:
             raise Refusal(404, f"No agent {request.match_info['id']} is registered")
+
         headers: dict[str, str] = {name: request.headers[name] for name in _PASSED if name in request.headers}
         login, key = login_of(request), server.delegation_keys.get(agent.stream or "")
         if delegates and login and key:
@@ -78,9 +82,14 @@ def agent_file_routes(server: Server, tls: Client | None, *, delegates: bool) ->
 async def _pass_on(
     request: web.Request, agent: RegisteredAgent, headers: dict[str, str], choice: TlsChoice, *, delegates: bool
 ) -> web.StreamResponse:
+    """Send the request to the agent with these headers, and stream its response back to the client.
+
+    Raise a Refusal with status 502 if the agent cannot be reached, or rejects the master's token.
+    """
     hostname = agent.info.hostname
     url = URL(f"http://{agent.pid.partition('@')[2]}/{request.match_info.get('path', 'api/v1')}")
     is_call = request.method == hdrs.METH_POST
+
     async with aiohttp.ClientSession(
         headers=headers,
         timeout=_CALL_TIMEOUT if is_call else _TIMEOUT,
@@ -94,10 +103,12 @@ async def _pass_on(
         except (aiohttp.ClientError, OSError) as error:
             reason = f": {error}" if isinstance(error, aiohttp.ClientSSLError) else ""
             raise Refusal(502, f"{hostname} is not responding{reason}") from None
+
         async with answer:
             if delegates and answer.status == 401:
                 causes = "it is not connected, runs an older release, or its clock is wrong"
                 raise Refusal(502, f"{hostname} does not accept logins from the master: {causes}")
+
             kept = {name: answer.headers[name] for name in _KEPT if name in answer.headers}
             response = web.StreamResponse(status=answer.status, headers=kept | _INERT)
             await response.prepare(request)
@@ -107,21 +118,24 @@ async def _pass_on(
                 await response.write_eof()
             except (aiohttp.ClientError, OSError):
                 if request.transport:
-                    request.transport.close()  # without the last chunk, so the client knows that a part is missing
+                    # Close without the last chunk, so that the client knows that the response is incomplete.
+                    request.transport.close()
             return response
 
 
 async def ask_agent(
     session: aiohttp.ClientSession, url: URL, call: web.Request | None, hostname: str, choice: TlsChoice
 ) -> aiohttp.ClientResponse:
-    """Ask an agent, once more if it turns out to use TLS. Raises aiohttp.ClientError and OSError.
+    """Send a request to an agent and return the response. It is repeated if the agent turns out to use TLS.
 
-    `call`: a request whose body is to be posted. A streamed one cannot be repeated.
+    If `call` is given, its body is sent with POST; otherwise the request is a GET. A streamed body cannot be repeated.
+    Raise aiohttp.ClientError or OSError if the request fails.
     """
     is_stream = call is not None and call.content_type == MediaType.RECORDIO
     body: aiohttp.StreamReader | bytes | None = None
     if call is not None:
         body = call.content if is_stream else await call.read()
+
     while True:
         tls = await choice.settings(url.host or "", url.port or 0)
         try:

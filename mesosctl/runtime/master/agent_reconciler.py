@@ -1,6 +1,10 @@
-"""Reconciles the master's view of an agent when it registers. The agent wins.
+"""Updates the Mesos master's records of tasks and executors from what an agent reports when it registers.
 
-After a failover, agents are also the only ones that remember what ended before. They report it as their history.
+The agent is always right. Tasks that it no longer has are reported to their frameworks as ended, and tasks that the
+master did not know are added. Those occur after a master failover, or when an unreachable agent returns.
+
+After a failover, agents are also the only ones that remember the tasks and frameworks that ended before. They report
+these separately, as their *history*.
 """
 
 from __future__ import annotations
@@ -29,11 +33,12 @@ class AgentReconciler:
         self._frameworks = frameworks
 
     def reconcile(self, agent: RegisteredAgent, message: agent_protocol.Register, *, was_unreachable: bool) -> None:
-        """Replace the tasks and executors that the master assumes by those that the agent runs."""
+        """Replace the master's records of the agent's tasks and executors by those in its registration."""
         infos = {info.id.value: info for info in message.frameworks if info.id}
         ids = {task.framework_id.value for task in message.tasks}
         ids |= {executor.framework_id.value for executor in message.executors}
         frameworks = set(filter(None, (self._framework(agent, framework_id, infos) for framework_id in sorted(ids))))
+
         self._remove_missing_executors(agent, message)
         for framework in frameworks:
             self._add_new_executors(agent, framework, message)
@@ -56,7 +61,11 @@ class AgentReconciler:
     def _framework(
         self, agent: RegisteredAgent, framework_id: str, infos: dict[str, FrameworkInfo]
     ) -> Framework | None:
-        """Return the framework of a running task or executor. If it is over, the agent is told to shut it down."""
+        """Return the framework of a task or executor that the agent runs, recovering it if the master lacks it.
+
+        Return None if the framework has completed or the agent has not described it. If it has completed, the agent is
+        told to shut it down.
+        """
         if framework := self._state.frameworks.get(framework_id):
             return framework
         info = infos.get(framework_id)
@@ -71,22 +80,32 @@ class AgentReconciler:
     def _compare_tasks(
         self, agent: RegisteredAgent, reported: Sequence[agent_protocol.RunningTask], was_unreachable: bool
     ) -> None:
+        """Bring the master's records of the agent's tasks in line with the `reported` ones."""
         there = {(report.framework_id.value, report.task.task_id.value): report for report in reported}
+
+        # The tasks that the master knows: drop those that the agent lacks, and repeat the kills that it has missed.
         for key, task in [*agent.tasks.items()]:
             if key not in there:
                 self._missing(self._state.frameworks[task.framework_id], task)
             elif key in agent.killed and not task.ended:
                 self._state.tell(agent, agent_protocol.KillTask(there[key].framework_id, task.info.task_id))
+
+        # The tasks that only the agent knows.
         for key, running in there.items():
             framework = self._state.frameworks.get(running.framework_id.value)
             if framework is not None and key not in agent.tasks and not _is_over(agent, running.status):
                 self._bring(framework, agent, running, was_unreachable)
+
+        # The tasks that were unreachable on this agent, and have not come back with it.
         for framework in self._state.frameworks.values():
             for task in [task for task in framework.unreachable.values() if task.agent_id == agent.id]:
                 self._not_brought(framework, task)
 
     def _missing(self, framework: Framework, task: MasterTask) -> None:
-        """The agent does not have this task: its launch never arrived, or its end is acknowledged already."""
+        """Forget a task that the agent does not have, and send TASK_DROPPED unless it had ended.
+
+        Either its launch never arrived, or its end has already been acknowledged.
+        """
         if not task.ended:
             message = "Reconciliation: Task is unknown to the agent"
             status = self._state.status(
@@ -97,7 +116,7 @@ class AgentReconciler:
         self._tasks.forget(task)
 
     def _not_brought(self, framework: Framework, task: MasterTask) -> None:
-        """The agent was unreachable, and came back without this task."""
+        """End an unreachable task whose agent has come back without it. Send TASK_GONE unless its end was reported."""
         if task.told_state not in TERMINAL:
             message = "Reconciliation: Task is unknown to the agent"
             status = self._state.status(
@@ -112,7 +131,10 @@ class AgentReconciler:
     def _bring(
         self, framework: Framework, agent: RegisteredAgent, running: agent_protocol.RunningTask, was_unreachable: bool
     ) -> None:
-        """Add a task that the master does not know: after a failover, or because the agent was unreachable."""
+        """Add a task that the master does not have as active, after a failover or the agent's return.
+
+        If the task or its agent was unreachable, the framework gets a status update.
+        """
         before = framework.unreachable.pop(running.task.task_id.value, None)
         task = MasterTask(
             running.task,
@@ -125,6 +147,7 @@ class AgentReconciler:
             told=running.status,
         )
         self._tasks.add(framework, agent, task)
+
         # If the agent was lost before or during a failover, this master has not known the task. The framework must
         # still hear of it, or the task would run beside its replacement until the next reconciliation.
         if before or was_unreachable:
@@ -137,19 +160,20 @@ class AgentReconciler:
                 "Unreachable agent re-registered",
             )
             status = replace(status, healthy=running.status.healthy)
-            if task.state in TERMINAL:  # a scheduler acts on the first news of an end, so that has to say why
+            # A scheduler acts on the first update about a task's end, so this one must already give the cause.
+            if task.state in TERMINAL:
                 status = replace(status, message=running.status.message or status.message, labels=running.status.labels)
             self._state.update(framework, status)
             task.statuses += (status,)
 
     def add_history(self, agent: RegisteredAgent, message: agent_protocol.History) -> None:
-        """Add tasks and frameworks that ended before this master led. What is known already stays as it is.
+        """Add the tasks and frameworks that ended before this master led. Those already known stay as they are.
 
-        The history is as long as that of the master: see `max_completed_frameworks` and
-        `max_completed_tasks_per_framework`.
+        The master's usual limits apply: `max_completed_frameworks` and `max_completed_tasks_per_framework`.
         """
         for info in message.over:
             self._frameworks.recover_completed(info)
+
         tasks: dict[str, list[MasterTask]] = {}
         for report in message.tasks:
             tasks.setdefault(report.framework_id.value, []).append(_ended(agent, report))
@@ -160,6 +184,7 @@ class AgentReconciler:
                 self._keep_history(framework_id, ended)
 
     def _keep_history(self, framework_id: str, tasks: list[MasterTask]) -> None:
+        """Keep the ended tasks of a framework that this master does not know yet, in case it subscribes."""
         options, histories = self._state.options, self._state.histories
         kept = histories.pop(framework_id, None) or deque(maxlen=options.max_completed_tasks_per_framework)
         kept += tasks
@@ -169,7 +194,7 @@ class AgentReconciler:
 
 
 def _is_over(agent: RegisteredAgent, status: TaskStatus) -> bool:
-    """Check whether the scheduler has acknowledged the end of a task, and the agent has not heard of it."""
+    """Return whether the scheduler has acknowledged the end of a task, although the agent still reports it."""
     return status.state in TERMINAL and status.uuid in agent.acknowledged
 
 

@@ -1,4 +1,8 @@
-"""Stores agents in the registry: which are admitted, and since when they are unreachable."""
+"""Stores the Mesos master's list of agents in the registry, its durable storage in ZooKeeper or a file.
+
+For each admitted agent there is one record, which also says since when the agent has been unreachable, if it is. A
+newly elected master reads the records to learn which agents to expect.
+"""
 
 from __future__ import annotations
 
@@ -20,19 +24,22 @@ class AgentRecord(Struct, frozen=True, omit_defaults=True):
     registered: float = field(name="registered")
     unreachable: float | None = field(name="unreachable", default=None)
     answers_probes: bool = field(name="answers_probes", default=False)
+    """Whether a master's probes have reached the agent's port, so that a firewall cannot explain their failure."""
 
 
 AGENTS = RecordKind("agents", AgentRecord)
-"""By agent."""
+"""The agent records in the registry, keyed by agent id."""
 
 
 class AgentRecords:
+    """Reads and writes agent records. It remembers what is stored, so as to skip writes that change nothing."""
+
     def __init__(self, registrar: Registrar) -> None:
         self._registrar = registrar
         self._durable: dict[str, AgentRecord] = {}
 
     def recover(self) -> Iterator[tuple[RegisteredAgent, float | None]]:
-        """Read the agents that earlier masters stored, with the time since when they are unreachable, if they are."""
+        """Yield each agent that earlier masters have stored, with the time at which it became unreachable, or None."""
         self._durable = self._registrar.recovered(AGENTS)
         for agent_id, record in self._durable.items():
             total = Resources.of(record.info.resources)
@@ -44,11 +51,15 @@ class AgentRecords:
 
     def problem(self, agent: RegisteredAgent) -> str | None:
         """Return why the agent cannot be stored, or None."""
+        # Check the record with all its optional fields set, as a later update may set them.
         record = AgentRecord(agent.info, agent.ip, agent.registered, unreachable=agent.registered, answers_probes=True)
         return self._registrar.problem(AGENTS, agent.id, record)
 
     def hold(self, agent: RegisteredAgent, unreachable: float | None, done: Done) -> None:
-        """Store that an agent is admitted, or since when it is unreachable. Does not write what is stored already."""
+        """Store an agent as admitted or, if `unreachable` is a time, as unreachable since then.
+
+        `done` is called once the record is durable, which is at once if the same record is stored already.
+        """
         record = AgentRecord(agent.info, agent.ip, agent.registered, unreachable, agent.answers_probes)
         if record == self._durable.get(agent.id):
             done()
@@ -61,6 +72,6 @@ class AgentRecords:
         self._registrar.put(AGENTS, agent.id, record, durable)
 
     def drop(self, agent_id: str, done: Done = lambda: None) -> None:
-        """Delete an agent."""
+        """Delete an agent's record, and call `done` once that is durable."""
         self._durable.pop(agent_id, None)
         self._registrar.put(AGENTS, agent_id, None, done)

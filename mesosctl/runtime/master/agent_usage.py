@@ -1,6 +1,7 @@
-"""Serves `/page/agents/usage`: the `/monitor/usage` of all agents, asked in parallel.
+"""Serves the Mesos master's `/page/agents/usage`, which reports the current resource usage of all agents.
 
-Agents get a token that only reads, never the caller's password.
+The master requests `/monitor/usage` from the agents in parallel and combines their answers, so that a client only needs
+to reach the master. Agents never get the caller's password, but a token that only allows reading.
 """
 
 from __future__ import annotations
@@ -22,24 +23,26 @@ from mesosctl.runtime.tls import Client
 from mesosctl.runtime.tls_choice import TlsChoice
 
 _SECONDS = 5.0
-"""An agent's time to answer, including the second that it measures."""
+"""How long an agent may take to answer, including the second during which it measures."""
 _AT_ONCE = 256
 _MAX_BYTES = 2**22
 
 
 def agent_usage_route(server: Server, tls: Client | None) -> web.RouteDef:
-    """The answer has each agent by its id, with null if it did not answer.
+    """Return the route, whose response maps each agent's id to its usage, or to null if it did not answer.
 
     In the query, `agent_id` selects agents, and `containers=false` asks only about their hosts.
     """
     room = asyncio.Semaphore(_AT_ONCE)
 
     async def usage(request: web.Request, agent: RegisteredAgent) -> object:
+        """Return an agent's usage as raw JSON, or None if it gives no valid answer in time."""
         headers: dict[str, str] = {}
         login, key = login_of(request), server.delegation_keys.get(agent.stream or "")
         if login and key:
             reader = msgspec.structs.replace(login, kind="read", groups=())
             headers[hdrs.AUTHORIZATION] = delegation_header(key, reader, request.remote)
+
         url = URL(f"http://{agent.pid.partition('@')[2]}/monitor/usage")
         url = url.with_query(containers=request.query.get("containers", "true"))
         with suppress(aiohttp.ClientError, OSError, msgspec.DecodeError):

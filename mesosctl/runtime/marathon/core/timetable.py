@@ -1,7 +1,9 @@
-"""Which planned times of a schedule are due, whichever way the clock has moved.
+"""Decides when a scheduled job is due, even if the system's clock jumps forwards or backwards.
 
-`planned_until` follows the clock, also backwards: a clock that was a year ahead must not silence a job for a year.
-`spent` never shrinks, and keeps a time from having a second turn.
+A *planned time* is a moment at which the job's cron schedule calls for a run. `job_runner.py` calls these pure
+functions, which rely on two fields of the job's state. `planned_until` is the time up to which the schedule has been
+processed. It follows the clock backwards too, so that a clock that was a year ahead does not silence a job for a year.
+`spent` has periods that cover all planned times that were used. It never shrinks, so no planned time is used twice.
 """
 
 from __future__ import annotations
@@ -15,13 +17,13 @@ from mesosctl.runtime.marathon.core.job_structs import JobState, MissedRuns
 from mesosctl.shared.marathon_model.job import JobSchedule
 
 _MOST_COUNTED = 1000
-"""Missed times that are counted at once."""
+"""The most missed times that are counted in one call."""
 _MOST_PERIODS = 8
 _MOST_MISSED = 10
 
 
 def upcoming(schedule: JobSchedule, state: JobState) -> float:
-    """The next planned time that has not had its turn."""
+    """Return the next planned time that has not been used yet."""
     at = cron.next_time(schedule, state.planned_until)
     for first, last in state.spent:
         if first <= at <= last:
@@ -30,16 +32,22 @@ def upcoming(schedule: JobSchedule, state: JobState) -> float:
 
 
 def take_due(schedule: JobSchedule, state: JobState, now: float) -> tuple[JobState, float | None]:
-    """The state after the times up to now, and the planned time to start a run for. Only the latest one gets a run."""
+    """Advance the schedule to `now`, and return the new state and the planned time to start a run for, or None.
+
+    Only the latest due time can get a run, and only within its starting deadline and if the concurrency policy allows.
+    All other due times are recorded as missed.
+    """
     passed = takewhile(lambda at: at > state.planned_until, cron.times_until(schedule, now))
     candidates = {*islice(passed, _MOST_COUNTED), upcoming(schedule, state)}
     due = sorted(at for at in candidates if at <= now and not any(first <= at <= last for first, last in state.spent))
+
     state = replace(state, planned_until=now)
     planned = due.pop() if due and now - due[-1] <= schedule.startingDeadlineSeconds else None
     if due:
         state = with_missed(state, due[-1], "no Marathon was leading, or the clock was set forward", len(due))
     if planned is None:
         return state, None
+
     state = replace(state, spent=_with_time(state.spent, planned))
     if state.active and schedule.concurrencyPolicy == "FORBID":
         return with_missed(state, planned, "the previous run was still active"), None
@@ -47,12 +55,17 @@ def take_due(schedule: JobSchedule, state: JobState, now: float) -> tuple[JobSta
 
 
 def with_missed(state: JobState, planned_at: float, reason: str, count: int = 1) -> JobState:
+    """Return the state with a record of `count` missed times, of which `planned_at` is the last."""
     missed = (MissedRuns(planned_at, count, reason), *state.missed)[:_MOST_MISSED]
     return replace(state, missed=missed, missed_count=state.missed_count + count)
 
 
 def _with_time(periods: tuple[tuple[float, float], ...], at: float) -> tuple[tuple[float, float], ...]:
-    """Add a time. If there are too many periods, the closest two are joined, so the gap of a clock step stays open."""
+    """Return the periods with one more used time.
+
+    If there are then too many, the two closest periods are merged. In this way the large gap left by a jump of the
+    clock stays open.
+    """
     ordered = sorted([*periods, (at, at)])
     if len(ordered) > _MOST_PERIODS:
         index = min(range(len(ordered) - 1), key=lambda index: ordered[index + 1][0] - ordered[index][1])

@@ -1,5 +1,6 @@
-"""The state that Marathon keeps: apps, groups and their versions, instances, deployments, and the framework's id.
+"""Marathon's persistent state: apps and groups with their versions, instances, deployments, jobs and secrets.
 
-`archive` turns changes into values by key, as small as the change, and back; `writer` writes them in order to a storage
-of `coordination.registry` (ZooKeeper or a file).
+The store is a set of keys and values, which `records.py` lists. `archive.py` turns each change of the state into the
+few values that must be written, and reads the state back from them. `writer.py` writes the values in order to a storage
+from `coordination.registry`, which is ZooKeeper or a file.
 """

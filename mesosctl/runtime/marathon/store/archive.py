@@ -1,7 +1,12 @@
-"""The content of the store in memory: turns changes into values to write, and reads trees and old versions.
+"""An in-memory copy of Marathon's store, which turns changes of the state into keys and values to write.
 
-The last `max_versions` definitions of each app and changes of the root are kept, and everything that these refer to. No
-I/O.
+`Archive` is built from all stored values (see `records.py` for their keys). It gives a new leader its snapshot, and
+gives the API old versions of apps, pods and groups. It does no I/O; `writer.py` does that.
+
+The tree of groups is stored as flat tables of its current state, plus one *change* for each version of the root. An
+earlier tree is rebuilt by undoing changes. Each version of an app or a pod is stored once, as a *definition*. The last
+`max_versions` changes and the last `max_versions` definitions of each app are kept, together with everything that
+these, the instances and the running deployments refer to.
 """
 
 from __future__ import annotations
@@ -56,46 +61,50 @@ _DISPENSABLE = (
     records.SECRET,
     records.SUBSCRIBERS,
 )
-"""Records without which Marathon can lead."""
+"""The key prefixes of the records without which Marathon can still lead."""
 _MERGED_BYTES = 64 * 1024
-"""Far below the size of a znode. The next change begins another merged one."""
+"""The largest size of a merged change, far below the limit of a znode. Beyond it, a new merged change begins."""
 Item = TypeVar("Item", App, Pod)
 Values = dict[str, bytes | None]
+"""Values to write, by key. None deletes the key."""
 Failure = dict[str, Any]
 Known = dict[str, Any]
-"""Definitions that were decoded, by key. Trees that are read together share them."""
+"""A cache of decoded definitions by key, so that trees that are read together share them."""
 
 
 class Archive:
-    """The content of the store. Methods that change it return the values to write."""
+    """The content of the store. Methods that change it return the values that the caller must write."""
 
     def __init__(self, values: dict[str, bytes], max_versions: int) -> None:
-        """`values` are all that the store has.
+        """Load `values`, which are all the keys and values of the store.
 
-        Raises msgspec.MsgspecError and zlib.error if the tree or an instance is damaged: without them Marathon would
-        kill running tasks and destroy their volumes. Other records that cannot be read are set aside.
+        Raise msgspec.MsgspecError or zlib.error if the tree or an instance is damaged, because without them Marathon
+        would kill running tasks and destroy their volumes. Other records that cannot be read are skipped, and listed in
+        `unreadable`.
         """
         self.unreadable: dict[str, str] = {}
-        """Why, by key. They stay in the store until their key is written."""
+        """Why each skipped record cannot be read, by key. It stays in the store until its key is written again."""
         self._max_versions = max_versions
         self._definitions: dict[str, bytes] = {}
         self._current = Tables()
         self._changes: dict[str, TreeChange] = {}
-        """By the version that they led to, the oldest first."""
+        """The changes of the tree, by the root version that each led to, oldest first."""
         self._instances: dict[str, StoredInstance] = {}
         self._deployments: dict[str, StoredDeployment] = {}
         self._versions: dict[str, list[str]] = {}
-        """Versions of each app and pod, by key without version, the oldest first."""
+        """The stored versions of each app and pod, oldest first, by its key without a version (`app:<id>`)."""
         self._uses: Counter[str] = Counter()
         """How many of the stored changes and instances refer to each definition."""
+
         self.framework_id: str | None = None
         self.subscribers: list[str] = []
         """URLs that events are posted to."""
         self.failures: dict[str, Failure] = {}
-        """The last failure of each app's tasks, as clients read it."""
+        """The last failure of each app's tasks, by app id, in the form that clients read."""
         self._histories: dict[str, AppHistory] = {}
         self.secrets: dict[str, SealedSecret] = {}
         self._jobs = JobArchive()
+
         for key, value in values.items():
             try:
                 self._load(key, value)
@@ -104,6 +113,7 @@ class Archive:
                     raise
                 log.error("The record %s cannot be read, and is set aside: %s", key, error)
                 self.unreadable[key] = f"it cannot be read: {error}"
+
         self._changes = dict(sorted(self._changes.items()))
         for versions in self._versions.values():
             versions.sort()
@@ -114,7 +124,7 @@ class Archive:
     # Writing.
 
     def subscribed(self, framework_id: str | None) -> Values:
-        """Set the framework's id; None removes it."""
+        """Set Marathon's framework id, or delete it if it is None."""
         self.framework_id = framework_id
         return {records.FRAMEWORK: None if framework_id is None else write(framework_id)}
 
@@ -123,7 +133,9 @@ class Archive:
         return {records.SUBSCRIBERS: write(urls)}
 
     def record(self, changes: Sequence[StateChange]) -> Values:
+        """Apply these changes to the archive, and return the values that must be written for them."""
         values: Values = {}
+
         for change in changes:
             match change:
                 case RootChanged(old, new):
@@ -147,15 +159,20 @@ class Archive:
                     self._secret_changed(name, sealed, values)
                 case JobChanged() | JobStateChanged() | JobsCurrent():
                     values |= self._jobs.record(change)
+
         return values
 
     # Reading.
 
     def snapshot(self) -> Snapshot:
-        """The present tree, instances and deployments."""
+        """Return the state that a new leader starts with: tree, instances, deployments, histories and jobs.
+
+        A deployment is left out if one of its two trees can no longer be rebuilt.
+        """
         known: Known = {}
         root = self._tree(self._current, known)
         trees = {root.version: root}
+
         deployments = []
         for id, stored in self._deployments.items():
             for version in (stored.original, stored.target):
@@ -173,6 +190,7 @@ class Archive:
                         kills=stored.kills,
                     )
                 )
+
         instances = [
             Instance(
                 id=id,
@@ -194,10 +212,11 @@ class Archive:
             )
             for id, stored in self._instances.items()
         ]
+
         return Snapshot(root, tuple(instances), tuple(deployments), dict(self._histories), self._jobs.snapshot())
 
     def app_versions(self, id: str) -> list[str]:
-        """The versions of an app, the newest first."""
+        """Return the stored versions of an app, newest first."""
         return self._versions.get(f"{records.APP}{id}", [])[::-1]
 
     def app_at(self, id: str, version: str) -> App | None:
@@ -205,7 +224,7 @@ class Archive:
         return self._definition(key, App, {}) if key in self._definitions else None
 
     def pod_versions(self, id: str) -> list[str]:
-        """The versions of a pod, the newest first."""
+        """Return the stored versions of a pod, newest first."""
         return self._versions.get(f"{records.POD}{id}", [])[::-1]
 
     def pod_at(self, id: str, version: str) -> Pod | None:
@@ -221,7 +240,7 @@ class Archive:
         return find_group(root, id) if root else None
 
     def group_versions(self, id: str) -> list[str]:
-        """The root's versions in which the group existed, the newest first."""
+        """Return the versions of the root in which this group existed, newest first."""
         tables = self._current.copy()
         versions = []
         for version, change in reversed(self._changes.items()):
@@ -230,11 +249,16 @@ class Archive:
             tables.undo(change)
         return versions
 
-    # The parts.
+    # Internals.
 
     def _load(self, key: str, value: bytes) -> None:
+        """Decode one stored value into the attribute that its key belongs to. Unknown keys are ignored.
+
+        Definitions are kept encoded until they are needed.
+        """
         kind, _, rest = key.partition(":")
         id, at, version = rest.rpartition("@")
+
         match f"{kind}:":
             case records.APP | records.POD if at:
                 self._definitions[key] = value
@@ -265,6 +289,10 @@ class Archive:
                 self.subscribers = read(value, list[str])
 
     def _root_changed(self, old: Group, new: Group, values: Values) -> None:
+        """Record a new tree: its new definitions, the changed entries of the tables, and the change itself.
+
+        Then delete the changes and definitions that have become too old. All writes are added to `values`.
+        """
         change, added = difference(old, new)
         for item in added:
             prefix = records.APP if isinstance(item, App) else records.POD
@@ -273,6 +301,7 @@ class Archive:
                 self._definitions[key] = write(item)
                 values[key] = self._definitions[key]
                 self._versions.setdefault(f"{prefix}{item.id}", []).append(item.version)
+
         self._current.do(change)
         for id in change.apps:
             values[f"{records.APP}{id}"] = _written(self._current.apps.get(id))
@@ -280,14 +309,20 @@ class Archive:
             values[f"{records.POD}{id}"] = _written(self._current.pods.get(id))
         for id in change.groups:
             values[f"{records.GROUP}{id}"] = _written(self._current.groups.get(id))
+
         values[f"{records.CHANGE}{new.version}"] = write(change)
         self._changes[new.version] = change
         self._uses.update(_mentioned(change))
+
         self._forget_changes(values)
         self._forget_definitions([*_keys(change)], values)
 
     def _forget_changes(self, values: Values) -> None:
-        """Remove changes that are too old. Only the trees that a deployment began and ends with must stay readable."""
+        """Remove the changes beyond the last `max_versions`.
+
+        The trees with which a running deployment begins and ends must stay readable. So an old change that is needed to
+        reach one of them is merged into its successor instead.
+        """
         needed = {
             version for deployment in self._deployments.values() for version in (deployment.original, deployment.target)
         }
@@ -302,7 +337,11 @@ class Archive:
                 self._merge_changes(version, following, values)
 
     def _merge_changes(self, version: str, following: str, values: Values) -> None:
-        """Let the following change undo both, so that a stuck deployment keeps no definitions of other apps alive."""
+        """Merge a change into the following one, unless the result would be too large.
+
+        This drops the versions in between, so that a stuck deployment does not keep old definitions of other apps
+        alive.
+        """
         later = self._changes[following]
         both = combined(self._changes[version], later)
         value = write(both)
@@ -316,13 +355,17 @@ class Archive:
         self._forget_change(version, values)
 
     def _forget_change(self, version: str, values: Values) -> None:
+        """Delete a change, and the old definitions that nothing else refers to."""
         change = self._changes.pop(version)
         values[f"{records.CHANGE}{version}"] = None
         self._uses.subtract(_mentioned(change))
         self._forget_definitions(_keys(change), values)
 
     def _forget_definitions(self, items: Iterable[str], values: Values) -> None:
-        """Remove old versions of these apps and pods that nothing refers to."""
+        """Delete the definitions of these apps and pods that are too old and that nothing refers to.
+
+        `items` are keys without a version. Of an app that has been removed, no version is kept for its own sake.
+        """
         for item in items:
             versions = self._versions.get(item, [])
             kept = self._max_versions if self._version_of(item) else 0
@@ -336,6 +379,7 @@ class Archive:
                 self._versions.pop(item, None)
 
     def _instance_changed(self, instance: Instance, values: Values) -> None:
+        """Record a new or changed instance, and its definition too if that is not stored yet."""
         stored = StoredInstance(
             app=(instance.app.id, instance.app.version),
             since=instance.since,
@@ -354,6 +398,7 @@ class Archive:
             spare=instance.spare,
             hostname=instance.hostname,
         )
+
         before = self._instances.get(instance.id)
         key = _instance_key(stored)
         if before is None or _instance_key(before) != key:
@@ -364,6 +409,8 @@ class Archive:
                 self._versions.setdefault(_item_key(stored), []).append(instance.app.version)
             if before is not None:
                 self._uses[_instance_key(before)] -= 1
+
+        # An executor can make a status so long that the instance would not fit into the storage.
         value = write(stored)
         if len(value) > MAX_VALUE_BYTES:
             stored = _without_details(stored)
@@ -400,11 +447,12 @@ class Archive:
         values[f"{records.SECRET}{name}"] = _written(sealed)
 
     def _version_of(self, item: str) -> str | None:
-        """The current version of an app or pod, by key."""
+        """Return the current version of the app or pod with this key, or None if it has been removed."""
         kind, _, id = item.partition(":")
         return (self._current.apps if f"{kind}:" == records.APP else self._current.pods).get(id)
 
     def _tables_at(self, version: str) -> Tables | None:
+        """Return the tables as they were at a version of the root, or None if that version is no longer stored."""
         tables = self._current.copy()
         for at, change in reversed(self._changes.items()):
             if at == version:
@@ -437,7 +485,7 @@ class Archive:
 
 
 def _without_details(stored: StoredInstance) -> StoredInstance:
-    """The instance without the parts whose length executors choose."""
+    """Return the instance without its statuses' `data` and with shortened messages. Executors choose their size."""
 
     def short(task: InstanceTask) -> InstanceTask:
         if task.status is None:
@@ -453,19 +501,22 @@ def _written(value: object) -> bytes | None:
 
 
 def _instance_key(stored: StoredInstance) -> str:
+    """Return the key of the definition that the instance runs."""
     return records.definition_key(records.POD if stored.pod else records.APP, *stored.app)
 
 
 def _item_key(stored: StoredInstance) -> str:
+    """Return the key of the instance's app or pod, without a version."""
     return f"{records.POD if stored.pod else records.APP}{stored.app[0]}"
 
 
 def _keys(change: TreeChange) -> list[str]:
+    """Return the keys, without a version, of the apps and pods that a change concerns."""
     return [*(f"{records.APP}{id}" for id in change.apps), *(f"{records.POD}{id}" for id in change.pods)]
 
 
 def _mentioned(change: TreeChange) -> list[str]:
-    """Keys of the definitions that a change refers to."""
+    """Return the keys of all definitions, old and new, that a change refers to."""
     return [
         records.definition_key(prefix, id, version)
         for prefix, table in ((records.APP, change.apps), (records.POD, change.pods))

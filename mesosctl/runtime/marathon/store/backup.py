@@ -1,7 +1,8 @@
-"""Writes and reads backups of the store: tar files with a member for each value, named after its key.
+"""Writes and reads backups of Marathon's store.
 
-If the first member is called `format`, which is not a key, the backup has a later format (see `formats`). The
-checksum is a comment in the tar file's header, which earlier releases ignore.
+A backup is a tar file with one member for each stored value, named after its URL-quoted key. Its checksum is a comment
+in the pax header, which earlier releases of mesosctl ignore. A member called `format`, which is not a valid key, marks
+a backup in a later format that this release cannot read.
 """
 
 from __future__ import annotations
@@ -20,13 +21,16 @@ from mesosctl.shared.durable_folders import sync_folder
 
 _MARKER = "format"
 _CHECKSUM = "comment"
-"""The keyword in the pax header."""
+"""The keyword under which the pax header has the checksum."""
 _END = bytes(2 * tarfile.BLOCKSIZE)
 """What follows the last member of every tar file."""
 
 
 def write_backup(path: str, values: Mapping[str, bytes]) -> None:
-    """Write a backup. The file is complete or does not exist; only its owner may read it. Raises OSError."""
+    """Write a backup that only its owner may read. Raise OSError if that fails.
+
+    The file is written under another name and then renamed, so it is either complete or not there.
+    """
     unfinished = Path(f"{path}.{os.getpid()}")
     try:
         with open(os.open(unfinished, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
@@ -44,7 +48,11 @@ def write_backup(path: str, values: Mapping[str, bytes]) -> None:
 
 
 def read_backup(path: str) -> dict[str, bytes]:
-    """Read a whole backup. Raises OSError, UnknownFormatError, and tarfile.TarError if the file is anything else."""
+    """Read a backup, verify that it is complete, and return its values by key.
+
+    Raise OSError if it cannot be read, UnknownFormatError if it has a later format, and tarfile.TarError if it is
+    damaged or not a backup.
+    """
     values = {}
     with open(path, "rb") as file, tarfile.open(fileobj=file, mode="r:") as tar:
         for member in tar:
@@ -53,10 +61,13 @@ def read_backup(path: str) -> dict[str, bytes]:
                 raise UnknownFormatError(path, content.read())
             if content is not None:
                 values[unquote(member.name)] = content.read()
+
         file.seek(tar.offset)
         if file.read(len(_END)) != _END:
             raise tarfile.ReadError(f"{path} is truncated or damaged")
         checksum = tar.pax_headers.get(_CHECKSUM, "")
+
+    # A backup of an earlier release has no checksum, and is recognized by its keys.
     if checksum.startswith("sha256:"):
         if checksum != _checksum(values):
             raise tarfile.ReadError(f"{path} is damaged: its checksum does not match")

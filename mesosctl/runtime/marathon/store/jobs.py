@@ -1,4 +1,8 @@
-"""The jobs in the store. A release without jobs ignores their keys, and leaves them as they are."""
+"""The part of Marathon's store that holds jobs: their definitions and the state of their runs.
+
+`Archive` passes the keys and changes of jobs on to `JobArchive`. A release of mesosctl that does not know jobs ignores
+these keys, and leaves them as they are.
+"""
 
 from __future__ import annotations
 
@@ -8,11 +12,17 @@ from mesosctl.shared.marathon_model.job import JobSpec, job_app
 
 
 class JobArchive:
+    """The stored values of all jobs, kept in their encoded form."""
+
     def __init__(self) -> None:
         self._values: dict[str, bytes] = {}
 
     def load(self, key: str, value: bytes) -> None:
-        """Take a value from the store. Raises as `read` does, and ModelError if a job does not describe a task."""
+        """Take a value from the store, after checking that it can be decoded.
+
+        Raise msgspec.MsgspecError or zlib.error if it is damaged, and ModelError if a job does not describe a valid
+        task.
+        """
         if key.startswith(JOB):
             job_app(read(value, JobSpec))
         elif key.startswith(JOB_STATE):
@@ -20,7 +30,7 @@ class JobArchive:
         self._values[key] = value
 
     def record(self, change: JobChange) -> dict[str, bytes | None]:
-        """The values to write."""
+        """Apply a change, and return the key with the value to write, which is None for a deletion."""
         content: object
         match change:
             case JobChanged(id, content):
@@ -29,6 +39,7 @@ class JobArchive:
                 key = JOB_STATE + id
             case _:
                 key, content = JOBS_CURRENT, True
+
         if content is None:
             self._values.pop(key, None)
             return {key: None}
@@ -36,6 +47,7 @@ class JobArchive:
         return {key: self._values[key]}
 
     def snapshot(self) -> StoredJobs:
+        """Return all jobs and their states, decoded."""
         values = self._values.items()
         return StoredJobs(
             {key.removeprefix(JOB): read(value, JobSpec) for key, value in values if key.startswith(JOB)},

@@ -1,20 +1,23 @@
-"""Keys and values of the store. Values are JSON; long ones are compressed.
+"""The keys of Marathon's store, and the structs and the encoding of their values.
 
-framework              the framework's id
-subscribers            the URLs that events are posted to
-failure:<id>           the last failure of an app's tasks
-history:<id>           the recent events of an app or a pod
-secret:<name>          an encrypted secret
-handover               work for the next leader before anything else
-app:<id>, pod:<id>     the current version
-app:<id>@<version>     a definition; it never changes (pods likewise)
-group:<id>             a group without its content
-change:<version>       what the change of the root to this version has replaced
-instance:<id>          an instance; its app by id and version
-deployment:<id>        a deployment; its trees by the root's version
-job:<id>               a job with its schedule
-job-state:<id>         its planned times, runs and history
-jobs-current           missing after a restore: jobs may have run since their states were stored
+Values are JSON, and long ones are compressed. The *root* is the top of the tree of groups, which holds all apps and
+pods. It gets a new version with every change. The keys are:
+
+    framework              Marathon's framework id
+    subscribers            the URLs that events are posted to
+    failure:<id>           the last failure of an app's tasks
+    history:<id>           the recent events of an app or a pod
+    secret:<name>          an encrypted secret
+    handover               a backup or restore that the next leader must carry out first
+    app:<id>, pod:<id>     the current version of an app or a pod
+    app:<id>@<version>     one version of an app's definition, which never changes (pods likewise)
+    group:<id>             a group without its content
+    change:<version>       what was replaced when the root changed to this version
+    instance:<id>          an instance, which refers to its app by id and version
+    deployment:<id>        a deployment, which refers to its trees by the root's versions
+    job:<id>               a job with its schedule
+    job-state:<id>         a job's planned times, runs and history
+    jobs-current           a mark that is missing after a restore, as jobs may have run since their states were stored
 """
 
 from __future__ import annotations
@@ -64,7 +67,7 @@ _encode = msgspec.json.Encoder().encode
 
 
 class Handover(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Work for the next leader: write a backup to one file, and replace the store's content by that of another."""
+    """Work for the next leader: write a backup to the file `backup`, then restore the store from `restore`."""
 
     backup: str | None = field(name="backup", default=None)
     restore: str | None = field(name="restore", default=None)
@@ -78,18 +81,20 @@ class GroupNode(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class TreeChange(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What the change of the root from version `previous` to the next has replaced: old and new by id, None if there
-    is none."""
+    """The difference between the root's version `previous` and the next one.
+
+    For each changed id it has a pair of the old and the new value, with None where the item did not exist.
+    """
 
     previous: str = field(name="previous")
     apps: dict[str, tuple[str | None, str | None]] = field(name="apps", default={})
-    """Versions, by id."""
+    """The old and the new version of each changed app."""
     pods: dict[str, tuple[str | None, str | None]] = field(name="pods", default={})
     groups: dict[str, tuple[GroupNode | None, GroupNode | None]] = field(name="groups", default={})
 
 
 class StoredInstance(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
-    """An `Instance` of the core, with its app or pod by id and version."""
+    """The stored form of an `Instance`. `app` is the id and the version of its app or pod."""
 
     app: tuple[str, str] = field(name="app")
     since: float = field(name="since")
@@ -110,7 +115,7 @@ class StoredInstance(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class StoredDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A `Deployment` of the core, with its trees by the root's versions."""
+    """The stored form of a `Deployment`. `original` and `target` are versions of the root."""
 
     version: str = field(name="version")
     original: str = field(name="original")
@@ -130,17 +135,19 @@ def stored_deployment(deployment: Deployment) -> StoredDeployment:
 
 
 def write(value: object) -> bytes:
+    """Encode a value as JSON, and compress it if it is long."""
     text = _encode(value)
     return _COMPRESSED + zlib.compress(text) if len(text) > _COMPRESS_ABOVE_BYTES else text
 
 
 def read(value: bytes, kind: type[T]) -> T:
-    """Decode a value. Raises msgspec.MsgspecError and zlib.error if it is damaged."""
+    """Decode a stored value as `kind`. Raise msgspec.MsgspecError or zlib.error if it is damaged."""
     text = zlib.decompress(value[1:]) if value.startswith(_COMPRESSED) else value
     return msgspec.json.decode(text, type=kind)
 
 
 def is_key(name: str) -> bool:
+    """Return whether a name has the form of a key that a backup of the store can contain."""
     prefixes = (APP, POD, GROUP, CHANGE, INSTANCE, DEPLOYMENT, FAILURE, HISTORY, SECRET, JOB, JOB_STATE, JOBS_CURRENT)
     return name in (FRAMEWORK, SUBSCRIBERS) or name.startswith(prefixes)
 

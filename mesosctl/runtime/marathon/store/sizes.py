@@ -1,4 +1,8 @@
-"""Finds changes that are too large to be stored, before anything is changed."""
+"""Checks that changes to Marathon's state fit into ZooKeeper's nodes.
+
+The check runs before anything is changed, so that an API request with too large a definition is refused, rather than
+failing later when it is written.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,10 @@ from mesosctl.shared.marathon_model import App, Violation
 
 
 def too_large(changes: Sequence[StateChange], max_bytes: int) -> Iterator[Violation]:
-    """New definitions and deployments that take more than `max_bytes` with their keys."""
+    """Yield a violation for each value of these changes that takes more than `max_bytes`, including its key.
+
+    This covers new definitions and groups, the change of the tree, secrets, jobs and deployments.
+    """
     for change in changes:
         match change:
             case RootChanged(old, new):
@@ -36,6 +43,7 @@ def too_large(changes: Sequence[StateChange], max_bytes: int) -> Iterator[Violat
 
 
 def _large(name: str, key: str, value: object, max_bytes: int) -> Iterator[Violation]:
+    """Yield a violation if the key and the encoded value are too large. `name` is what the message calls them."""
     size = len(quote(key, safe="")) + len(records.write(value))
     if size > max_bytes:
         message = f"{name} takes {size} bytes of ZooKeeper's storage; the limit is {max_bytes} (--zk_max_node_size)"

@@ -1,4 +1,9 @@
-"""Converts the tree of groups to the flat tables that are stored, and back."""
+"""Converts between Marathon's tree of groups and the flat tables in which it is stored.
+
+In memory, groups contain apps, pods and other groups. In the store, each of these has its own entry by id, so that a
+change writes only what differs. This module computes the `TreeChange` between two trees, applies and undoes it on the
+tables, and assembles a tree from its parts. `archive.py` is its main user.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +21,7 @@ T = TypeVar("T")
 
 @dataclass
 class Tables:
-    """A tree by ids: the versions of apps and pods, and groups without their content."""
+    """A tree in flat form: the version of each app and pod, and each group without its content, all by id."""
 
     apps: dict[str, str] = field(default_factory=dict)
     pods: dict[str, str] = field(default_factory=dict)
@@ -43,7 +48,7 @@ class Tables:
 
 
 def difference(old: Group, new: Group) -> tuple[TreeChange, list[App | Pod]]:
-    """The change from one tree to another, and the definitions that are new."""
+    """Return the change from one tree to another, and the definitions that are new in the second."""
     change = TreeChange(previous=old.version)
     added: list[App | Pod] = []
     for before, after in _differing(old, new):
@@ -57,7 +62,7 @@ def difference(old: Group, new: Group) -> tuple[TreeChange, list[App | Pod]]:
 
 
 def combined(first: TreeChange, second: TreeChange) -> TreeChange:
-    """One change that does what two consecutive ones did."""
+    """Return a single change with the effect of two consecutive ones."""
     return TreeChange(
         previous=first.previous,
         apps=_combined(first.apps, second.apps),
@@ -67,19 +72,22 @@ def combined(first: TreeChange, second: TreeChange) -> TreeChange:
 
 
 def _combined(first: Mapping[str, tuple[T, T]], second: Mapping[str, tuple[T, T]]) -> dict[str, tuple[T, T]]:
+    """Merge two consecutive maps of (old, new) pairs, leaving out the ids that end up unchanged."""
     olds = {id: old for id, (old, _) in {**second, **first}.items()}
     news = {id: new for id, (_, new) in {**first, **second}.items()}
     return {id: (old, news[id]) for id, old in olds.items() if old != news[id]}
 
 
 def assemble(groups: Mapping[str, GroupNode], apps: Mapping[str, App], pods: Mapping[str, Pod]) -> Group:
-    """The root group of a tree with these parts."""
+    """Build a tree from its groups, apps and pods, which are given by id, and return its root."""
     apps_of: dict[str, dict[str, App]] = {}
     for id, app in apps.items():
         apps_of.setdefault(parent(id), {})[id] = app
     pods_of: dict[str, dict[str, Pod]] = {}
     for id, pod in pods.items():
         pods_of.setdefault(parent(id), {})[id] = pod
+
+    # Build the deepest groups first, so that each group's subgroups exist before it does.
     below: dict[str, dict[str, Group]] = {}
     for id in sorted((id for id in groups if id != ROOT), key=_depth, reverse=True):
         below.setdefault(parent(id), {})[id] = _group(id, groups[id], apps_of, pods_of, below)
@@ -104,7 +112,10 @@ def _group(
 
 
 def _differing(old: Group | None, new: Group | None) -> Iterator[tuple[Group | None, Group | None]]:
-    """Pairs of groups with the same id that are not the same object."""
+    """Yield the old and the new form of each group that is not the same object in both trees.
+
+    One of the two is None if the group exists in only one tree. Shared subtrees are skipped.
+    """
     if old is new:
         return
     yield old, new
@@ -116,6 +127,7 @@ def _differing(old: Group | None, new: Group | None) -> Iterator[tuple[Group | N
 def _items(
     old: Mapping[str, Item], new: Mapping[str, Item], changes: dict[str, tuple[str | None, str | None]]
 ) -> list[Item]:
+    """Enter the apps or pods whose version differs into `changes`, and return their new definitions."""
     added = []
     for id in old.keys() | new.keys():
         before, after = old.get(id), new.get(id)

@@ -1,4 +1,11 @@
-"""Writes changes to the storage in order, and calls back once they are safe. Changes that wait are written together."""
+"""Writes Marathon's changes to ZooKeeper or a file, in order, and calls back once they are stored.
+
+`Archive` turns each change into keys and values at once. `Writer.run` writes them in the background, and everything
+that has accumulated during one write goes into the next.
+
+The writer also carries out a *handover*: a backup or a restore that one leader requests and the next performs when it
+opens the store.
+"""
 
 from __future__ import annotations
 
@@ -23,10 +30,10 @@ log = logging.getLogger(__name__)
 
 
 class Writer:
-    """`archive` exists after `open`."""
+    """Marathon's connection to its storage. `archive`, the content of the store, exists only after `open`."""
 
     def __init__(self, storage: Storage, max_versions: int, max_value_bytes: int | None = None) -> None:
-        """`max_value_bytes` is the limit for a value and its key; None if the storage has none."""
+        """Create a writer. `max_value_bytes` limits a value with its key, and is None if the storage has no limit."""
         self._storage = storage
         self._max_value_bytes = max_value_bytes
         self._max_versions = max_versions
@@ -36,7 +43,10 @@ class Writer:
         self._due = asyncio.Event()
 
     async def open(self) -> None:
-        """Load the store. Raises what the storage raises, and msgspec.MsgspecError if its content is damaged."""
+        """Load the store, and carry out a handover if the previous leader has requested one.
+
+        Errors of the storage pass through. msgspec.MsgspecError is raised if the content is damaged.
+        """
         values = await self._storage.take_over()
         handover = values.pop(records.HANDOVER, None)
         self.archive = Archive(values, self._max_versions)
@@ -44,18 +54,20 @@ class Writer:
             await self._take_over(records.read(handover, records.Handover), values)
 
     def hand_over(self, backup: str | None, restore: str | None) -> None:
-        """Have the next leader write a backup of the store to one file, and then restore the store from the other."""
+        """Ask the next leader to back up the store to the file `backup`, and then to restore it from `restore`."""
         self.write({records.HANDOVER: records.write(records.Handover(backup, restore))}, lambda: None)
 
     def check(self, changes: Sequence[StateChange]) -> None:
-        """Raises ValidationError if the changes are too large to be stored."""
+        """Check that the changes are small enough to be stored, and raise ValidationError if they are not."""
         if self._max_value_bytes is not None and (wrong := [*too_large(changes, self._max_value_bytes)]):
             raise ValidationError(*wrong)
 
     def persist(self, changes: Sequence[StateChange], then: Callable[[], None]) -> None:
+        """Apply the changes to the archive, queue them for writing, and call `then` once they are stored."""
         self.write(self.archive.record(changes), then)
 
     def write(self, values: Values, then: Callable[[], None]) -> None:
+        """Queue raw values for writing, and call `then` once they are stored."""
         self._values |= values
         for key in values:
             self.archive.unreadable.pop(key, None)
@@ -63,13 +75,16 @@ class Writer:
         self._due.set()
 
     async def flush(self) -> None:
-        """Wait until everything that was given so far is safe."""
+        """Wait until everything that has been queued so far is stored."""
         done = asyncio.get_running_loop().create_future()
         self.write({}, lambda: None if done.done() else done.set_result(None))
         await done
 
     async def run(self) -> None:
-        """Write what waits. Never returns. Raises what the storage raises; nothing that waits has happened then."""
+        """Write the queued values and call their callbacks, forever.
+
+        If the storage raises an error, it passes through, and none of the waiting callbacks is called.
+        """
         while True:
             await self._due.wait()
             self._due.clear()
@@ -81,8 +96,11 @@ class Writer:
                 then()
 
     async def _take_over(self, handover: records.Handover, values: dict[str, bytes]) -> None:
-        """Back up and restore as `hand_over` was asked to. If a file cannot be read or written, the store stays as
-        it is."""
+        """Write the backup and perform the restore that `hand_over` requested, then delete the request.
+
+        `values` are the current content of the store. If a file cannot be read or written, the error is logged and the
+        store stays as it is.
+        """
         restored = None
         try:
             if handover.backup is not None:
@@ -94,21 +112,27 @@ class Writer:
                 self.archive, restored = self._checked(backup_values, handover.restore), backup_values
         except (OSError, tarfile.TarError, zlib.error, msgspec.MsgspecError, UnknownFormatError) as error:
             log.error("The backup or restore requested from the previous leader failed: %s", error)
+
         if restored is not None:
-            # A storage may write in parts. If this leader ends halfway, the next one restores again, and must not
-            # replace the backup with what it finds.
+            # A storage may write in parts. If this leader dies halfway, the next one restores again. It must not
+            # overwrite the backup with the half-restored store, so take the backup out of the request first.
             await self._storage.apply({records.HANDOVER: records.write(records.Handover(restore=handover.restore))})
             changes: Values = {**dict.fromkeys(values.keys() - restored.keys()), **restored}
             await self._storage.apply(dict(sorted(changes.items(), key=_order)))
             log.info("Restored the backup %s", handover.restore)
+
         await self._storage.apply({records.HANDOVER: None})
 
     def _checked(self, values: dict[str, bytes], path: str) -> Archive:
-        """The archive of a backup's values, once it is certain that Marathon can store them and start with them."""
+        """Return the archive of a backup's values, after checking that Marathon can store them and start with them.
+
+        Raise OSError if a value is too large, unreadable or missing.
+        """
         most = self._max_value_bytes
         for key, value in values.items():
             if most is not None and len(value) > most:
                 raise OSError(f"{key} takes {len(value)} bytes; the limit is {most} (--zk_max_node_size)")
+
         archive = Archive(values, self._max_versions)
         if archive.unreadable:
             raise OSError(f"{path} is damaged: {min(archive.unreadable)} cannot be read")
@@ -123,6 +147,9 @@ class Writer:
 
 
 def _order(entry: tuple[str, bytes | None]) -> tuple[bool, bool]:
-    """Definitions before what refers to them, and removals last: a storage may write a large change in parts."""
+    """Return a sort key that puts definitions before what refers to them, and deletions last.
+
+    The order matters because a storage may write a large change in parts.
+    """
     key, value = entry
     return value is None, "@" not in key
