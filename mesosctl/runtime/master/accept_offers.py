@@ -117,9 +117,9 @@ class OfferAcceptor:
             return left
 
         self._state.allocator.share(framework.id, agent.id, copies)
-        is_new = _is_new(task.executor, framework, agent)
+        is_new_executor = _is_new(task.executor, framework, agent)
         used = self._enter(framework, agent, [task], task.executor)
-        run = agent_protocol.RunTasks(framework.info, (task,), task.executor, launches_executor=is_new)
+        run = agent_protocol.RunTasks(framework.info, (task,), task.executor, launches_executor=is_new_executor)
         self._state.tell(agent, run)
         return left + copies - used
 
@@ -149,9 +149,11 @@ class OfferAcceptor:
                 return left
 
         self._state.allocator.share(framework.id, agent.id, copies)
-        is_new = _is_new(executor, framework, agent)
+        is_new_executor = _is_new(executor, framework, agent)
         used = self._enter(framework, agent, tasks, executor)
-        run = agent_protocol.RunTasks(framework.info, tuple(tasks), executor, group=True, launches_executor=is_new)
+        run = agent_protocol.RunTasks(
+            framework.info, tuple(tasks), executor, group=True, launches_executor=is_new_executor
+        )
         self._state.tell(agent, run)
         return left + copies - used
 
@@ -165,7 +167,7 @@ class OfferAcceptor:
         except ResourcesError:
             # Invalid resources are rejected later, by the validation.
             return NOTHING
-        return (needed - left).filter(lambda kind: bool(self._shared.filter(lambda each: each == kind)))
+        return (needed - left).filter(lambda kind: bool(self._shared.filter(lambda offered: offered == kind)))
 
     def _forbidden(self, framework: Framework, task: TaskInfo) -> str | None:
         """Return an error message if the framework may not run tasks as one of this task's users, otherwise None."""
@@ -207,15 +209,15 @@ class OfferAcceptor:
             return left
 
         try:
-            made = conversions(operation)
-            converted = apply(left, made)
-            convert(self._state, agent, made)
+            resource_conversions = conversions(operation)
+            converted = apply(left, resource_conversions)
+            convert(self._state, agent, resource_conversions)
         except ResourcesError as error:
             self._operations.failed(framework, operation, agent, str(error))
             return left
 
-        self._state.allocator.update_allocation(framework.id, agent.id, made)
-        result = sum((conversion.converted for conversion in made), NOTHING).messages(framework.form)
+        self._state.allocator.update_allocation(framework.id, agent.id, resource_conversions)
+        result = sum((conversion.converted for conversion in resource_conversions), NOTHING).messages(framework.form)
         self._operations.finished(framework, operation, agent, result)
         return converted
 

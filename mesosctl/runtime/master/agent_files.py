@@ -109,8 +109,8 @@ async def _pass_on(
                 causes = "it is not connected, runs an older release, or its clock is wrong"
                 raise Refusal(502, f"{hostname} does not accept logins from the master: {causes}")
 
-            kept = {name: answer.headers[name] for name in _KEPT if name in answer.headers}
-            response = web.StreamResponse(status=answer.status, headers=kept | _INERT)
+            response_headers = {name: answer.headers[name] for name in _KEPT if name in answer.headers}
+            response = web.StreamResponse(status=answer.status, headers=response_headers | _INERT)
             await response.prepare(request)
             try:
                 async for piece in answer.content.iter_chunked(_PIECE_BYTES):

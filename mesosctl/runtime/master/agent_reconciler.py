@@ -70,8 +70,8 @@ class AgentReconciler:
             return framework
         info = infos.get(framework_id)
         if framework_id in self._state.completed or info is None:
-            known = self._state.completed.get(framework_id)
-            identifier = known.framework_id if known else None
+            completed = self._state.completed.get(framework_id)
+            identifier = completed.framework_id if completed else None
             if identifier is not None:
                 self._state.tell(agent, agent_protocol.ShutdownFramework(identifier))
             return None
@@ -81,17 +81,17 @@ class AgentReconciler:
         self, agent: RegisteredAgent, reported: Sequence[agent_protocol.RunningTask], was_unreachable: bool
     ) -> None:
         """Bring the master's records of the agent's tasks in line with the `reported` ones."""
-        there = {(report.framework_id.value, report.task.task_id.value): report for report in reported}
+        reports = {(report.framework_id.value, report.task.task_id.value): report for report in reported}
 
         # The tasks that the master knows: drop those that the agent lacks, and repeat the kills that it has missed.
         for key, task in [*agent.tasks.items()]:
-            if key not in there:
+            if key not in reports:
                 self._missing(self._state.frameworks[task.framework_id], task)
             elif key in agent.killed and not task.ended:
-                self._state.tell(agent, agent_protocol.KillTask(there[key].framework_id, task.info.task_id))
+                self._state.tell(agent, agent_protocol.KillTask(reports[key].framework_id, task.info.task_id))
 
         # The tasks that only the agent knows.
-        for key, running in there.items():
+        for key, running in reports.items():
             framework = self._state.frameworks.get(running.framework_id.value)
             if framework is not None and key not in agent.tasks and not _is_over(agent, running.status):
                 self._bring(framework, agent, running, was_unreachable)
@@ -135,7 +135,7 @@ class AgentReconciler:
 
         If the task or its agent was unreachable, the framework gets a status update.
         """
-        before = framework.unreachable.pop(running.task.task_id.value, None)
+        unreachable_task = framework.unreachable.pop(running.task.task_id.value, None)
         task = MasterTask(
             running.task,
             framework.id,
@@ -143,14 +143,14 @@ class AgentReconciler:
             running.executor_id.value if running.executor_id else None,
             resources_of(running.task.resources),
             state=running.status.state,
-            statuses=before.statuses if before else (replace(running.status, data=None),),
+            statuses=unreachable_task.statuses if unreachable_task else (replace(running.status, data=None),),
             told=running.status,
         )
         self._tasks.add(framework, agent, task)
 
         # If the agent was lost before or during a failover, this master has not known the task. The framework must
         # still hear of it, or the task would run beside its replacement until the next reconciliation.
-        if before or was_unreachable:
+        if unreachable_task or was_unreachable:
             status = self._state.status(
                 framework,
                 task.id,

@@ -33,7 +33,7 @@ def agent_usage_route(server: Server, tls: Client | None) -> web.RouteDef:
 
     In the query, `agent_id` selects agents, and `containers=false` asks only about their hosts.
     """
-    room = asyncio.Semaphore(_AT_ONCE)
+    request_slots = asyncio.Semaphore(_AT_ONCE)
 
     async def usage(request: web.Request, agent: RegisteredAgent) -> object:
         """Return an agent's usage as raw JSON, or None if it gives no valid answer in time."""
@@ -46,7 +46,7 @@ def agent_usage_route(server: Server, tls: Client | None) -> web.RouteDef:
         url = URL(f"http://{agent.pid.partition('@')[2]}/monitor/usage")
         url = url.with_query(containers=request.query.get("containers", "true"))
         with suppress(aiohttp.ClientError, OSError, msgspec.DecodeError):
-            async with room, asyncio.timeout(_SECONDS), aiohttp.ClientSession(headers=headers) as session:
+            async with request_slots, asyncio.timeout(_SECONDS), aiohttp.ClientSession(headers=headers) as session:
                 answer = await ask_agent(session, url, None, agent.info.hostname, TlsChoice(tls))
                 body = bytearray()
                 while len(body) < _MAX_BYTES and (piece := await answer.content.readany()):

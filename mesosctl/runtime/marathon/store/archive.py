@@ -169,8 +169,8 @@ class Archive:
 
         A deployment is left out if one of its two trees can no longer be rebuilt.
         """
-        known: Known = {}
-        root = self._tree(self._current, known)
+        decoded: Known = {}
+        root = self._tree(self._current, decoded)
         trees = {root.version: root}
 
         deployments = []
@@ -178,7 +178,7 @@ class Archive:
             for version in (stored.original, stored.target):
                 tables = None if version in trees else self._tables_at(version)
                 if tables is not None:
-                    trees[version] = self._tree(tables, known)
+                    trees[version] = self._tree(tables, decoded)
             if stored.original in trees and stored.target in trees:
                 deployments.append(
                     Deployment(
@@ -194,7 +194,7 @@ class Archive:
         instances = [
             Instance(
                 id=id,
-                app=self._spec(stored, known),
+                app=self._spec(stored, decoded),
                 since=stored.since,
                 condition=stored.condition,
                 goal=stored.goal,
@@ -257,10 +257,10 @@ class Archive:
         Definitions are kept encoded until they are needed.
         """
         kind, _, rest = key.partition(":")
-        id, at, version = rest.rpartition("@")
+        id, has_version, version = rest.rpartition("@")
 
         match f"{kind}:":
-            case records.APP | records.POD if at:
+            case records.APP | records.POD if has_version:
                 self._definitions[key] = value
                 self._versions.setdefault(f"{kind}:{id}", []).append(version)
             case records.APP:
@@ -333,7 +333,8 @@ class Archive:
             is_oldest = version == next(iter(self._changes))
             if is_oldest and self._changes[version].previous not in needed:
                 self._forget_change(version, values)
-            elif following != versions[-1]:  # a deployment that begins with the newest change is recorded after it
+            elif following != versions[-1]:
+                # Never merge into the newest change. Its deployment is recorded after it, so is not in `needed` yet.
                 self._merge_changes(version, following, values)
 
     def _merge_changes(self, version: str, following: str, values: Values) -> None:
@@ -343,14 +344,14 @@ class Archive:
         alive.
         """
         later = self._changes[following]
-        both = combined(self._changes[version], later)
-        value = write(both)
+        merged = combined(self._changes[version], later)
+        value = write(merged)
         if len(value) > _MERGED_BYTES:
             return
 
-        self._changes[following] = both
+        self._changes[following] = merged
         values[f"{records.CHANGE}{following}"] = value
-        self._uses.update(_mentioned(both))
+        self._uses.update(_mentioned(merged))
         self._uses.subtract(_mentioned(later))
         self._forget_change(version, values)
 
@@ -454,33 +455,33 @@ class Archive:
     def _tables_at(self, version: str) -> Tables | None:
         """Return the tables as they were at a version of the root, or None if that version is no longer stored."""
         tables = self._current.copy()
-        for at, change in reversed(self._changes.items()):
-            if at == version:
+        for changed_to, change in reversed(self._changes.items()):
+            if changed_to == version:
                 return tables
             tables.undo(change)
             if change.previous == version:
                 return tables
         return None
 
-    def _tree(self, tables: Tables, known: Known) -> Group:
+    def _tree(self, tables: Tables, decoded: Known) -> Group:
         apps = {
-            id: self._definition(records.definition_key(records.APP, id, version), App, known)
+            id: self._definition(records.definition_key(records.APP, id, version), App, decoded)
             for id, version in tables.apps.items()
         }
         pods = {
-            id: self._definition(records.definition_key(records.POD, id, version), Pod, known)
+            id: self._definition(records.definition_key(records.POD, id, version), Pod, decoded)
             for id, version in tables.pods.items()
         }
         return assemble(tables.groups, apps, pods)
 
-    def _spec(self, stored: StoredInstance, known: Known) -> RunSpec:
+    def _spec(self, stored: StoredInstance, decoded: Known) -> RunSpec:
         key = _instance_key(stored)
-        return self._definition(key, Pod, known) if stored.pod else self._definition(key, App, known)
+        return self._definition(key, Pod, decoded) if stored.pod else self._definition(key, App, decoded)
 
-    def _definition(self, key: str, kind: type[Item], known: Known) -> Item:
-        if key not in known:
-            known[key] = read(self._definitions[key], kind)
-        definition: Item = known[key]
+    def _definition(self, key: str, kind: type[Item], decoded: Known) -> Item:
+        if key not in decoded:
+            decoded[key] = read(self._definitions[key], kind)
+        definition: Item = decoded[key]
         return definition
 
 

@@ -24,15 +24,15 @@ def too_large(changes: Sequence[StateChange], max_bytes: int) -> Iterator[Violat
     for change in changes:
         match change:
             case RootChanged(old, new):
-                made, added = difference(old, new)
+                tree_change, added = difference(old, new)
                 for item in added:
                     prefix, name = (records.APP, "App") if isinstance(item, App) else (records.POD, "Pod")
                     key = records.definition_key(prefix, item.id, item.version)
                     yield from _large(f"{name} {item.id}", key, item, max_bytes)
-                for id, (_, node) in made.groups.items():
+                for id, (_, node) in tree_change.groups.items():
                     if node is not None:
                         yield from _large(f"Group {id}", records.GROUP + id, node, max_bytes)
-                yield from _large("This change", records.CHANGE + new.version, made, max_bytes)
+                yield from _large("This change", records.CHANGE + new.version, tree_change, max_bytes)
             case SecretChanged(name, sealed):
                 yield from _large(f"Secret {name}", records.SECRET + name, sealed, max_bytes)
             case JobChanged(id, job):

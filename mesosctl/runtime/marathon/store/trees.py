@@ -52,10 +52,10 @@ def difference(old: Group, new: Group) -> tuple[TreeChange, list[App | Pod]]:
     change = TreeChange(previous=old.version)
     added: list[App | Pod] = []
     for before, after in _differing(old, new):
-        node = _node(before), _node(after)
+        nodes = _node(before), _node(after)
         id = (after or before or new).id
-        if node[0] != node[1]:
-            change.groups[id] = node
+        if nodes[0] != nodes[1]:
+            change.groups[id] = nodes
         added += _items(before.apps if before else {}, after.apps if after else {}, change.apps)
         added += _items(before.pods if before else {}, after.pods if after else {}, change.pods)
     return change, added
@@ -80,18 +80,20 @@ def _combined(first: Mapping[str, tuple[T, T]], second: Mapping[str, tuple[T, T]
 
 def assemble(groups: Mapping[str, GroupNode], apps: Mapping[str, App], pods: Mapping[str, Pod]) -> Group:
     """Build a tree from its groups, apps and pods, which are given by id, and return its root."""
-    apps_of: dict[str, dict[str, App]] = {}
+    apps_by_group: dict[str, dict[str, App]] = {}
     for id, app in apps.items():
-        apps_of.setdefault(parent(id), {})[id] = app
-    pods_of: dict[str, dict[str, Pod]] = {}
+        apps_by_group.setdefault(parent(id), {})[id] = app
+    pods_by_group: dict[str, dict[str, Pod]] = {}
     for id, pod in pods.items():
-        pods_of.setdefault(parent(id), {})[id] = pod
+        pods_by_group.setdefault(parent(id), {})[id] = pod
 
     # Build the deepest groups first, so that each group's subgroups exist before it does.
-    below: dict[str, dict[str, Group]] = {}
+    subgroups_by_group: dict[str, dict[str, Group]] = {}
     for id in sorted((id for id in groups if id != ROOT), key=_depth, reverse=True):
-        below.setdefault(parent(id), {})[id] = _group(id, groups[id], apps_of, pods_of, below)
-    return _group(ROOT, groups.get(ROOT, GroupNode()), apps_of, pods_of, below)
+        subgroups_by_group.setdefault(parent(id), {})[id] = _group(
+            id, groups[id], apps_by_group, pods_by_group, subgroups_by_group
+        )
+    return _group(ROOT, groups.get(ROOT, GroupNode()), apps_by_group, pods_by_group, subgroups_by_group)
 
 
 def _group(
@@ -99,13 +101,13 @@ def _group(
     node: GroupNode,
     apps: Mapping[str, dict[str, App]],
     pods: Mapping[str, dict[str, Pod]],
-    below: Mapping[str, dict[str, Group]],
+    subgroups: Mapping[str, dict[str, Group]],
 ) -> Group:
     return Group(
         id=id,
         apps=apps.get(id, {}),
         pods=pods.get(id, {}),
-        groups=below.get(id, {}),
+        groups=subgroups.get(id, {}),
         dependencies=node.dependencies,
         version=node.version,
     )

@@ -59,8 +59,8 @@ class Writer:
 
     def check(self, changes: Sequence[StateChange]) -> None:
         """Check that the changes are small enough to be stored, and raise ValidationError if they are not."""
-        if self._max_value_bytes is not None and (wrong := [*too_large(changes, self._max_value_bytes)]):
-            raise ValidationError(*wrong)
+        if self._max_value_bytes is not None and (violations := [*too_large(changes, self._max_value_bytes)]):
+            raise ValidationError(*violations)
 
     def persist(self, changes: Sequence[StateChange], then: Callable[[], None]) -> None:
         """Apply the changes to the archive, queue them for writing, and call `then` once they are stored."""
@@ -128,10 +128,10 @@ class Writer:
 
         Raise OSError if a value is too large, unreadable or missing.
         """
-        most = self._max_value_bytes
+        limit = self._max_value_bytes
         for key, value in values.items():
-            if most is not None and len(value) > most:
-                raise OSError(f"{key} takes {len(value)} bytes; the limit is {most} (--zk_max_node_size)")
+            if limit is not None and len(value) > limit:
+                raise OSError(f"{key} takes {len(value)} bytes; the limit is {limit} (--zk_max_node_size)")
 
         archive = Archive(values, self._max_versions)
         if archive.unreadable:
