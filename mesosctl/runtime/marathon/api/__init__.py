@@ -1,1 +1,5 @@
-"""Marathon's REST API: `/v2/…`, `/ping`, `/metrics`, as its RAML and the clients of Marathon 1.5 have it."""
+"""Marathon's REST API: `/v2/…`, `/ping` and `/metrics`, and Metronome's API for jobs.
+
+It follows the RAML specification of Marathon, and what the clients of Marathon 1.5 expect. `server.py` assembles the
+web application, and most other modules hold the handlers of one endpoint.
+"""

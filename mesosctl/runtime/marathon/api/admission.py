@@ -1,9 +1,17 @@
-"""The one path from a requested change to its verdict. Every route that writes a definition takes it.
+"""Checks a requested change of apps, pods or groups, and carries it out if it is accepted.
 
-    whose ids? → edits (parse, limits, validate) → rights → names → plan → secrets → locks → store
+Every route of Marathon's API that writes such a definition goes through `TreeAdmission`. The "tree" is the root group
+with everything in it, and an "edit" is one definition to store or one id to remove or restart. The steps are:
 
-A real change ends at the first refusal. A dry run collects the refusals, and reviews the plan instead of storing it.
-The steps up to the plan take time in proportion to the tree, so they run in another thread.
+1. Check that the caller may change these ids.
+2. Apply the edits to a draft of the tree: parse them, check the limits, and validate them.
+3. Check the caller's rights to what the definitions contain, and that host names and DNS names are free.
+4. Plan the deployment.
+5. Check that the secrets exist, and that no other deployment locks the apps.
+6. Store the change.
+
+A real change stops at the first refusal. A dry run collects all refusals, and reviews the plan instead of storing it.
+Steps 2 to 4 take time in proportion to the size of the tree, so they run in another thread.
 """
 
 from __future__ import annotations
@@ -53,31 +61,41 @@ from mesosctl.shared.marathon_model.review import ChangeReview
 from mesosctl.shared.marathon_model.validation_limits import change_excess, tree_excess
 
 _Check = Callable[[], None]
-"""Raises ModelError."""
+"""A check that has not run yet. Calling it raises ModelError if the change must be refused."""
 _PLANNER = futures.ThreadPoolExecutor(1, "admission")
 
 
 class Deployed(NamedTuple):
+    """The result of a change that was accepted and stored."""
+
     deployment: Deployment
     written: Sequence[RunSpec]
-    """What the edits of apps and pods have made."""
+    """The definitions of apps and pods that resulted from the edits."""
 
 
 class Rehearsed(NamedTuple):
+    """The result of one request in a dry run."""
+
     root: Group
-    """The tree for the next request of the same dry run."""
+    """The tree after this request. The next request of the same dry run starts from it."""
     restarted: Collection[str] = ()
+    """The ids of the apps that the deployment would restart."""
 
 
 class _Prepared(NamedTuple):
+    """A change that has been validated and planned, but not stored."""
+
     draft: TreeDraft
     planned: PlannedUpdate
     checks: list[_Check]
-    """Those that are left for the event loop."""
+    """The checks that must still run on the event loop, right before the change is made."""
 
 
 class TreeAdmission:
-    """Admits the changes of apps, pods and groups that one request asks for."""
+    """Checks and carries out the changes of apps, pods and groups that one HTTP request asks for.
+
+    With `force`, a change overrides running deployments. It defaults to the query parameter `force`.
+    """
 
     def __init__(self, context: Context, request: web.Request, *, force: bool | None = None) -> None:
         self._context = context
@@ -85,42 +103,53 @@ class TreeAdmission:
         self._force = flag(request, "force") if force is None else force
 
     async def deploy(self, *edits: Edit) -> Deployed:
-        """Make a change, and return once it is stored. Raises its first refusal."""
+        """Apply the edits, start their deployment, and return once it is stored. Raise the first refusal, if any."""
         async with self._turn():
             draft, planned, checks = await self._prepared(edits)
             for check in checks:
                 check()
             deployment = self._context.marathon.commit_update(planned, force=self._force, by=caller(self._request))
+
         log_now(self._request)  # the change is made even if the client does not wait for the answer
         await self._context.writer.flush()
         return Deployed(deployment, draft.written)
 
     async def plan(self, *edits: Edit) -> Deployment:
-        """The deployment that `deploy` would start once no other one is in its way. Raises its first refusal."""
+        """Return the deployment that `deploy` would start, without starting it.
+
+        Raise the first refusal, if any. A running deployment that locks the same apps is not a reason to refuse.
+        """
         async with self._turn():
             _, planned, checks = await self._prepared(edits)
             for check in checks:
                 check()
+            # With `force`, this only raises if too many deployments are running.
             self._context.marathon.overridden_by(planned.deployment, force=True)
             return planned.deployment
 
     async def rehearse(self, root: Group, edits: Sequence[Edit], review: ChangeReview) -> Rehearsed:
-        """Take the path of `deploy` from this tree, and tell `review` of every refusal."""
+        """Do a dry run of `deploy` on the tree `root`, and record every refusal in `review` instead of raising it."""
         own = [edit for edit in edits if self._passes(partial(self._require_own, [edit]), review, edit.id)]
         only_id = edits[0].id if len(edits) == 1 else ""
+
         async with self._turn():
             new, deployment = await asyncio.to_thread(self._prepared_in_part, root, own, review, only_id)
             checks = await asyncio.to_thread(self._checks_of_state, root, new, own)
+
         for check in checks:
             self._passes(check, review, only_id)
         if deployment is None or not self._is_unlocked(deployment, review, only_id):
             return Rehearsed(new)
+
         actions = (action for step in deployment.steps for action in step.actions)
         restarted = [action.app for action in actions if action.name == "RestartApplication"]
         return Rehearsed(deployment.target, restarted)
 
     def cancel(self, id: str) -> Deployment | None:
-        """Cancel a deployment as `Marathon.cancel` does, if the caller may bring back what it has replaced."""
+        """Cancel a deployment, if the caller may change its apps and restore their earlier definitions.
+
+        Return the deployment that reverts it. With `force`, nothing is reverted and the result is None.
+        """
         marathon = self._context.marathon
         for running in (progress.deployment for progress in marathon.deployments if progress.deployment.id == id):
             require_own(self._request, running.affected)
@@ -129,27 +158,41 @@ class TreeAdmission:
                     marathon.root, reverted(marathon.root, running, marathon.volume_sizes)
                 ):
                     check()
+
         return marathon.cancel(id, force=self._force, by=caller(self._request))
 
     def kill(self, instances: Collection[Instance], *, scale: bool = False, wipe: bool = False) -> Deployment | None:
-        """Kill instances as `Marathon.kill` does, if the caller may. Fewer instances need no other check."""
+        """Kill instances, if the caller may change their apps.
+
+        With `scale`, the apps are scaled down, and that deployment is returned. Otherwise the result is None. Lowering
+        the number of instances needs none of the other checks of a change.
+        """
         marathon, app_ids = self._context.marathon, sorted({instance.app_id for instance in instances})
         require_own(self._request, app_ids)
         if scale and self._force:
             require_override(self._request, marathon, app_ids)
+
         ids = [instance.id for instance in instances]
         return marathon.kill(ids, scale=scale, wipe=wipe, force=self._force, by=caller(self._request))
 
-    # The steps.
+    # The steps that the methods above share.
 
     def _require_own(self, edits: Sequence[Edit]) -> None:
-        """This comes first, because other errors could tell about another group's definitions."""
+        """Raise ForbiddenChange unless the caller may change the ids of these edits.
+
+        This check comes first, because other errors could reveal something about another group's definitions.
+        """
         require_own(self._request, [edit.id for edit in edits if edit.id])
 
     async def _prepared(self, edits: Sequence[Edit]) -> _Prepared:
-        """The edits on top of the present tree. A cancellation or a kill can change that while the thread works."""
+        """Validate and plan the edits on top of the current tree, in another thread.
+
+        A cancellation or a kill can change the tree while the thread works. The thread's result or error is then out of
+        date, so the work is done again on the event loop, where nothing can interfere.
+        """
         self._require_own(edits)
         root = self._context.marathon.root
+
         try:
             prepared = await _in_thread(partial(self._prepared_from, root, edits))
         except Exception:
@@ -158,12 +201,15 @@ class TreeAdmission:
         else:
             if self._context.marathon.root is root:
                 return prepared
+
         return self._prepared_from(self._context.marathon.root, edits)
 
     def _prepared_from(self, root: Group, edits: Sequence[Edit]) -> _Prepared:
+        """Apply the edits to the tree `root`, check the caller's rights, and plan the deployment."""
         draft = self._draft(root)
         for edit in edits:
             draft.apply(edit)
+
         new = self._completed(root, draft.tree)
         for check in self._checks_of_rights(root, new):
             check()
@@ -172,9 +218,14 @@ class TreeAdmission:
     def _prepared_in_part(
         self, root: Group, edits: Sequence[Edit], review: ChangeReview, id: str
     ) -> tuple[Group, Deployment | None]:
-        """The same for a dry run: the tree with the edits that are valid, and its deployment if it has one."""
+        """Apply the valid edits to the tree `root` and plan the deployment, recording refusals in `review`.
+
+        Return the new tree and its deployment, which is None if an error prevented planning. `id` is the app, pod or
+        group that the refusals are attributed to, or empty.
+        """
         draft, new = self._draft(root), root
         review.apply(draft, edits)
+
         try:
             new = self._completed(root, draft.tree)
             for check in self._checks_of_rights(root, new):
@@ -185,6 +236,7 @@ class TreeAdmission:
             return new, None
 
     def _planned(self, old: Group, new: Group, edits: Sequence[Edit]) -> PlannedUpdate:
+        """Plan the deployment from the old tree to the new one. Raise ValidationError if the change exceeds a limit."""
         planned = self._context.marathon.plan_update(old, new, restart=_restarts(edits))
         _refuse(change_excess(old, planned.deployment.target, self._context.setup.limits))
         return planned
@@ -193,32 +245,44 @@ class TreeAdmission:
         return TreeDraft(root, self._context.setup, self._context.archive, self._context.flags.max_apps)
 
     def _completed(self, old: Group, drafted: Group) -> Group:
-        """The tree with its service ports. The limits come first, because they bound the work of all other checks."""
+        """Check a drafted tree, and return it with service ports and with the marks of apps that must not run as root.
+
+        Everything that differs from the old tree must belong to the caller. The limits are checked early, because they
+        bound the work of all later checks.
+        """
         require_own_changes(self._request, old, drafted)
         _refuse(tree_excess(old, drafted, self._context.setup.limits))
+
         drafted = with_never_root(old, drafted, limited_login(self._request), self._context.task_users)
         flags = self._context.flags
         return assign_service_ports(old, drafted, flags.local_port_min, flags.local_port_max)
 
     def _checks_of_state(self, old: Group, new: Group, edits: Sequence[Edit]) -> list[_Check]:
-        """These depend on more than the tree, so nothing may happen between them and the change.
+        """Return the checks that the needed secrets exist, and that the caller may override running deployments.
 
-        Only who may use a secret learns if it exists.
+        They depend on more of Marathon's state than the tree, so nothing may happen between them and the change.
         """
         changed, restart = touched(old, new), _restarts(edits)
         replaced = [find_spec(new, id) for id in restart]
         login = limited_login(self._request)
+
         for before, after in changed.values():
             is_replaced = after and after.secrets and (before is None or not same_config(before, after))
+            # Only a caller who may use a secret may learn whether it exists.
             if after and is_replaced and not (login and foreign_secrets(login, secret_sources(after))):
                 replaced.append(after)
+
         checks: list[_Check] = []
         if self._force:
             checks.append(partial(require_override, self._request, self._context.marathon, [*changed, *restart]))
         return [*checks, partial(self._require_secrets, replaced)]
 
     def _checks_of_rights(self, old: Group, new: Group) -> list[_Check]:
-        """An admin's privileged app may be scaled, restarted and removed, as long as it runs what the admin defined."""
+        """Return the checks that the caller may use the privileges, VIPs and names in the changed definitions.
+
+        A definition whose configuration stays the same is not checked for privileges. So other users may scale, restart
+        and remove an admin's privileged app, as long as it runs what the admin defined.
+        """
         checks: list[_Check] = []
         if limited_login(self._request):
             for before, after in touched(old, new).values():
@@ -228,9 +292,14 @@ class TreeAdmission:
         return [*checks, partial(self._require_free_names, old, new)]
 
     def _require_free_names(self, old: Group, new: Group) -> None:
-        """Without an ingress, or without names, an admin may take any: another system may have other rules."""
+        """Raise ValidationError if the change causes a conflict over the ingress's routes or over DNS names.
+
+        In a cluster without an ingress, or without DNS names, the matching check is skipped for admins: another system
+        with other rules may serve the names there.
+        """
         login, marathon = limited_login(self._request), self._context.marathon
         is_own = login.covers if login else lambda _: True
+
         conflicts = []
         if login or marathon.has_ingress:
             conflicts += ingress_conflicts(old, new, is_own=is_own, has_ingress=marathon.has_ingress)
@@ -239,13 +308,20 @@ class TreeAdmission:
         _refuse(conflicts)
 
     def _require_secrets(self, replaced: Sequence[RunSpec | None]) -> None:
-        """No instance is replaced by one that cannot get its secrets."""
+        """Raise ValidationError if any of these apps or pods refers to a secret that is not available.
+
+        Otherwise a running instance could be replaced by one that cannot get its secrets.
+        """
         missing: list[Violation] = []
         for spec in filter(None, replaced):
             missing += (replace(problem, id=spec.id) for problem in self._context.marathon.secrets.violations(spec))
         _refuse(missing)
 
     def _is_unlocked(self, deployment: Deployment, review: ChangeReview, id: str) -> bool:
+        """Return whether the deployment could start now, given those that are running.
+
+        Record in `review` either the deployments that it would override, or the reason why it cannot start.
+        """
         try:
             review.overridden += self._context.marathon.overridden_by(deployment, force=self._force)
         except LockedError as error:
@@ -261,6 +337,7 @@ class TreeAdmission:
 
     @staticmethod
     def _passes(check: _Check, review: ChangeReview, id: str) -> bool:
+        """Run a check and return whether it passed. If not, record the refusal in `review`."""
         try:
             check()
         except ModelError as error:
@@ -270,7 +347,7 @@ class TreeAdmission:
 
     @asynccontextmanager
     async def _turn(self) -> AsyncIterator[None]:
-        """One change is computed at a time."""
+        """Hold the lock that lets only one change be computed at a time, and count this change as pending."""
         self._context.updates += 1
         try:
             async with self._context.changes:
@@ -280,10 +357,10 @@ class TreeAdmission:
 
 
 async def _in_thread(prepare: Callable[[], _Prepared]) -> _Prepared:
-    """Prepare a change in another thread, and hold the event loop for at most one turn while it works.
+    """Call `prepare` in another thread, and return its result.
 
-    Most changes need less than that. A running loop would compete with the thread for the interpreter's lock, and
-    would come back to the request only after all its other work.
+    The event loop is deliberately blocked for up to `TURN_SECONDS`, which is enough for most changes. A running loop
+    would compete with the thread for the GIL, and would come back to this request only after all its other work.
     """
     future = _PLANNER.submit(prepare)
     futures.wait([future], TURN_SECONDS)

@@ -1,7 +1,9 @@
-"""The metrics behind the alerts about apps, pods and jobs (docs/monitoring.md#alerts).
+"""Computes the Prometheus metrics that the alerts about apps, pods and jobs use (docs/monitoring.md#alerts).
 
-Each has a sample only while its condition holds, so a rule needs no earlier sample to compare with. The label `reason`
-leaves out counts and times that change with every scrape, because each new value is a new series.
+Each `find_…` function yields the alert conditions that hold right now, and `add_conditions` turns them into samples for
+Marathon's metrics. A metric has a sample only while its condition holds, so an alerting rule needs no earlier sample to
+compare with. The label `reason` leaves out counts and times that change with every scrape, because each new value of a
+label creates a new series.
 """
 
 from __future__ import annotations
@@ -37,18 +39,26 @@ _ABOUT = {
 
 
 class AlertCondition(NamedTuple):
+    """A condition that holds now: the metric (a key of `_HELP_TEXTS`), its label `reason`, and its value."""
+
     metric: str
     reason: str = ""
     value: int = 1
 
 
 def of_app(diagnosis: Diagnosis) -> Iterator[AlertCondition]:
+    """Yield the alert conditions of an app or a pod: a crash loop, a running or stuck deployment, missing instances.
+
+    Missing instances are not reported during a deployment.
+    """
     failing, progress, counts = diagnosis.failing, diagnosis.deploying, diagnosis.instances
     cause = diagnosis.message
     if failing and diagnosis.status == AppStatus.FAILING:
         cause = f"tasks fail: {failing.ending}"
+
     if failing and failing.in_a_row >= CRASHES:
         yield AlertCondition("crash.looping", failing.ending)
+
     if progress:
         yield AlertCondition("deploying")
         has_its_turn = progress.waits_for != WaitsFor.OTHER_APPS
@@ -57,6 +67,7 @@ def of_app(diagnosis: Diagnosis) -> Iterator[AlertCondition]:
             is_crashing = progress.waits_for == WaitsFor.CRASHES
             yield AlertCondition("deploying.stuck", cause if is_crashing and cause else progress.reason)
         return
+
     available = (counts.running if counts.healthy is None else counts.healthy) + counts.old
     if available < counts.desired:
         reason = f"{available} of {counts.desired} are available; {cause or 'the others are still starting'}"
@@ -64,7 +75,10 @@ def of_app(diagnosis: Diagnosis) -> Iterator[AlertCondition]:
 
 
 def of_urls(urls: Sequence[AppUrl]) -> Iterator[AlertCondition]:
-    """An app without ready instances has other alerts."""
+    """Yield a condition if a required URL of an app is not served, or if it cannot be confirmed as served.
+
+    An app without ready instances is not reported as `not.served`, because other alerts cover it.
+    """
     if url := unserved(urls):
         yield AlertCondition("not.served", describe_unserved(url))
     elif any(url.required and url.state != UrlState.SERVED and url.reason != UrlReason.NO_INGRESS for url in urls):
@@ -72,27 +86,37 @@ def of_urls(urls: Sequence[AppUrl]) -> Iterator[AlertCondition]:
 
 
 def of_orders(failures: Iterable[str]) -> Iterator[AlertCondition]:
+    """Yield one condition if any ACME certificate order has failed, with the first message and the count."""
     if messages := list(failures):
         yield AlertCondition("order.failing", messages[0], len(messages))
 
 
 def of_job(job: JobSpec, state: JobState, now: float) -> Iterator[AlertCondition]:
+    """Yield the alert conditions of a job: a failing run, or a scheduled run that was missed."""
     if job.labels.get(ONE_OFF) == "true" and not job.schedules:
         return  # its user is watching
+
     if run := _failing_run(state, now):
         yield AlertCondition("job.failing", run.message if run.exit_code is None else f"exit status {run.exit_code}")
+
     if job.schedule and state.missed:
         last = state.missed[0]
         launches = (run.tasks[0].staged_at for run in (*state.active, *state.finished) if run.tasks)
+        # A later run clears the alert, but only `SHOWN_SECONDS` after its launch.
         if not any(last.planned_at < at <= now - SHOWN_SECONDS for at in launches):
             yield AlertCondition("job.missing", last.reason)
 
 
 def _failing_run(state: JobState, now: float) -> Run | None:
-    """With the policy ON_FAILURE a run may never end, so repeated failures of its tasks count too."""
+    """Return the run that makes a job count as failing, or None.
+
+    That is the last finished run if it failed, or any run that failed within `SHOWN_SECONDS`. With the restart policy
+    ON_FAILURE a run may never finish, so an active run whose tasks keep failing counts too.
+    """
     for run in state.active:
         if sum(task.ended for task in run.tasks) >= CRASHES:
             return run
+
     for index, run in enumerate(state.finished):
         if not run.succeeded and (index == 0 or 0 <= now - (run.finished_at or 0) < SHOWN_SECONDS):
             return run
@@ -100,6 +124,7 @@ def _failing_run(state: JobState, now: float) -> Run | None:
 
 
 def add(exposition: Exposition, conditions: Iterator[AlertCondition], **labels: str) -> None:
+    """Add a gauge sample with these labels for each condition. A reason is shortened and put on one line."""
     for metric, reason, value in conditions:
         explained = {"reason": " ".join(reason[:_LONGEST_REASON].split())} if reason else {}
         exposition.add(f"service.mesosphere.marathon.{metric}", value, "gauge", _ABOUT[metric], labels | explained)

@@ -1,4 +1,7 @@
-"""`/v2/apps/{id}/tasks`: the tasks of an app, or of all apps of a group."""
+"""The handlers of `/v2/apps/{id}/tasks` in Marathon's REST API, which list and kill the tasks of an app.
+
+An id of the form `/group/*` stands for all apps in that group and below it. `apps.py` registers the routes.
+"""
 
 from __future__ import annotations
 
@@ -27,6 +30,7 @@ class AppTasks:
         self._context = context
 
     async def list(self, request: web.Request, id: str) -> web.Response:
+        """Respond with the app's tasks: as JSON, or as a table if the client prefers plain text."""
         if wants_text(request):
             return await table(self._context.marathon, self._apps(id))
 
@@ -36,12 +40,14 @@ class AppTasks:
         return await long_answer(self._context, request, view)
 
     async def kill_many(self, request: web.Request, id: str) -> web.Response:
+        """Kill all tasks of the app, or with `?host=` only those on that host."""
         instances = self._of(id)
         if (host := request.query.get("host")) not in (None, "*"):
             instances = [instance for instance in instances if instance.agent and instance.agent.host == host]
         return await self._kill(request, instances, {"tasks": self._views(instances)})
 
     async def kill_one(self, request: web.Request, id: str, task_id: str) -> web.Response:
+        """Kill one task of the app. `task_id` may also be the id of its instance."""
         matching = [
             instance
             for instance in self._of(id)
@@ -52,21 +58,27 @@ class AppTasks:
         return await self._kill(request, matching, {"task": self._views(matching)[0]})
 
     async def _kill(self, request: web.Request, instances: Instances, killed: Json) -> web.Response:
-        """Kill tasks. Answers with the tasks, or with the deployment that scales the app down."""
+        """Kill the instances, and respond with `killed_view` once the change is stored.
+
+        With `?scale=true`, the app is scaled down, and the response describes that deployment instead. With
+        `?wipe=true`, the reservations of the instances are removed too.
+        """
         scale, wipe = flag(request, "scale"), flag(request, "wipe")
         if scale and wipe:
             raise ApiError(400, "You cannot use scale and wipe at the same time.")
+
         deployment = TreeAdmission(self._context, request).kill(instances, scale=scale, wipe=wipe)
         await self._context.writer.flush()
         return deployed(request, deployment) if deployment else answer(request, killed)
 
     def _apps(self, id: str) -> Apps:
-        """The app with this id, or with `/group/*` all apps of the group."""
+        """Return the app with this id, or for `/group/*` all apps of the group. Raise a 404 error if it is unknown."""
         marathon = self._context.marathon
         if not id.endswith("/*"):
             if id not in marathon.apps:
                 raise unknown_app(id)
             return [marathon.apps[id]]
+
         group = find_group(marathon.root, id[:-2] or "/")
         if group is None:
             raise unknown_group(id[:-2])

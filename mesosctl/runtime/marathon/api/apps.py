@@ -1,4 +1,9 @@
-"""`/v2/apps` and the paths below it. An id that ends with `*` means all apps of its group and of the groups below."""
+"""The handlers of `/v2/apps` and the paths below it, which list, create, change, restart and delete apps.
+
+This is part of Marathon's REST API. Changes are checked and carried out by `admission.py`, and the handlers for an
+app's tasks are in `app_tasks.py`. When reading, an id that ends with `/*` means all apps of that group and of the
+groups below it. The query parameter `embed` chooses optional parts of an app's JSON, such as its tasks.
+"""
 
 from __future__ import annotations
 
@@ -50,6 +55,7 @@ class Apps:
     def routes(self) -> list[web.RouteDef]:
         many = {"GET": self.list, "POST": self.create, "PUT": self.replace_many, "PATCH": self.patch_many}
         one = {"GET": self.show, "PUT": self.replace, "PATCH": self.patch, "DELETE": self.delete}
+
         return routes_below(
             PATH,
             [
@@ -67,6 +73,7 @@ class Apps:
     # Reading.
 
     async def list(self, request: web.Request) -> web.Response:
+        """Respond with all apps, or with those that match the filters `?cmd=`, `?id=` and `?label=`."""
         embed = embeds(request.query.getall("embed", [])) | {COUNTS, DEPLOYMENTS}
 
         def view() -> object:
@@ -85,6 +92,7 @@ class Apps:
         return await long_answer(self._context, request, view)
 
     async def show(self, request: web.Request, id: str) -> web.Response:
+        """Respond with one app and its tasks, or for `/group/*` with all apps of the group."""
         embed = embeds(request.query.getall("embed", []))
         if id.endswith(f"/{_ALL}"):
             embed |= {COUNTS, DEPLOYMENTS}
@@ -96,22 +104,27 @@ class Apps:
                 return {_ALL: self._views([app for _, app in sorted(apps(meant).items())], embed)}
 
             return await long_answer(self._context, request, view)
+
         embed |= {COUNTS, DEPLOYMENTS, TASKS, LAST_FAILURE}
         return await answer_in_pieces(request, {"app": app_view(self._context, self._app(id), embed)})
 
     async def versions(self, request: web.Request, id: str) -> web.Response:
+        """Respond with the list of the app's stored versions."""
         self._app(id)
         return answer(request, {"versions": self._context.archive.app_versions(id)})
 
     async def version(self, request: web.Request, id: str, version: str) -> web.Response:
+        """Respond with the app's definition as it was in one version."""
         return answer(request, app_json(self._at(id, version)))
 
     # Changing.
 
     async def create(self, request: web.Request) -> web.Response:
+        """Create an app, and respond with it. The headers give its location and the id of its deployment."""
         raw = _object(await definition(request, "app"))
         id = id_of(raw)
         deployment = await self._deploy(request, Edit("app", id, raw, Presence.NEW))
+
         app = find_app(deployment.target, id)
         assert app is not None
         view = app_view(self._context, app, {COUNTS, TASKS})
@@ -138,23 +151,32 @@ class Apps:
         return deployed(request, await self._deploy(request, Edit("removal", id)))
 
     async def _change_one(self, request: web.Request, id: str, presence: Presence, *, is_partial: bool) -> web.Response:
+        """Create or update the app with this id from the request's body. The status is 201 if the app is new.
+
+        `presence` says whether the app must already exist. With `is_partial`, the app keeps the fields that the body
+        leaves out.
+        """
         raw = _object(await definition(request, "app")) | {"id": id}
         is_new = id not in self._context.marathon.apps
         deployment = await self._deploy(request, Edit("app", id_of(raw), raw, presence, is_partial))
         return deployed(request, deployment, 201, f"{PATH}{id}") if is_new else deployed(request, deployment)
 
     async def _change_many(self, request: web.Request, presence: Presence, *, is_partial: bool) -> web.Response:
+        """Create or update all apps in the request's body, a JSON array, in a single deployment."""
         raws = await definition(request, "app")
         if not isinstance(raws, list):
             raise InvalidJson(Violation("/", "error.expected.jsarray"))
+
         raws = [_object(raw, f"/({index})") for index, raw in enumerate(raws)]
         for index, raw in enumerate(raws):
             if not id_of(raw):
                 raise InvalidJson(Violation(f"/({index})/id", "error.path.missing"))
+
         edits = [Edit("app", id_of(raw), raw, presence, is_partial) for raw in raws]
         return deployed(request, await self._deploy(request, *edits))
 
     async def _deploy(self, request: web.Request, *edits: Edit) -> Deployment:
+        """Deploy the edits, publish an `api_post_event` for each app that was written, and return the deployment."""
         deployment, written = await TreeAdmission(self._context, request).deploy(*edits)
         sender = {"clientIp": request.remote or "", "uri": request.path}
         for posted in await beside(request, lambda: [app_json(app) for app in written if isinstance(app, App)]):
@@ -178,6 +200,7 @@ class Apps:
 
 
 def _object(raw: Any, path: str = "/") -> dict[str, Any]:
+    """Return `raw` if it is a JSON object. Otherwise raise InvalidJson for the place `path` in the body."""
     if not isinstance(raw, dict):
         raise InvalidJson(Violation(path, "error.expected.jsobject"))
     return raw

@@ -1,4 +1,10 @@
-"""Finds out who calls, and from where. Handlers get the caller from `mesosctl.runtime.http.logins.login_of`."""
+"""Authenticates the requests to Marathon's API, and finds out the client's address for the audit log.
+
+Handlers get the authenticated user from `mesosctl.runtime.http.logins.login_of`.
+
+A Marathon that is not the leader forwards requests to the leader. It passes the client's address on in the header
+`X-Marathon-Client`, with a signature, so that the leader can trust it.
+"""
 
 from __future__ import annotations
 
@@ -13,12 +19,16 @@ from mesosctl.runtime.http.credentials import read_logins
 from mesosctl.runtime.http.logins import Logins, login_of
 
 CLIENT = "X-Marathon-Client"
-"""The client's address in a forwarded request, with a signature: any client can write `X-Forwarded-For`."""
+"""The header with the client's signed address. `X-Forwarded-For` cannot be trusted, since any client can write it."""
 _VOUCHER = web.RequestKey("voucher", str)
 
 
 def authentication(flags: MarathonFlags) -> Middleware:
-    """Require a login of `--logins`, `--http_credentials` or `--http_logins`, if any is given. Raises ValueError."""
+    """Return a middleware that checks each request's credentials, and determines the client's address.
+
+    Credentials are only required if users are configured with `--logins`, or with `--http_credentials` and
+    `--http_logins`. Raise ValueError if these flags are malformed.
+    """
     passwords = _passwords(flags)
     logins = Logins(flags.logins, passwords) if flags.logins or passwords else None
     challenge = {hdrs.WWW_AUTHENTICATE: f'Basic realm="{flags.http_realm}"'}
@@ -27,15 +37,19 @@ def authentication(flags: MarathonFlags) -> Middleware:
     async def authenticate(request: web.Request, handler: Handler) -> web.StreamResponse:
         if logins and not await logins.authenticate(request):
             return web.json_response({"message": "Invalid username or password."}, status=401, headers=challenge)
-        # All Marathons know the hashes of the caller's password, and the caller does not know their salts.
+
+        # The signing key is a hash of the caller's password. All Marathons know the hashes, and the caller cannot
+        # compute them without their salts. A user without hashes has the password itself as the key.
         login = login_of(request)
         keys = (login.hashes or passwords[login.name]) if login else ("",)
+
         claim = request.headers.get(CLIENT, "")
         address = claim.rpartition(" ")[0]
         if claim.isascii() and claim and any(hmac.compare_digest(claim, _signed(address, key)) for key in keys):
             describe(request, address=address)
         else:
             address = request.remote or ""
+
         request[_VOUCHER] = _signed(address, keys[0])
         return await handler(request)
 
@@ -43,7 +57,7 @@ def authentication(flags: MarathonFlags) -> Middleware:
 
 
 def voucher(request: web.Request) -> str:
-    """The value of `CLIENT` for forwarding a request."""
+    """Return the value to send in the header `CLIENT` when this request is forwarded to the leader."""
     return str(request.get(_VOUCHER, ""))
 
 
@@ -52,10 +66,15 @@ def _signed(address: str, key: str) -> str:
 
 
 def _passwords(flags: MarathonFlags) -> dict[str, tuple[str, ...]]:
+    """Return the passwords of each user in `--http_credentials` and in the file `--http_logins`.
+
+    A user may have several passwords. The file is only read if `--http_credentials` is given too.
+    """
     if flags.http_credentials is None:
         return {}
     if ":" not in flags.http_credentials:
         raise ValueError("--http_credentials are written username:password")
+
     passwords: dict[str, tuple[str, ...]] = {}
     for login in (flags.http_credentials, *(read_logins(flags.http_logins) if flags.http_logins else ())):
         user, _, password = login.partition(":")

@@ -1,4 +1,8 @@
-"""What keeps existing clients working although this Marathon knows more about fields than they do."""
+"""Keeps existing Marathon clients working when they and this server do not know the same JSON fields.
+
+Unknown fields in a request are ignored with a warning, instead of being refused. In the other direction, the field
+`resourceLimits` is removed from responses to marathon-python, a client library that fails on it.
+"""
 
 from __future__ import annotations
 
@@ -11,13 +15,16 @@ from aiohttp import hdrs, web
 log = logging.getLogger(__name__)
 
 WARNINGS = web.RequestKey("unknown_fields", list)
-"""The key of a request for the paths of the unknown fields in its body."""
+"""The key under which a request stores the paths of the unknown fields in its body."""
 _LIMITS = re.compile(rb',"resourceLimits":\{"(?:cpus|mem)":[^{}]*\}')
-"""Inside a JSON string, the quotes would be escaped."""
+"""Matches the field `resourceLimits` in encoded JSON. It cannot match inside a string, where quotes are escaped."""
 
 
 async def warn_of_unknown_fields(request: web.Request, response: web.StreamResponse) -> None:
-    """Signal before a response is sent: names each unknown field in a `Warning` header, and in the log."""
+    """Add a `Warning` header and a log line for each unknown field in the request's body.
+
+    aiohttp calls this just before it sends a response (`on_response_prepare`).
+    """
     for path in request.get(WARNINGS, ()):
         text = f"unknown field {quote(path[:200], safe='[]')} is ignored"
         log.warning("%s %s: %s", request.method, request.rel_url.raw_path, text)
@@ -25,9 +32,10 @@ async def warn_of_unknown_fields(request: web.Request, response: web.StreamRespo
 
 
 def for_client(request: web.Request, json: bytes) -> bytes:
-    """JSON without the `resourceLimits` of apps if the client is marathon-python, unless it asks with `embed`.
+    """Return encoded JSON, without the `resourceLimits` of apps if the client is marathon-python.
 
-    That library fails on a list of apps if a single one has a field that it does not know.
+    That library fails on a list of apps if a single one has a field that it does not know. It is recognized by its
+    headers. The field is kept for pods, and if the query asks for it, as in `?embed=resourceLimits`.
     """
     headers = request.headers
     is_library = headers.get(hdrs.USER_AGENT, "").startswith("python-requests/") and (

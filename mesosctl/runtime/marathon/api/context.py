@@ -1,4 +1,9 @@
-"""The context of all endpoints: Marathon while it leads, and functions that read requests and write answers."""
+"""What the handlers of Marathon's REST API share: the server's state, and helpers for requests and responses.
+
+`Context` gives a handler access to Marathon's core, its storage and its event bus. The functions below it read a
+request's JSON body and query parameters, and build JSON responses. A response with thousands of entries contains a
+`Later`, a lazy list that is encoded in pieces so that it does not block the event loop.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +50,7 @@ T = TypeVar("T")
 LIMITS = web.AppKey("limits", ServerLimits)
 DEPLOYMENT_HEADER = "Marathon-Deployment-Id"
 _LONG_BYTES = 2**14
-"""The size of a hundred apps, which take 15 ms to validate."""
+"""From this size on, a request is processed in another thread. It is about a hundred apps, or 15 ms of validation."""
 _MAX_DIGITS = 18
 _MOST_WARNINGS = 10
 _encode = msgspec.json.Encoder().encode
@@ -54,6 +59,8 @@ _decode = msgspec.json.Decoder().decode
 
 @dataclass
 class Context:
+    """The parts of a running Marathon server that the API's handlers use. There is one for the whole server."""
+
     flags: MarathonFlags
     leadership: MarathonLeadership
     bus: Bus
@@ -61,25 +68,26 @@ class Context:
     callbacks: Callbacks
     traffic: Traffic = field(default_factory=Traffic)
     core: Marathon | None = None
-    """None while another Marathon leads."""
+    """The object that holds all apps and decides what to run. It is None while another Marathon is the leader."""
     master: LeadingMaster | None = None
-    """None while Marathon is not subscribed."""
+    """The leading Mesos master. It is None while Marathon is not subscribed to one."""
     changes: asyncio.Lock = field(default_factory=asyncio.Lock)
-    """Held while a change is computed."""
+    """The lock that is held while a change of apps, pods or groups is computed."""
     updates: int = 0
-    """Changes that are being computed or wait for that."""
+    """The number of changes that are being computed, or are waiting for the lock."""
     shared: Shared = field(default_factory=Shared)
-    """The long answers."""
+    """Lets concurrent identical requests share the work of building a long response."""
 
     @property
     def marathon(self) -> Marathon:
-        """The core. Raises ApiError while another Marathon leads."""
+        """The core. If this Marathon is not the leader, reading the property raises an ApiError with status 503."""
         if self.core is None:
             raise ApiError(503, "Could not determine the current leader")
         return self.core
 
     @cached_property
     def setup(self) -> Setup:
+        """The settings from Marathon's flags that reading and validating a definition depend on."""
         return options.setup(self.flags)
 
     @property
@@ -92,7 +100,10 @@ class Context:
 
 
 async def body(request: web.Request) -> Any:
-    """The JSON in the request's body. Raises ApiError, and ValidationError if it has too many values."""
+    """Return the decoded JSON in the request's body.
+
+    Raise ApiError if it is not valid JSON, and ValidationError if it has too many values.
+    """
 
     def decoded(content: bytes) -> Any:
         if violations := request_excess(content, request.config_dict[LIMITS]):
@@ -109,8 +120,11 @@ async def body(request: web.Request) -> Any:
 
 
 async def definition(request: web.Request, kind: Kind) -> Any:
-    """The same for a definition, or a list of them. Unknown fields are ignored, as clients of Marathon expect, but the
-    answer warns of them."""
+    """Return the decoded JSON of the definition, or the list of definitions, in the request's body.
+
+    Unknown fields are ignored, as clients of Marathon expect. Their paths are stored in the request, so that the
+    response can warn of them.
+    """
     raw = await body(request)
     unknown = (
         field.path for document in (raw if isinstance(raw, list) else [raw]) for field in unknown_fields(kind, document)
@@ -120,24 +134,24 @@ async def definition(request: web.Request, kind: Kind) -> Any:
 
 
 async def beside(request: web.Request, work: Callable[[], T]) -> T:
-    """The result of `work`, computed in another thread if the request is large."""
+    """Return the result of `work`. It is computed in another thread if the request's body is large."""
     return await read_body(request, lambda _: work(), _LONG_BYTES)
 
 
 def caller(request: web.Request) -> str | None:
-    """The name of the request's login, for the history."""
+    """Return the name of the authenticated user, or None. The history of an app records it with each change."""
     login = login_of(request)
     return login.name if login else None
 
 
 def flag(request: web.Request, name: str, default: bool = False) -> bool:
-    """Whether the query has `?name=true`, in any case."""
+    """Return whether the query parameter is `true`, in upper or lower case. Return `default` if it is absent."""
     value = request.query.get(name)
     return default if value is None else value.strip().lower() == "true"
 
 
 def number(request: web.Request, name: str, default: int) -> int:
-    """A whole number in the query. Raises ValidationError."""
+    """Return a query parameter as a whole number, or `default` if it is absent. Raise ValidationError if malformed."""
     text = request.query.get(name)
     if text is None:
         return default
@@ -147,6 +161,7 @@ def number(request: web.Request, name: str, default: int) -> int:
 
 
 def answer(request: web.Request, value: object, status: int = 200, **headers: str) -> web.Response:
+    """Return a response with `value` as JSON, and with these additional headers."""
     response = body_response(request, for_client(request, _encode(value)), "application/json", status)
     for name, text in headers.items():
         response.headers[name] = text
@@ -154,14 +169,16 @@ def answer(request: web.Request, value: object, status: int = 200, **headers: st
 
 
 async def answer_in_pieces(request: web.Request, value: object, status: int = 200) -> web.Response:
-    """The same for a value that may contain `Later`."""
+    """Return a JSON response for a value that may contain lazy lists (`Later`), which are encoded in pieces."""
     return await _parts_response(request, await json_parts(value), status)
 
 
 async def long_answer(context: Context, request: web.Request, view: Callable[[], object]) -> web.Response:
-    """The same for what `view` gives, which contains `Later`. Other requests are answered while it is written.
+    """Return a JSON response for the result of `view`, which contains lazy lists (`Later`).
 
-    Equal requests share an answer. So `view` must find out all by itself: a list from before would be out of date.
+    Other requests are served while it is encoded. Concurrent requests with the same path and query share one response,
+    so `view` may be called after a wait. It must therefore read all state itself: a list that was computed beforehand
+    would be out of date.
     """
     return await _parts_response(request, await context.shared.parts(request.path_qs, view, json_parts), 200)
 
@@ -175,13 +192,14 @@ async def _parts_response(request: web.Request, parts: Parts, status: int) -> we
 def deployed(
     request: web.Request, deployment: Deployment, status: int = 200, location: str | None = None
 ) -> web.Response:
-    """The answer to a change."""
+    """Return the usual response to a change, which gives the id and the version of its deployment."""
     value = {"version": deployment.version, "deploymentId": deployment.id}
     response = answer(request, value, status)
     return announce(response, deployment, location)
 
 
 def announce(response: web.Response, deployment: Deployment, location: str | None = None) -> web.Response:
+    """Add the deployment's id, and the location if there is one, to the response's headers. Return the response."""
     response.headers[DEPLOYMENT_HEADER] = deployment.id
     if location:
         response.headers["Location"] = location

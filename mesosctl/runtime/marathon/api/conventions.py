@@ -1,4 +1,9 @@
-"""Rules for all endpoints: JSON in and out, no caching, HEAD and OPTIONS, and requests from pages of other origins."""
+"""The HTTP rules that apply to all endpoints of Marathon's REST API.
+
+Requests and responses are JSON (content negotiation), responses must not be cached, and web pages of other origins may
+only use the API if a flag allows them (CORS). `server.py` installs these rules as middlewares and as hooks that run
+before a response is sent.
+"""
 
 from __future__ import annotations
 
@@ -12,13 +17,13 @@ from mesosctl.runtime.marathon.api.events import PATH as EVENTS
 from mesosctl.runtime.marathon.api.logging import PATH as LOGGING
 
 MAX_BODY_BYTES = 16 * 2**20
-"""The size of a group with ten thousand apps."""
+"""The largest request body that is accepted. It is about the size of a group with ten thousand apps."""
 _API = ("/v0/", "/v1/", "/v2/")
 _JSON = "application/json"
 _PLAIN = "text/plain"
 _IDENTITY = "identity"
 _TASKS = "/tasks"
-"""Paths with these endings are also available as a plain-text table."""
+"""Paths with this ending are also available as a plain-text table."""
 _UNCACHED = {hdrs.CACHE_CONTROL: "no-cache, no-store, must-revalidate", hdrs.PRAGMA: "no-cache", hdrs.EXPIRES: "0"}
 _METHODS = "GET, HEAD, OPTIONS, POST, PUT, PATCH, DELETE"
 _DAY_SECONDS = "86400"
@@ -39,7 +44,7 @@ async def negotiated(request: web.Request, handler: Handler) -> web.StreamRespon
 
 
 def wants_text(request: web.Request) -> bool:
-    """Whether the client prefers plain text to JSON."""
+    """Return whether plain text comes before JSON in the request's `Accept` header."""
     for kind in _accepted(request):
         if kind in (_JSON, "*/*"):
             return False
@@ -49,14 +54,17 @@ def wants_text(request: web.Request) -> bool:
 
 
 async def uncached(request: web.Request, response: web.StreamResponse) -> None:
-    """Signal before a response is sent: forbids caching, because Marathon's answers are true only now."""
+    """Add headers that forbid caching to a response of the API, because Marathon's state changes all the time.
+
+    aiohttp calls this just before it sends a response.
+    """
     if route_path(request).startswith(_API):
         for name, value in _UNCACHED.items():
             response.headers.setdefault(name, value)
 
 
 class Origins:
-    """`--access_control_allow_origin`: the origins whose pages may send requests."""
+    """Implements CORS for the origins in `--access_control_allow_origin`, whose web pages may use the API."""
 
     def __init__(self, flags: MarathonFlags) -> None:
         self.allowed = [
@@ -64,12 +72,13 @@ class Origins:
         ]
 
     def middleware(self) -> Middleware:
-        """Answer preflight requests, which browsers send without credentials."""
+        """Return a middleware that answers CORS preflight requests, which browsers send without credentials."""
 
         @web.middleware
         async def preflight(request: web.Request, handler: Handler) -> web.StreamResponse:
             if request.method != "OPTIONS" or not self._allows(request):
                 return await handler(request)
+
             headers = {hdrs.ACCESS_CONTROL_ALLOW_METHODS: _METHODS, hdrs.ACCESS_CONTROL_MAX_AGE: _DAY_SECONDS}
             if wanted := request.headers.get(hdrs.ACCESS_CONTROL_REQUEST_HEADERS):
                 headers[hdrs.ACCESS_CONTROL_ALLOW_HEADERS] = wanted
@@ -78,7 +87,7 @@ class Origins:
         return preflight
 
     async def announce(self, request: web.Request, response: web.StreamResponse) -> None:
-        """Signal before a response is sent: allows the page to read it."""
+        """Add the headers that let a page of an allowed origin read the response, just before it is sent."""
         if self._allows(request):
             response.headers[hdrs.ACCESS_CONTROL_ALLOW_ORIGIN] = (
                 "*" if "*" in self.allowed else request.headers[hdrs.ORIGIN]
@@ -91,7 +100,7 @@ class Origins:
 
 
 def _readable(request: web.Request) -> bool:
-    """Whether the body is plain JSON, as far as its headers say."""
+    """Return whether the body is uncompressed JSON, judging by the headers. A missing content type counts as JSON."""
     if request.headers.get(hdrs.CONTENT_ENCODING, _IDENTITY) != _IDENTITY:
         return False
     return hdrs.CONTENT_TYPE not in request.headers or _is_json(request.content_type)
@@ -102,13 +111,14 @@ def _is_json(content_type: str) -> bool:
 
 
 def _accepted(request: web.Request) -> list[str]:
-    """The media types in `Accept`, without parameters."""
+    """Return the media types in the `Accept` header, in their order and without parameters."""
     return [
         part.split(";")[0].strip().lower() for part in ",".join(request.headers.getall(hdrs.ACCEPT, ["*/*"])).split(",")
     ]
 
 
 def _wants(request: web.Request) -> bool:
+    """Return whether the client accepts JSON, or accepts plain text and asks for a list of tasks."""
     as_text = request.method in ("GET", "HEAD") and request.path.rstrip("/").endswith(_TASKS)
     for kind in _accepted(request):
         if kind in ("", "*/*", "application/*") or _is_json(kind) or (as_text and kind in (_PLAIN, "text/*")):

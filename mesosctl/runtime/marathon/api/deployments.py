@@ -1,4 +1,8 @@
-"""`/v2/deployments`: the deployments in progress, and how to cancel them."""
+"""The handlers of `/v2/deployments` in Marathon's REST API, which list and cancel running deployments.
+
+A deployment carries out one change of apps or pods. It is a sequence of steps, and each step consists of actions such
+as starting, scaling or restarting an app.
+"""
 
 from __future__ import annotations
 
@@ -36,6 +40,10 @@ class DeploymentRoutes:
         return await long_answer(self._context, request, view)
 
     async def cancel(self, request: web.Request) -> web.Response:
+        """Cancel a deployment, and respond with the new deployment that reverts it.
+
+        With `?force=true`, nothing is reverted, and the response is an empty 202.
+        """
         deployment = TreeAdmission(self._context, request).cancel(request.match_info["id"])
         await self._context.writer.flush()
         return deployed(request, deployment) if deployment else empty_response(202)
@@ -46,13 +54,19 @@ def steps_view(steps: tuple[Step, ...]) -> list[Json]:
 
 
 def _view(marathon: Marathon, progress: Progress) -> Json:
+    """Return the JSON of a running deployment: what it affects, its steps, and the actions of the current step.
+
+    Each current action includes the results of the readiness checks of its app.
+    """
     deployment = progress.deployment
     pods = {action.app for step in deployment.steps for action in step.actions if action.pod}
     current = deployment.steps[progress.step - 1].actions if progress.step else ()
+
     results: dict[str, list[Json]] = {}
     for result in progress.readiness:
         if instance := marathon.instance_of(result.task_id):
             results.setdefault(instance.app_id, []).append(readiness_view(result))
+
     return {
         "id": deployment.id,
         "version": deployment.version,

@@ -1,7 +1,8 @@
-"""`/v2/diagnoses`: the status of each app and pod, and its cause.
+"""The handler of `/v2/diagnoses` in Marathon's REST API, which reports each app's and pod's status and its cause.
 
-`?status=failing&status=waiting` and `?id=` select. `?troubled=true` adds every status that has a cause, also those that
-the client does not know yet, and it lists the apps and jobs that stand still until somebody acts.
+`?status=failing&status=waiting` and `?id=` filter the list. `?troubled=true` selects all statuses that indicate a
+problem, including those that an older client does not know yet. It also adds lists of the apps and jobs that can make
+no progress until somebody acts.
 """
 
 from __future__ import annotations
@@ -23,12 +24,14 @@ class Diagnoses:
         return [web.get("/v2/diagnoses", self.list)]
 
     async def list(self, request: web.Request) -> web.Response:
+        """Respond with the diagnoses that match the query, which the module's docstring describes."""
         selected = set(request.query.getall("status", ()))
         if flag(request, "troubled"):
             selected.update(TROUBLED)
         selected = selected or set(AppStatus)
         if not selected <= set(AppStatus):
             raise ValidationError(Violation("/status", f"must be one of {', '.join(AppStatus)}"))
+
         marathon = self._context.marathon
         ids = set(map(absolute, request.query.getall("id", ()))) or marathon.specs.keys()
         diagnoses = [marathon.diagnosis(marathon.specs[id]) for id in sorted(ids) if id in marathon.specs]

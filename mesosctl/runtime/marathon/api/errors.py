@@ -1,4 +1,8 @@
-"""Errors as Marathon answers them: a status, and JSON with a `message`."""
+"""Turns exceptions in the handlers of Marathon's REST API into error responses.
+
+As in the original Marathon, an error response has an HTTP status and a JSON body with a `message`. A handler can raise
+`ApiError` to choose both.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +23,8 @@ TOO_MANY_DEPLOYMENTS = "Max number of running deployments reached: try again lat
 
 
 class ApiError(Exception):
+    """An error that the client gets as a response. Keyword arguments become further fields of its JSON body."""
+
     def __init__(self, status: int, message: str, **more: Any) -> None:
         self.status = status
         self.body = {"message": message, **more}
@@ -39,6 +45,11 @@ def unknown_group(id: str) -> ApiError:
 
 @web.middleware
 async def json_errors(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Call the handler, and turn the exception that it may raise into a JSON error response.
+
+    An unexpected exception is logged, and gives status 500. An OPTIONS request for a path that has no handler for it is
+    answered with the allowed methods.
+    """
     try:
         return await handler(request)
     except ApiError as error:

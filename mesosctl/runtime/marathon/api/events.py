@@ -1,5 +1,8 @@
-"""`/v2/events`: the event bus as server-sent events, with the filters `?event_type=` (repeatable) and
-`?plan-format=light`."""
+"""The handler of `/v2/events` in Marathon's REST API, which streams the event bus as server-sent events.
+
+`?event_type=`, which can be repeated, selects the kinds of events. `?plan-format=light` leaves the full definitions of
+apps out of the deployment plans in events.
+"""
 
 from __future__ import annotations
 
@@ -28,9 +31,15 @@ class Events:
         return [web.get(PATH, self.attach)]
 
     async def attach(self, request: web.Request) -> web.StreamResponse:
+        """Stream events to the client until it disconnects or its subscription ends.
+
+        Events are redacted for users who are not admins. While there are no events, an empty line is sent every
+        `HEARTBEAT_SECONDS`.
+        """
         accepted = request.headers.get(hdrs.ACCEPT, "")
         if MEDIA_TYPE not in accepted:
             raise ApiError(405, f"Accept {MEDIA_TYPE} to attach to the event stream")
+
         kinds = frozenset(request.query.getall("event_type", []))
         light = "light" in request.query.getall("plan-format", [])
         response = web.StreamResponse(
@@ -42,9 +51,11 @@ class Events:
                 request.transport.abort()
 
         if not light and self._context.core:
+            # Encode all apps in advance, so that the first event with a full plan does not block the event loop.
             await self._bus.prepare(self._context.core.root)
         subscription = self._bus.subscribe(kinds, light=light, cut_off=disconnect)
         remote, login = request.remote or "", limited_login(request)
+
         try:
             await response.prepare(request)
             self._bus.say("event_stream_attached", remoteAddress=remote)
@@ -56,6 +67,7 @@ class Events:
                     except TimeoutError:
                         await response.write(b"\r\n")
                         continue
+
                     if event is None:
                         break
                     data = await redacted(event[1], login) if login else event[1]

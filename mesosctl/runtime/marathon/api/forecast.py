@@ -1,7 +1,8 @@
-"""Warns in a dry run of a release that will find no room, from what the master says is free right now.
+"""Predicts, for a dry run, whether the new instances of a restarted app would find room on the agents.
 
-The master is asked with the login of Marathon's client. These are only warnings: the release itself goes by offers,
-and by then other apps may have made room.
+Marathon asks the Mesos master which resources are free right now, with the credentials of the client that requested the
+dry run. The results are only warnings: the real deployment depends on the offers that it gets, and by then other apps
+may have made room.
 """
 
 from __future__ import annotations
@@ -37,15 +38,19 @@ _Agent = Response.GetAgents.Agent
 
 
 async def lack_of_room(context: Context, login: str | None, restarted: Sequence[RunSpec]) -> list[Finding]:
-    """The warnings for the apps that will be restarted with these definitions. `login`: an `Authorization` header."""
+    """Return a warning for each lack of room that restarting apps with these new definitions would run into.
+
+    `login` is the value of the client's `Authorization` header. If the master cannot be asked, there are no warnings.
+    """
     agents = await _agents(context.master, login) if context.master and restarted else ()
     return await asyncio.to_thread(lambda: list(_findings(context, agents, restarted))) if agents else []
 
 
 async def _agents(master: LeadingMaster, login: str | None) -> Sequence[_Agent]:
-    """Empty if the master does not tell."""
+    """Ask the master for its agents. Return an empty sequence if the request fails."""
     headers = {hdrs.ACCEPT: "application/json", **({hdrs.AUTHORIZATION: login} if login else {})}
     url, ssl = master.url.with_path("/api/v1"), master.tls.context if master.tls else True
+
     try:
         async with (
             aiohttp.ClientSession(timeout=_TIMEOUT, headers=headers, raise_for_status=True) as session,
@@ -58,8 +63,10 @@ async def _agents(master: LeadingMaster, login: str | None) -> Sequence[_Agent]:
 
 
 def _findings(context: Context, agents: Sequence[_Agent], restarted: Sequence[RunSpec]) -> Iterator[Finding]:
+    """Yield the warnings for those of the restarted apps that have running instances."""
     usable = (agent for agent in agents if agent.active and not agent.deactivated)
     offers = {offer.agent.id: offer for offer in (_as_offer(agent, context) for agent in usable)}
+
     for spec in restarted:
         instances = context.marathon.instances(spec.id)
         running = [instance for instance in instances if instance.condition is Condition.RUNNING]
@@ -69,9 +76,11 @@ def _findings(context: Context, agents: Sequence[_Agent], restarted: Sequence[Ru
 
 
 def _as_offer(agent: _Agent, context: Context) -> RemainingOffer:
+    """Return the agent's unallocated resources in the form of an offer, so that offer matching can be used on them."""
     info, framework_id = agent.agent_info, context.archive.framework_id or ""
     assert info.id
     free = Resources.of(agent.total_resources) - Resources.of(agent.allocated_resources).unallocated()
+
     offer = Offer(
         id=OfferID(""),
         framework_id=FrameworkID(framework_id),
@@ -87,6 +96,10 @@ def _as_offer(agent: _Agent, context: Context) -> RemainingOffer:
 def _reservations(
     context: Context, spec: RunSpec, running: Sequence[Instance], offers: Mapping[str, RemainingOffer]
 ) -> Iterator[Finding]:
+    """Yield a warning for each instance of a resident app whose new definition does not fit on its agent.
+
+    A resident app has persistent volumes, so each instance must stay on the agent where it has its reservation.
+    """
     free = {agent_id: offer.pool for agent_id, offer in offers.items()}
     for instance in running:
         if (site := instance.site) and (offer := offers.get(site.agent.id)):
@@ -101,11 +114,15 @@ def _reservations(
 def _old_instances(
     context: Context, spec: RunSpec, running: Sequence[Instance], offers: Mapping[str, RemainingOffer]
 ) -> Iterator[Finding]:
+    """Yield a warning if the new instances fit only after an old one has stopped, and none may stop first."""
     least_serving, _ = capacity(DesiredState(spec, spec.instances))
     if len(running) > least_serving or (len(running) > 1 and not states_strategy(spec)):
         return  # an old instance may stop first
-    placed = Placement(present=Counter(instance.agent for instance in running if instance.agent))  # none will remain
+
+    # The old instances are present for now, but none of them will remain after the deployment.
+    placed = Placement(present=Counter(instance.agent for instance in running if instance.agent))
     room = RoomForApp(context.marathon.matcher, spec, offers.values(), placed, context.marathon.now)
+
     before_first_stop = min(spec.instances, least_serving - len(running) + 1)
     if not room.suffices(before_first_stop) and room.suffices(spec.instances, without=running):
         reason = "its upgrade strategy forbids that" if states_strategy(spec) else "no other would serve meanwhile"

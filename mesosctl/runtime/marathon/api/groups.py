@@ -1,4 +1,8 @@
-"""`/v2/groups`: reads and changes the tree of groups, or parts of it."""
+"""The handlers of `/v2/groups` in Marathon's REST API, which read and change groups.
+
+A group contains apps, pods and other groups, so all of them form a tree below the root group `/`. Changes are checked
+and carried out by `admission.py`. When reading, the query parameter `embed` chooses what the JSON of a group includes.
+"""
 
 from __future__ import annotations
 
@@ -57,9 +61,13 @@ class Groups:
         return await self._answer(request, lambda: self._group(id))
 
     async def apps(self, request: web.Request, id: str) -> web.Response:
-        """List the apps of a group and of those below it; a group that is called `apps` comes first."""
+        """Respond with the apps of a group and of the groups below it.
+
+        If the group has a subgroup that is called `apps`, the path refers to that subgroup, which is shown instead.
+        """
         if find_group(self._context.marathon.root, f"{id}/apps") is not None:
             return await self.show(request, f"{id}/apps")
+
         embed = embeds(request.query.getall("embed", []))
 
         def view() -> object:
@@ -69,10 +77,12 @@ class Groups:
         return await long_answer(self._context, request, view)
 
     async def versions(self, request: web.Request, id: str) -> web.Response:
+        """Respond with the list of the group's stored versions."""
         self._group(id or ROOT)
         return answer(request, self._context.archive.group_versions(id or ROOT))
 
     async def version(self, request: web.Request, id: str, version: str) -> web.Response:
+        """Respond with the group as it was in one version."""
         return await self._answer(request, lambda: self._at(id or ROOT, version))
 
     async def create(self, request: web.Request, id: str) -> web.Response:
@@ -82,11 +92,13 @@ class Groups:
         return deployed(request, deployment, 201, f"{PATH}{edit.id}")
 
     async def replace(self, request: web.Request, id: str) -> web.Response:
+        """Create or update a group. With `?dryRun=true`, only respond with the steps that its deployment would have."""
         raw = await self._sent(request)
         admission, edit = TreeAdmission(self._context, request), Edit("group", self._meant(raw, id), raw)
         if flag(request, "dryRun"):
             describe(request, changes=False)
             return answer(request, {"steps": steps_view((await admission.plan(edit)).steps)})
+
         deployment, _ = await admission.deploy(edit)
         return deployed(request, deployment)
 
@@ -97,7 +109,10 @@ class Groups:
         return deployed(request, deployment)
 
     def _meant(self, raw: dict[str, Any], base: str) -> str:
-        """The id of the group to create or change: that of the path, or the one in the body, relative to it."""
+        """Return the id of the group to create or change.
+
+        `base` is the id in the URL. If the body has an id too, that one is used, and it may be relative to `base`.
+        """
         name = raw.get("id")
         if name is None:
             return base
@@ -124,6 +139,7 @@ class Groups:
         return group
 
     async def _answer(self, request: web.Request, group: Callable[[], Group]) -> web.Response:
+        """Respond with the group that `get_group` returns, including the parts that `?embed=` asks for."""
         wanted = request.query.getall("embed", []) or _DEFAULT
         embed = embeds([name for name in wanted if name not in _DEFAULT])
         return await long_answer(self._context, request, lambda: self._view(group(), wanted, embed))
@@ -132,11 +148,17 @@ class Groups:
         return pod_status(self._context.marathon, pod, self._context.archive.failures.get(pod.id))
 
     def _view(self, group: Group, wanted: Collection[str], embed: Collection[str]) -> dict[str, Any]:
+        """Return the JSON of a group.
+
+        `group_embeds` says whether its apps, pods and subgroups are included, and `app_embeds` which optional parts
+        each app has.
+        """
         view: dict[str, Any] = {
             "id": group.id,
             "dependencies": list(group.dependencies),
             "version": group.version or _NEVER,
         }
+
         if "group.apps" in wanted or embed:
             sorted_apps = [app for _, app in sorted(group.apps.items())]
             view["apps"] = Later(lambda app: app_view(self._context, app, embed), sorted_apps)

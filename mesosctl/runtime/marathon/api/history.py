@@ -1,6 +1,8 @@
-"""`/v2/history?id=/shop`: the recent events of an app or a pod, the oldest first.
+"""The handler of `/v2/history` in Marathon's REST API, which lists recent events of apps and pods.
 
-With the id of a group, or without one, those of everything in it. `limit` keeps the newest.
+The events are changes, such as deployments, and incidents, such as a task that failed. `?id=/shop` selects an app, a
+pod, or everything in a group; without it, the events of all apps and pods are listed. `?limit=N` keeps only the newest
+N events.
 """
 
 from __future__ import annotations
@@ -27,8 +29,10 @@ class HistoryRoutes:
         return [web.get("/v2/history", self.list)]
 
     async def list(self, request: web.Request) -> web.Response:
+        """Respond with the newest events of the selected apps and pods, ordered from the oldest to the newest."""
         marathon, id = self._context.marathon, absolute(request.query.get("id", "/"))
         limit = min(number(request, "limit", _DEFAULT_LIMIT), _MAX_LIMIT)
+
         ids = [
             known_id
             for known_id in marathon.history.ids()
@@ -36,6 +40,8 @@ class HistoryRoutes:
         ]
         if not ids and id not in marathon.specs and find_group(marathon.root, id) is None:
             raise unknown_app(id)
+
+        # `position` keeps the order of events with the same time.
         events = (
             (event.at, position, app_id, event)
             for app_id in ids

@@ -1,8 +1,8 @@
-"""`/v2/ingress`: the routes that ingress hosts serve, and the problems of apps' labels.
+"""The handlers of `/v2/ingress`, from which the ingress hosts learn which routes to serve.
 
-Marathon decides who has a host name or a port, so all ingress hosts agree, and they never see a definition.
-`?after=DIGEST` waits a few seconds for a different answer, and marks the caller as an ingress. `?id=` selects one app.
-In return, each host posts what it serves to `/v2/ingress/reports`.
+The ingress is an HAProxy that sends outside traffic to apps, as their labels request. Marathon decides which app gets a
+host name or a port, so all ingress hosts agree, and they never see an app's definition. The response also lists the
+problems in the apps' labels. Each ingress host in turn posts what it really serves to `/v2/ingress/reports`.
 """
 
 from __future__ import annotations
@@ -25,9 +25,13 @@ from mesosctl.shared.marathon_model.answers.serving import IngressReport, route_
 from mesosctl.shared.marathon_model.ingress import pod_problems
 
 WAIT_SECONDS = 5.0
-"""Less than a follower waits for the leader's answer."""
+"""The longest wait for a change. It is shorter than the timeout of a Marathon that forwards the request to the
+leader.
+"""
 _RECHECK_SECONDS = 0.5
-"""Readiness has no event, and a ready task must get traffic within a second."""
+"""How often the routes are recomputed without an event. Becoming ready causes none, yet a ready task must get traffic
+within a second.
+"""
 _PAUSE_SECONDS = 0.05
 _EVENTS = frozenset(
     {"instance_changed_event", "instance_health_changed_event", "health_status_changed_event", "deployment_info"}
@@ -42,9 +46,16 @@ class IngressRoutes:
         return [web.get("/v2/ingress", self.list), web.post("/v2/ingress/reports", self.report)]
 
     async def list(self, request: web.Request) -> web.Response:
+        """Respond with the routes and the problems of all apps, or with `?id=` of one app.
+
+        An ingress host polls with `?after=DIGEST`, the digest of the response that it already has. The handler then
+        waits up to `WAIT_SECONDS` for a change, and responds with only the digest if there is none. Such a request also
+        tells Marathon that the cluster has an ingress. Only admins and ingress hosts can poll in this way.
+        """
         login, after = limited_login(request), request.query.get("after")
         if after is None or (login and login.kind != "ingress"):
             return answer(request, self._document(absolute(request.query["id"]) if "id" in request.query else None))
+
         self._context.marathon.note_ingress()
         bus, end = self._context.bus, time.monotonic() + WAIT_SECONDS
         while True:
@@ -54,7 +65,9 @@ class IngressRoutes:
                 document = self._document()
                 if document["digest"] != after or began >= end:
                     return answer(request, document if document["digest"] != after else {"digest": after})
-                pause = max(_PAUSE_SECONDS, 4 * (time.monotonic() - began))  # a large cluster has many events
+
+                # A large cluster has many events, so pause in proportion to the time that building the response took.
+                pause = max(_PAUSE_SECONDS, 4 * (time.monotonic() - began))
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(_RECHECK_SECONDS):
                         await subscription.next()
@@ -63,20 +76,30 @@ class IngressRoutes:
             await asyncio.sleep(pause)
 
     async def report(self, request: web.Request) -> web.Response:
-        describe(request, changes=False)  # it comes every few seconds
+        """Receive an ingress host's report of what it serves. Unless it is an admin, it may only report for itself."""
+        # A report comes every few seconds, so the audit log does not treat it as a change.
+        describe(request, changes=False)
         try:
             report = msgspec.convert(await body(request), IngressReport)
         except msgspec.ValidationError as error:
             raise ValidationError(Violation("/", str(error))) from None
+
         login = limited_login(request)
         if login and login.name.rpartition("@")[2] != report.host:
             raise ApiError(403, f"Login '{login.name}' may not report for {report.host}")
+
         self._context.marathon.serving.receive(report)
         return web.Response(status=204)
 
     def _document(self, only: str | None = None) -> dict[str, Any]:
+        """Return the JSON with the routes and label problems of all apps and pods, or of the one with the id `only`.
+
+        `digest` is a hash of the content. `blank` is true if Marathon has no state at all, in which case an ingress
+        host keeps its old routes. `attached` says whether an ingress is following this Marathon.
+        """
         marathon = self._context.marathon
         table = marathon.routes
+
         routes, revisions, problems = [], {}, {}
         for id, spec in sorted(marathon.specs.items()):
             if only not in (None, id):
@@ -89,6 +112,7 @@ class IngressRoutes:
             for requested in owned.exposure.routes:
                 route, revisions[route_key(id, requested.index)] = table.live(owned, requested)
                 routes.append(route)
+
         content = {
             "routes": routes,
             "revisions": revisions,

@@ -1,4 +1,9 @@
-"""The same path as in `admission`, for jobs. They are not in the tree, and need no deployment."""
+"""Checks a requested change of a job, before the API's handlers store it.
+
+A job is a task that runs to completion, on request or on a cron schedule. It goes through the same kinds of checks as
+an app does in `admission.py`: the caller's rights, validation, secrets and limits. Unlike apps, jobs are not in
+Marathon's tree of groups, and need no deployment.
+"""
 
 from __future__ import annotations
 
@@ -20,21 +25,29 @@ from mesosctl.shared.marathon_model.review import ChangeReview
 from mesosctl.shared.marathon_model.validation_limits import room_for_one_more
 
 _SCHEDULE = "/schedules(0)"
+"""The path of a job's only schedule in its definition, as error messages give it."""
 
 
 class JobAdmission:
-    """Each method raises ModelError, or returns the job that may be stored. None of them waits, or stores anything."""
+    """Checks the changes of jobs that one HTTP request asks for.
+
+    A check raises ModelError, or returns the job as it may be stored. No method waits or stores anything.
+    """
 
     def __init__(self, context: Context, request: web.Request) -> None:
         self._context = context
         self._request = request
         self._rehearsed: dict[str, JobSpec] = {}
-        """What a dry run would have stored so far."""
+        """The jobs that a dry run would have stored so far, by id."""
         self._count: int | None = None
-        """How many jobs there would then be."""
+        """The total number of jobs that would then exist. It is None until a dry run adds a job."""
 
     def job(self, raw: object, presence: Presence, *, id: str | None = None, keeps_schedule: bool = False) -> JobSpec:
-        """`id` is the one that the definition must have."""
+        """Parse and check the JSON of a job, and return the job as it may be stored.
+
+        `presence` says whether the job must be new or must exist. If `id` is given, the definition must have that id.
+        With `keeps_schedule`, an existing job keeps its schedule, whatever the definition says.
+        """
         given = raw.get("id") if isinstance(raw, dict) else None
         named = id or (given if isinstance(given, str) else "")
         old = self._present(named)
@@ -42,46 +55,60 @@ class JobAdmission:
             raise RefusedEdit(404, Code.NOT_FOUND, f"Job '{named}' does not exist")
         if named:
             require_own(self._request, [job_path(named)])
+
         job = admit_job(raw, self._context.setup, old)
         job = replace(job, schedules=tuple(_timed(schedule, _SCHEDULE) for schedule in job.schedules))
         if job.id != named:
             raise ValidationError(Violation("/id", f"must be {named}, as in the path"))
         if old and keeps_schedule:
             job = replace(job, schedules=old.schedules)
+
         if old is None or presence is Presence.NEW or job_app(old) != job_app(job):
-            self._require_task(old, job)  # a task that an admin has defined may get another schedule
+            # The task is only checked if it is new or has changed, so a task that an admin defined may get another
+            # schedule.
+            self._require_task(old, job)
         if old and presence is Presence.NEW:
             raise RefusedEdit(409, Code.ID_TAKEN, f"Job '{job.id}' already exists")
         return self._fitting(old, job)
 
     def with_schedule(self, job: JobSpec, schedule: JobSchedule) -> JobSpec:
+        """Return the job with `schedule` as its only schedule, if it then still fits within the limits."""
         return self._fitting(job, replace(job, schedules=(schedule,)))
 
     def rehearse(self, raw: dict[str, object], presence: Presence, review: ChangeReview) -> None:
-        """Take the path of `job`, and tell `review` of the result."""
+        """Do a dry run of `check_job`, and record the changes, the warnings or the refusal in `review`."""
         try:
             job = self.job(raw, presence)
         except ModelError as error:
             review.refuse(error, str(raw.get("id") or ""), raw)
             return
+
         old = self._present(job.id)
         review.compare_job(old, job)
         if old is None:
             self._count = (self._count or len(self._context.marathon.jobs.jobs)) + 1
         self._rehearsed[job.id] = job
+
         for schedule in job.schedules:
             for doubt in cron.warnings(schedule, time.time(), _SCHEDULE):
                 review.warnings.append(Finding(doubt.code, job.id, doubt.path, doubt.message, doubt.fix))
 
     def _present(self, id: str) -> JobSpec | None:
+        """Return the job with this id, or None. A job from earlier in the dry run takes precedence over the stored
+        one.
+        """
         return self._rehearsed.get(id) or self._context.marathon.jobs.get(id)
 
     def _require_task(self, old: JobSpec | None, job: JobSpec) -> None:
+        """Raise ModelError unless the caller may run the job's task, and its secrets are available."""
         require_unprivileged_job(self._request, old, job, self._context.task_users)
         if missing := list(self._context.marathon.secrets.violations(job_app(job))):
             raise ValidationError(*in_job(job, missing))
 
     def _fitting(self, old: JobSpec | None, job: JobSpec) -> JobSpec:
+        """Return the job if it is within the limits, counting the jobs that a dry run has added. Raise ValidationError
+        if not.
+        """
         self._context.marathon.jobs.check(job)
         limits = self._context.setup.limits
         if old is None and self._count and (full := room_for_one_more(field_table.TOTAL_JOBS, self._count, limits)):
@@ -90,12 +117,15 @@ class JobAdmission:
 
 
 def read_schedule(raw: object) -> JobSchedule:
-    """Raises ModelError."""
+    """Parse and validate the JSON of a schedule. Raise ModelError if it is invalid."""
     return _timed(admit_schedule(raw), "")
 
 
 def _timed(written: JobSchedule, path: str) -> JobSchedule:
-    """The schedule as it is stored, if it ever starts a run."""
+    """Return the schedule in the form in which it is stored.
+
+    Raise ValidationError, for the field `path`, if the schedule is invalid or would never start a run.
+    """
     schedule = cron.normalized(written)
     if violations := list(cron.violations(schedule, time.time(), path)):
         raise ValidationError(*violations)

@@ -1,4 +1,8 @@
-"""Jobs, schedules and runs as Metronome's clients read them, and their metrics."""
+"""Converts jobs, their schedules and their runs to the form that the API returns, and to Prometheus metrics.
+
+A job is a task that runs to completion, on request or on a cron schedule, and a run is one execution of it. The
+responses follow the API of Metronome, the job scheduler of DC/OS, so that its clients can read them.
+"""
 
 from __future__ import annotations
 
@@ -29,6 +33,7 @@ _METRIC = "service.mesosphere.marathon.job"
 
 
 def job_view(runner: JobRunner, job: JobSpec, embed: Collection[str]) -> JobStatus:
+    """Return a job as the API shows it, with the optional parts that `embed` lists."""
     state = runner.state(job.id)
     return JobStatus(
         id=job.id,
@@ -43,6 +48,7 @@ def job_view(runner: JobRunner, job: JobSpec, embed: Collection[str]) -> JobStat
 
 
 def schedule_views(runner: JobRunner, job: JobSpec) -> tuple[ScheduleStatus, ...]:
+    """Return the job's schedules as the API shows them, with the time of the next run."""
     return tuple(
         ScheduleStatus(
             id=schedule.id,
@@ -58,6 +64,7 @@ def schedule_views(runner: JobRunner, job: JobSpec) -> tuple[ScheduleStatus, ...
 
 
 def run_view(runner: JobRunner, job_id: str, run: Run) -> RunStatus:
+    """Return a run as the API shows it, with its state and all tasks that it has launched."""
     tasks = tuple(
         RunTaskStatus(
             id=task.id,
@@ -67,6 +74,7 @@ def run_view(runner: JobRunner, job_id: str, run: Run) -> RunStatus:
         )
         for task in run.tasks
     )
+
     return RunStatus(
         id=run.id,
         job_id=job_id,
@@ -81,7 +89,7 @@ def run_view(runner: JobRunner, job_id: str, run: Run) -> RunStatus:
 
 
 def log_sources(state: JobState) -> dict[TaskPlace, bool]:
-    """A job's tasks from the newest, each with whether it has ended."""
+    """Return where the logs of a job's tasks are, newest task first. Each place maps to whether the task has ended."""
     tasks = (task for run in (*state.active, *state.finished) for task in run.tasks)
     sources = {}
     for task in sorted(tasks, key=lambda task: task.staged_at, reverse=True):
@@ -98,6 +106,7 @@ def log_sources(state: JobState) -> dict[TaskPlace, bool]:
 
 
 def add_metrics(runner: JobRunner, exposition: Exposition) -> None:
+    """Add each job's counts of runs, the outcome of its last run, and the time of its last success to the metrics."""
     for id in sorted(runner.jobs):
         state = runner.state(id)
         last_failed = bool(state.finished) and not state.finished[0].succeeded
@@ -121,6 +130,9 @@ def _state(run: Run) -> RunState:
 
 
 def _message(runner: JobRunner, job_id: str, run: Run) -> str:
+    """Return the message that explains a run's state: how it ended or what it waits for. It is empty if all is
+    normal.
+    """
     if run.finished_at is not None:
         return run.message
     if run.task is None:
@@ -166,6 +178,7 @@ def _finished(run: Run) -> FinishedRun:
 
 
 def _time(seconds: float) -> str:
+    """Format a Unix time as Metronome does, with `+0000` instead of `Z`."""
     return version_text(seconds).replace("Z", "+0000")
 
 

@@ -1,4 +1,8 @@
-"""Metronome's API: `/v1/jobs` with schedules and runs, `/v0/scheduled-jobs` and `/v1/queue`."""
+"""The handlers of the API for jobs: `/v1/jobs` with schedules and runs, `/v0/scheduled-jobs` and `/v1/queue`.
+
+A job is a task that runs to completion, on request or on a cron schedule, and a run is one execution of it. A job has
+at most one schedule. Marathon serves these paths in the same form as Metronome, the job scheduler of DC/OS.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +28,11 @@ _WITH_SCHEDULES = "/v0/scheduled-jobs"
 
 
 class Jobs:
-    """A handler reads the body before it looks at a job, so that nothing changes between its checks and its change."""
+    """The handlers for jobs, schedules and runs.
+
+    A handler reads the request's body before it looks up a job. There is then no `await` between its checks and its
+    change, so no other request can come in between.
+    """
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -66,15 +74,22 @@ class Jobs:
         return await self._put(request, job, 201)
 
     async def update(self, request: web.Request) -> web.Response:
+        """Replace a job's definition.
+
+        Under `/v1/jobs`, the job keeps its schedule if the body has no `schedules`. Under `/v0/scheduled-jobs`, the
+        body always replaces the schedule.
+        """
         raw = await body(request)
         has_schedules = isinstance(raw, dict) and raw.get("schedules") is not None
         keeps_schedule = not has_schedules and not request.path.startswith(_WITH_SCHEDULES)
+
         admission, id = JobAdmission(self._context, request), request.match_info["job"]
         return await self._put(
             request, admission.job(raw, Presence.EXISTING, id=id, keeps_schedule=keeps_schedule), 200
         )
 
     async def delete(self, request: web.Request) -> web.Response:
+        """Delete a job. If it has active runs, this requires `?stopCurrentJobRuns=true`."""
         job = self._job(request)
         if self._runner.state(job.id).active and not flag(request, "stopCurrentJobRuns"):
             raise ApiError(409, f"Job '{job.id}' has active runs. Override with '?stopCurrentJobRuns=true'.")
@@ -106,19 +121,23 @@ class Jobs:
         return await self._stored(request, {})
 
     async def runs(self, request: web.Request) -> web.Response:
+        """Respond with the job's active runs."""
         id = self._job(request).id
         return answer(request, [run_view(self._runner, id, run) for run in self._runner.state(id).active])
 
     async def run(self, request: web.Request) -> web.Response:
+        """Respond with one active run. With `?embed=history`, finished runs are found too."""
         id = self._job(request).id
         state = self._runner.state(id)
         run = _run(request, (*state.active, *(state.finished if "history" in _embed(request) else ())))
         return answer(request, run_view(self._runner, id, run))
 
     async def start(self, request: web.Request) -> web.Response:
+        """Start a run of the job now. With `?idSuffix=`, the client chooses the end of the run's id."""
         id, suffix = self._job(request).id, request.query.get("idSuffix", "")
         if suffix and not re.fullmatch("[A-Za-z0-9]{5}", suffix):
             raise ValidationError(Violation("/idSuffix", "must be five letters or digits"))
+
         try:
             run = self._runner.run(id, suffix)
         except TooManyRunsError:
@@ -131,6 +150,7 @@ class Jobs:
         return await self._stored(request, {})
 
     async def queue(self, request: web.Request) -> web.Response:
+        """Respond with the runs that are waiting for their task to be launched, grouped by job."""
         waiting = {
             id: [{"runId": run.id} for run in self._runner.state(id).active if run.task is None]
             for id in sorted(self._runner.jobs)
@@ -141,14 +161,17 @@ class Jobs:
         return known_job(self._runner, request.match_info["job"])
 
     def _scheduled_job(self, request: web.Request) -> JobSpec:
+        """Return the job in the URL. Raise a 404 error unless it has the schedule that the URL names."""
         job, name = self._job(request), request.match_info["name"]
         if not job.schedules or job.schedules[0].id != name:
             raise ApiError(404, f"Job '{job.id}' has no schedule '{name}'")
         return job
 
     async def _put(self, request: web.Request, job: JobSpec, status: int) -> web.Response:
+        """Store a job that has been checked, and respond with it. With `?dryRun=true`, only respond."""
         if flag(request, "dryRun"):
             return answer(request, job_json(job))
+
         self._runner.put(job)
         embed = ["schedules"] if job.schedules or request.path.startswith(_WITH_SCHEDULES) else []
         return await self._stored(request, job_view(self._runner, job, embed), status)
@@ -161,12 +184,14 @@ class Jobs:
         return await self._stored(request, schedule_views(self._runner, job)[0], status)
 
     async def _stored(self, request: web.Request, view: object, status: int = 200) -> web.Response:
+        """Write the audit line, wait until the change is stored, and then respond with `view`."""
         log_now(request)  # the change is made even if the client does not wait for the answer
         await self._context.writer.flush()
         return answer(request, view, status)
 
 
 def known_job(runner: JobRunner, id: str) -> JobSpec:
+    """Return the job with this id. Raise a 404 error if there is none."""
     job = runner.get(id)
     if job is None:
         raise ApiError(404, f"Job '{id}' does not exist")
@@ -174,6 +199,7 @@ def known_job(runner: JobRunner, id: str) -> JobSpec:
 
 
 def _run(request: web.Request, runs: Iterable[Run]) -> Run:
+    """Return the one of `runs` that the URL names. Raise a 404 error if there is none."""
     run = next((run for run in runs if run.id == request.match_info["name"]), None)
     if run is None:
         raise ApiError(404, f"Job '{request.match_info['job']}' has no active run '{request.match_info['name']}'")
@@ -181,4 +207,5 @@ def _run(request: web.Request, runs: Iterable[Run]) -> Run:
 
 
 def _embed(request: web.Request) -> list[str]:
+    """Return the optional parts that the query asks for. `embed` may be repeated, or list names separated by commas."""
     return [name for text in request.query.getall("embed", []) for name in text.split(",")]
