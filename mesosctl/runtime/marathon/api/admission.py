@@ -129,17 +129,19 @@ class TreeAdmission:
 
     async def rehearse(self, root: Group, edits: Sequence[Edit], review: ChangeReview) -> Rehearsed:
         """Do a dry run of `deploy` on the tree `root`, and record every refusal in `review` instead of raising it."""
-        own = [edit for edit in edits if self._passes(partial(self._require_own, [edit]), review, edit.id)]
+        permitted_edits = [edit for edit in edits if self._passes(partial(self._require_own, [edit]), review, edit.id)]
         only_id = edits[0].id if len(edits) == 1 else ""
 
         async with self._turn():
-            new, deployment = await asyncio.to_thread(self._prepared_in_part, root, own, review, only_id)
-            checks = await asyncio.to_thread(self._checks_of_state, root, new, own)
+            new_root, deployment = await asyncio.to_thread(
+                self._prepared_in_part, root, permitted_edits, review, only_id
+            )
+            checks = await asyncio.to_thread(self._checks_of_state, root, new_root, permitted_edits)
 
         for check in checks:
             self._passes(check, review, only_id)
         if deployment is None or not self._is_unlocked(deployment, review, only_id):
-            return Rehearsed(new)
+            return Rehearsed(new_root)
 
         actions = (action for step in deployment.steps for action in step.actions)
         restarted = [action.app for action in actions if action.name == "RestartApplication"]
@@ -154,9 +156,8 @@ class TreeAdmission:
         for running in (progress.deployment for progress in marathon.deployments if progress.deployment.id == id):
             require_own(self._request, running.affected)
             if not self._force:
-                for check in self._checks_of_rights(
-                    marathon.root, reverted(marathon.root, running, marathon.volume_sizes)
-                ):
+                reverted_root = reverted(marathon.root, running, marathon.volume_sizes)
+                for check in self._checks_of_rights(marathon.root, reverted_root):
                     check()
 
         return marathon.cancel(id, force=self._force, by=caller(self._request))
@@ -262,20 +263,20 @@ class TreeAdmission:
 
         They depend on more of Marathon's state than the tree, so nothing may happen between them and the change.
         """
-        changed, restart = touched(old, new), _restarts(edits)
-        replaced = [find_spec(new, id) for id in restart]
+        changed, restart_ids = touched(old, new), _restarts(edits)
+        specs_to_launch = [find_spec(new, id) for id in restart_ids]
         login = limited_login(self._request)
 
         for before, after in changed.values():
-            is_replaced = after and after.secrets and (before is None or not same_config(before, after))
+            needs_secrets = after and after.secrets and (before is None or not same_config(before, after))
             # Only a caller who may use a secret may learn whether it exists.
-            if after and is_replaced and not (login and foreign_secrets(login, secret_sources(after))):
-                replaced.append(after)
+            if after and needs_secrets and not (login and foreign_secrets(login, secret_sources(after))):
+                specs_to_launch.append(after)
 
         checks: list[_Check] = []
         if self._force:
-            checks.append(partial(require_override, self._request, self._context.marathon, [*changed, *restart]))
-        return [*checks, partial(self._require_secrets, replaced)]
+            checks.append(partial(require_override, self._request, self._context.marathon, [*changed, *restart_ids]))
+        return [*checks, partial(self._require_secrets, specs_to_launch)]
 
     def _checks_of_rights(self, old: Group, new: Group) -> list[_Check]:
         """Return the checks that the caller may use the privileges, VIPs and names in the changed definitions.
@@ -307,13 +308,13 @@ class TreeAdmission:
             conflicts += dns_conflicts(old, new, is_own=is_own)
         _refuse(conflicts)
 
-    def _require_secrets(self, replaced: Sequence[RunSpec | None]) -> None:
+    def _require_secrets(self, specs: Sequence[RunSpec | None]) -> None:
         """Raise ValidationError if any of these apps or pods refers to a secret that is not available.
 
         Otherwise a running instance could be replaced by one that cannot get its secrets.
         """
         missing: list[Violation] = []
-        for spec in filter(None, replaced):
+        for spec in filter(None, specs):
             missing += (replace(problem, id=spec.id) for problem in self._context.marathon.secrets.violations(spec))
         _refuse(missing)
 

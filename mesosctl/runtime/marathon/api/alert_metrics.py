@@ -94,17 +94,17 @@ def of_orders(failures: Iterable[str]) -> Iterator[AlertCondition]:
 def of_job(job: JobSpec, state: JobState, now: float) -> Iterator[AlertCondition]:
     """Yield the alert conditions of a job: a failing run, or a scheduled run that was missed."""
     if job.labels.get(ONE_OFF) == "true" and not job.schedules:
-        return  # its user is watching
+        return  # The user who started a one-off job is watching it, and needs no alert.
 
     if run := _failing_run(state, now):
         yield AlertCondition("job.failing", run.message if run.exit_code is None else f"exit status {run.exit_code}")
 
     if job.schedule and state.missed:
-        last = state.missed[0]
-        launches = (run.tasks[0].staged_at for run in (*state.active, *state.finished) if run.tasks)
+        last_missed = state.missed[0]
+        launch_times = (run.tasks[0].staged_at for run in (*state.active, *state.finished) if run.tasks)
         # A later run clears the alert, but only `SHOWN_SECONDS` after its launch.
-        if not any(last.planned_at < at <= now - SHOWN_SECONDS for at in launches):
-            yield AlertCondition("job.missing", last.reason)
+        if not any(last_missed.planned_at < launched_at <= now - SHOWN_SECONDS for launched_at in launch_times):
+            yield AlertCondition("job.missing", last_missed.reason)
 
 
 def _failing_run(state: JobState, now: float) -> Run | None:
@@ -126,5 +126,5 @@ def _failing_run(state: JobState, now: float) -> Run | None:
 def add(exposition: Exposition, conditions: Iterator[AlertCondition], **labels: str) -> None:
     """Add a gauge sample with these labels for each condition. A reason is shortened and put on one line."""
     for metric, reason, value in conditions:
-        explained = {"reason": " ".join(reason[:_LONGEST_REASON].split())} if reason else {}
-        exposition.add(f"service.mesosphere.marathon.{metric}", value, "gauge", _ABOUT[metric], labels | explained)
+        reason_label = {"reason": " ".join(reason[:_LONGEST_REASON].split())} if reason else {}
+        exposition.add(f"service.mesosphere.marathon.{metric}", value, "gauge", _ABOUT[metric], labels | reason_label)

@@ -57,7 +57,7 @@ class AppTasks:
             raise unknown_task(task_id)
         return await self._kill(request, matching, {"task": self._views(matching)[0]})
 
-    async def _kill(self, request: web.Request, instances: Instances, killed: Json) -> web.Response:
+    async def _kill(self, request: web.Request, instances: Instances, killed_view: Json) -> web.Response:
         """Kill the instances, and respond with `killed_view` once the change is stored.
 
         With `?scale=true`, the app is scaled down, and the response describes that deployment instead. With
@@ -69,7 +69,7 @@ class AppTasks:
 
         deployment = TreeAdmission(self._context, request).kill(instances, scale=scale, wipe=wipe)
         await self._context.writer.flush()
-        return deployed(request, deployment) if deployment else answer(request, killed)
+        return deployed(request, deployment) if deployment else answer(request, killed_view)
 
     def _apps(self, id: str) -> Apps:
         """Return the app with this id, or for `/group/*` all apps of the group. Raise a 404 error if it is unknown."""

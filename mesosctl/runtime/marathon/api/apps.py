@@ -53,19 +53,24 @@ class Apps:
         self._tasks = AppTasks(context)
 
     def routes(self) -> list[web.RouteDef]:
-        many = {"GET": self.list, "POST": self.create, "PUT": self.replace_many, "PATCH": self.patch_many}
-        one = {"GET": self.show, "PUT": self.replace, "PATCH": self.patch, "DELETE": self.delete}
+        collection_handlers = {
+            "GET": self.list,
+            "POST": self.create,
+            "PUT": self.replace_many,
+            "PATCH": self.patch_many,
+        }
+        app_handlers = {"GET": self.show, "PUT": self.replace, "PATCH": self.patch, "DELETE": self.delete}
 
         return routes_below(
             PATH,
             [
-                ("/", many),
+                ("/", collection_handlers),
                 ("(/.+)/restart", {"POST": self.restart}),
                 ("(/.+)/tasks", {"GET": self._tasks.list, "DELETE": self._tasks.kill_many}),
                 ("(/.+)/tasks/([^/]+)", {"DELETE": self._tasks.kill_one}),
                 ("(/.+)/versions", {"GET": self.versions}),
                 ("(/.+)/versions/([^/]+)", {"GET": self.version}),
-                ("(/.+)", one),
+                ("(/.+)", app_handlers),
             ],
             exists=lambda id: id in self._context.marathon.apps,
         )
@@ -85,8 +90,8 @@ class Apps:
             if id := request.query.get("id"):
                 selected = [app for app in selected if id.lower() in app.id]
             if label := request.query.get("label"):
-                meant = selector(label)
-                selected = [app for app in selected if meant(app.labels)]
+                matches_labels = selector(label)
+                selected = [app for app in selected if matches_labels(app.labels)]
             return {"apps": self._views(selected, embed)}
 
         return await long_answer(self._context, request, view)
@@ -98,10 +103,10 @@ class Apps:
             embed |= {COUNTS, DEPLOYMENTS}
 
             def view() -> object:
-                meant = find_group(self._context.marathon.root, id[:-2] or "/")
-                if meant is None:
+                group = find_group(self._context.marathon.root, id[:-2] or "/")
+                if group is None:
                     raise unknown_group(id[:-2])
-                return {_ALL: self._views([app for _, app in sorted(apps(meant).items())], embed)}
+                return {_ALL: self._views([app for _, app in sorted(apps(group).items())], embed)}
 
             return await long_answer(self._context, request, view)
 
@@ -110,7 +115,7 @@ class Apps:
 
     async def versions(self, request: web.Request, id: str) -> web.Response:
         """Respond with the list of the app's stored versions."""
-        self._app(id)
+        self._app(id)  # raises a 404 error for an unknown app
         return answer(request, {"versions": self._context.archive.app_versions(id)})
 
     async def version(self, request: web.Request, id: str, version: str) -> web.Response:
@@ -147,7 +152,7 @@ class Apps:
         return deployed(request, await self._deploy(request, Edit("restart", id)))
 
     async def delete(self, request: web.Request, id: str) -> web.Response:
-        self._app(id)
+        self._app(id)  # raises a 404 error for an unknown app
         return deployed(request, await self._deploy(request, Edit("removal", id)))
 
     async def _change_one(self, request: web.Request, id: str, presence: Presence, *, is_partial: bool) -> web.Response:
@@ -183,8 +188,8 @@ class Apps:
             self._context.bus.say("api_post_event", **sender, appDefinition=posted)
         return deployment
 
-    def _views(self, found: Iterable[App], embed: Collection[str]) -> Later[App]:
-        return Later(lambda app: app_view(self._context, app, embed), found)
+    def _views(self, selected: Iterable[App], embed: Collection[str]) -> Later[App]:
+        return Later(lambda app: app_view(self._context, app, embed), selected)
 
     def _app(self, id: str) -> App:
         app = self._context.marathon.apps.get(id)

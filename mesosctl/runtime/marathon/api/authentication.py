@@ -45,7 +45,10 @@ def authentication(flags: MarathonFlags) -> Middleware:
 
         claim = request.headers.get(CLIENT, "")
         address = claim.rpartition(" ")[0]
-        if claim.isascii() and claim and any(hmac.compare_digest(claim, _signed(address, key)) for key in keys):
+        has_valid_signature = (
+            claim.isascii() and claim and any(hmac.compare_digest(claim, _signed(address, key)) for key in keys)
+        )
+        if has_valid_signature:
             describe(request, address=address)
         else:
             address = request.remote or ""

@@ -38,10 +38,10 @@ def for_client(request: web.Request, json: bytes) -> bytes:
     headers. The field is kept for pods, and if the query asks for it, as in `?embed=resourceLimits`.
     """
     headers = request.headers
-    is_library = headers.get(hdrs.USER_AGENT, "").startswith("python-requests/") and (
+    is_marathon_python = headers.get(hdrs.USER_AGENT, "").startswith("python-requests/") and (
         headers.get(hdrs.ACCEPT) == "text/event-stream"
         or headers.get(hdrs.ACCEPT) == headers.get(hdrs.CONTENT_TYPE) == "application/json"
     )
-    if not is_library or request.path.startswith("/v2/pods") or "resourceLimits" in request.query_string:
+    if not is_marathon_python or request.path.startswith("/v2/pods") or "resourceLimits" in request.query_string:
         return json
     return _LIMITS.sub(b"", json)

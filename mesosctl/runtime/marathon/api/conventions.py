@@ -45,10 +45,10 @@ async def negotiated(request: web.Request, handler: Handler) -> web.StreamRespon
 
 def wants_text(request: web.Request) -> bool:
     """Return whether plain text comes before JSON in the request's `Accept` header."""
-    for kind in _accepted(request):
-        if kind in (_JSON, "*/*"):
+    for media_type in _accepted(request):
+        if media_type in (_JSON, "*/*"):
             return False
-        if kind == _PLAIN:
+        if media_type == _PLAIN:
             return True
     return False
 
@@ -80,8 +80,8 @@ class Origins:
                 return await handler(request)
 
             headers = {hdrs.ACCESS_CONTROL_ALLOW_METHODS: _METHODS, hdrs.ACCESS_CONTROL_MAX_AGE: _DAY_SECONDS}
-            if wanted := request.headers.get(hdrs.ACCESS_CONTROL_REQUEST_HEADERS):
-                headers[hdrs.ACCESS_CONTROL_ALLOW_HEADERS] = wanted
+            if requested_headers := request.headers.get(hdrs.ACCESS_CONTROL_REQUEST_HEADERS):
+                headers[hdrs.ACCESS_CONTROL_ALLOW_HEADERS] = requested_headers
             return web.Response(headers=headers)
 
         return preflight
@@ -119,8 +119,12 @@ def _accepted(request: web.Request) -> list[str]:
 
 def _wants(request: web.Request) -> bool:
     """Return whether the client accepts JSON, or accepts plain text and asks for a list of tasks."""
-    as_text = request.method in ("GET", "HEAD") and request.path.rstrip("/").endswith(_TASKS)
-    for kind in _accepted(request):
-        if kind in ("", "*/*", "application/*") or _is_json(kind) or (as_text and kind in (_PLAIN, "text/*")):
+    has_text_form = request.method in ("GET", "HEAD") and request.path.rstrip("/").endswith(_TASKS)
+    for media_type in _accepted(request):
+        if (
+            media_type in ("", "*/*", "application/*")
+            or _is_json(media_type)
+            or (has_text_form and media_type in (_PLAIN, "text/*"))
+        ):
             return True
     return False

@@ -59,22 +59,23 @@ def _view(marathon: Marathon, progress: Progress) -> Json:
     Each current action includes the results of the readiness checks of its app.
     """
     deployment = progress.deployment
-    pods = {action.app for step in deployment.steps for action in step.actions if action.pod}
-    current = deployment.steps[progress.step - 1].actions if progress.step else ()
+    pod_ids = {action.app for step in deployment.steps for action in step.actions if action.pod}
+    current_actions = deployment.steps[progress.step - 1].actions if progress.step else ()
 
-    results: dict[str, list[Json]] = {}
+    readiness_by_app: dict[str, list[Json]] = {}
     for result in progress.readiness:
         if instance := marathon.instance_of(result.task_id):
-            results.setdefault(instance.app_id, []).append(readiness_view(result))
+            readiness_by_app.setdefault(instance.app_id, []).append(readiness_view(result))
 
     return {
         "id": deployment.id,
         "version": deployment.version,
-        "affectedApps": [id for id in deployment.affected if id not in pods],
-        "affectedPods": [id for id in deployment.affected if id in pods],
+        "affectedApps": [id for id in deployment.affected if id not in pod_ids],
+        "affectedPods": [id for id in deployment.affected if id in pod_ids],
         "steps": steps_view(deployment.steps),
         "currentActions": [
-            {**action.json(), "readinessCheckResults": results.get(action.app, [])} for action in current
+            {**action.json(), "readinessCheckResults": readiness_by_app.get(action.app, [])}
+            for action in current_actions
         ],
         "currentStep": progress.step,
         "totalSteps": len(deployment.steps),

@@ -25,20 +25,20 @@ class Diagnoses:
 
     async def list(self, request: web.Request) -> web.Response:
         """Respond with the diagnoses that match the query, which the module's docstring describes."""
-        selected = set(request.query.getall("status", ()))
+        statuses = set(request.query.getall("status", ()))
         if flag(request, "troubled"):
-            selected.update(TROUBLED)
-        selected = selected or set(AppStatus)
-        if not selected <= set(AppStatus):
+            statuses.update(TROUBLED)
+        statuses = statuses or set(AppStatus)
+        if not statuses <= set(AppStatus):
             raise ValidationError(Violation("/status", f"must be one of {', '.join(AppStatus)}"))
 
         marathon = self._context.marathon
         ids = set(map(absolute, request.query.getall("id", ()))) or marathon.specs.keys()
         diagnoses = [marathon.diagnosis(marathon.specs[id]) for id in sorted(ids) if id in marathon.specs]
-        chosen = tuple(diagnosis for diagnosis in diagnoses if diagnosis.status in selected)
+        matching = tuple(diagnosis for diagnosis in diagnoses if diagnosis.status in statuses)
         if not flag(request, "troubled"):
-            return answer(request, DiagnosesAnswer(chosen, marathon.has_master))
+            return answer(request, DiagnosesAnswer(matching, marathon.has_master))
 
-        held_apps = tuple(find_held_apps(chosen, marathon.instances))
+        held_apps = tuple(find_held_apps(matching, marathon.instances))
         blocked_jobs = tuple(find_blocked_jobs(marathon.jobs))
-        return answer(request, TroublesAnswer(chosen, marathon.has_master, held_apps, blocked_jobs))
+        return answer(request, TroublesAnswer(matching, marathon.has_master, held_apps, blocked_jobs))

@@ -115,16 +115,16 @@ def _old_instances(
     context: Context, spec: RunSpec, running: Sequence[Instance], offers: Mapping[str, RemainingOffer]
 ) -> Iterator[Finding]:
     """Yield a warning if the new instances fit only after an old one has stopped, and none may stop first."""
-    least_serving, _ = capacity(DesiredState(spec, spec.instances))
-    if len(running) > least_serving or (len(running) > 1 and not states_strategy(spec)):
+    minimum_serving, _ = capacity(DesiredState(spec, spec.instances))
+    if len(running) > minimum_serving or (len(running) > 1 and not states_strategy(spec)):
         return  # an old instance may stop first
 
     # The old instances are present for now, but none of them will remain after the deployment.
     placed = Placement(present=Counter(instance.agent for instance in running if instance.agent))
     room = RoomForApp(context.marathon.matcher, spec, offers.values(), placed, context.marathon.now)
 
-    before_first_stop = min(spec.instances, least_serving - len(running) + 1)
-    if not room.suffices(before_first_stop) and room.suffices(spec.instances, without=running):
+    needed_before_first_stop = min(spec.instances, minimum_serving - len(running) + 1)
+    if not room.suffices(needed_before_first_stop) and room.suffices(spec.instances, without=running):
         reason = "its upgrade strategy forbids that" if states_strategy(spec) else "no other would serve meanwhile"
         message = f"the release will fail: a new instance fits only after an old one has stopped, and {reason}"
         yield Finding(Code.NO_ROOM, spec.id, "/", message, STOP_OLD_FIRST)

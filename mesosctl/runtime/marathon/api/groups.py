@@ -78,7 +78,7 @@ class Groups:
 
     async def versions(self, request: web.Request, id: str) -> web.Response:
         """Respond with the list of the group's stored versions."""
-        self._group(id or ROOT)
+        self._group(id or ROOT)  # raises a 404 error for an unknown group
         return answer(request, self._context.archive.group_versions(id or ROOT))
 
     async def version(self, request: web.Request, id: str, version: str) -> web.Response:
@@ -104,7 +104,7 @@ class Groups:
 
     async def delete(self, request: web.Request, id: str) -> web.Response:
         require_own(request, [id])
-        self._group(id)
+        self._group(id)  # raises a 404 error for an unknown group
         deployment, _ = await TreeAdmission(self._context, request).deploy(Edit("removal", id))
         return deployed(request, deployment)
 
@@ -138,16 +138,16 @@ class Groups:
             raise unknown_group(id)
         return group
 
-    async def _answer(self, request: web.Request, group: Callable[[], Group]) -> web.Response:
+    async def _answer(self, request: web.Request, get_group: Callable[[], Group]) -> web.Response:
         """Respond with the group that `get_group` returns, including the parts that `?embed=` asks for."""
-        wanted = request.query.getall("embed", []) or _DEFAULT
-        embed = embeds([name for name in wanted if name not in _DEFAULT])
-        return await long_answer(self._context, request, lambda: self._view(group(), wanted, embed))
+        group_embeds = request.query.getall("embed", []) or _DEFAULT
+        app_embeds = embeds([name for name in group_embeds if name not in _DEFAULT])
+        return await long_answer(self._context, request, lambda: self._view(get_group(), group_embeds, app_embeds))
 
     def _pod(self, pod: Pod) -> dict[str, Any]:
         return pod_status(self._context.marathon, pod, self._context.archive.failures.get(pod.id))
 
-    def _view(self, group: Group, wanted: Collection[str], embed: Collection[str]) -> dict[str, Any]:
+    def _view(self, group: Group, group_embeds: Collection[str], app_embeds: Collection[str]) -> dict[str, Any]:
         """Return the JSON of a group.
 
         `group_embeds` says whether its apps, pods and subgroups are included, and `app_embeds` which optional parts
@@ -159,11 +159,13 @@ class Groups:
             "version": group.version or _NEVER,
         }
 
-        if "group.apps" in wanted or embed:
+        if "group.apps" in group_embeds or app_embeds:
             sorted_apps = [app for _, app in sorted(group.apps.items())]
-            view["apps"] = Later(lambda app: app_view(self._context, app, embed), sorted_apps)
-        if "group.pods" in wanted:
+            view["apps"] = Later(lambda app: app_view(self._context, app, app_embeds), sorted_apps)
+        if "group.pods" in group_embeds:
             view["pods"] = Later(self._pod, [pod for _, pod in sorted(group.pods.items())])
-        if "group.groups" in wanted:
-            view["groups"] = [self._view(below, wanted, embed) for _, below in sorted(group.groups.items())]
+        if "group.groups" in group_embeds:
+            view["groups"] = [
+                self._view(subgroup, group_embeds, app_embeds) for _, subgroup in sorted(group.groups.items())
+            ]
         return view

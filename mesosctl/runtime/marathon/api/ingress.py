@@ -57,13 +57,13 @@ class IngressRoutes:
             return answer(request, self._document(absolute(request.query["id"]) if "id" in request.query else None))
 
         self._context.marathon.note_ingress()
-        bus, end = self._context.bus, time.monotonic() + WAIT_SECONDS
+        bus, deadline = self._context.bus, time.monotonic() + WAIT_SECONDS
         while True:
             subscription = bus.subscribe(_EVENTS, light=True, cut_off=lambda: None)
             try:
                 began = time.monotonic()
                 document = self._document()
-                if document["digest"] != after or began >= end:
+                if document["digest"] != after or began >= deadline:
                     return answer(request, document if document["digest"] != after else {"digest": after})
 
                 # A large cluster has many events, so pause in proportion to the time that building the response took.

@@ -48,18 +48,18 @@ class JobAdmission:
         `presence` says whether the job must be new or must exist. If `id` is given, the definition must have that id.
         With `keeps_schedule`, an existing job keeps its schedule, whatever the definition says.
         """
-        given = raw.get("id") if isinstance(raw, dict) else None
-        named = id or (given if isinstance(given, str) else "")
-        old = self._present(named)
+        id_in_body = raw.get("id") if isinstance(raw, dict) else None
+        job_id = id or (id_in_body if isinstance(id_in_body, str) else "")
+        old = self._present(job_id)
         if old is None and presence is Presence.EXISTING:
-            raise RefusedEdit(404, Code.NOT_FOUND, f"Job '{named}' does not exist")
-        if named:
-            require_own(self._request, [job_path(named)])
+            raise RefusedEdit(404, Code.NOT_FOUND, f"Job '{job_id}' does not exist")
+        if job_id:
+            require_own(self._request, [job_path(job_id)])
 
         job = admit_job(raw, self._context.setup, old)
         job = replace(job, schedules=tuple(_timed(schedule, _SCHEDULE) for schedule in job.schedules))
-        if job.id != named:
-            raise ValidationError(Violation("/id", f"must be {named}, as in the path"))
+        if job.id != job_id:
+            raise ValidationError(Violation("/id", f"must be {job_id}, as in the path"))
         if old and keeps_schedule:
             job = replace(job, schedules=old.schedules)
 
@@ -90,8 +90,8 @@ class JobAdmission:
         self._rehearsed[job.id] = job
 
         for schedule in job.schedules:
-            for doubt in cron.warnings(schedule, time.time(), _SCHEDULE):
-                review.warnings.append(Finding(doubt.code, job.id, doubt.path, doubt.message, doubt.fix))
+            for warning in cron.warnings(schedule, time.time(), _SCHEDULE):
+                review.warnings.append(Finding(warning.code, job.id, warning.path, warning.message, warning.fix))
 
     def _present(self, id: str) -> JobSpec | None:
         """Return the job with this id, or None. A job from earlier in the dry run takes precedence over the stored
@@ -111,8 +111,12 @@ class JobAdmission:
         """
         self._context.marathon.jobs.check(job)
         limits = self._context.setup.limits
-        if old is None and self._count and (full := room_for_one_more(field_table.TOTAL_JOBS, self._count, limits)):
-            raise ValidationError(*full)
+        if (
+            old is None
+            and self._count
+            and (violations := room_for_one_more(field_table.TOTAL_JOBS, self._count, limits))
+        ):
+            raise ValidationError(*violations)
         return job
 
 

@@ -110,7 +110,7 @@ def add_metrics(runner: JobRunner, exposition: Exposition) -> None:
     for id in sorted(runner.jobs):
         state = runner.state(id)
         last_failed = bool(state.finished) and not state.finished[0].succeeded
-        for name, value, kind, about in (
+        for name, value, kind, help_text in (
             ("runs.succeeded", state.success_count, "counter", "Runs that succeeded"),
             ("runs.failed", state.failure_count, "counter", "Runs that failed or were stopped"),
             ("runs.missed", state.missed_count, "counter", "Planned times without a run"),
@@ -118,7 +118,7 @@ def add_metrics(runner: JobRunner, exposition: Exposition) -> None:
             ("last.run.failed", int(last_failed), "gauge", "Whether the run that ended last has failed"),
             ("last.success.seconds", state.last(succeeded=True) or 0, "gauge", "Time of the last success, or 0"),
         ):
-            exposition.add(f"{_METRIC}.{name}", value, kind, about, {"id": id})
+            exposition.add(f"{_METRIC}.{name}", value, kind, help_text, {"id": id})
 
 
 def _state(run: Run) -> RunState:
