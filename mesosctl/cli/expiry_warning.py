@@ -14,7 +14,7 @@ def warn_of_expiry(command: str | None) -> None:
     from datetime import UTC, datetime
 
     from mesosctl.cli.screen import echo
-    from mesosctl.model.expiry import ending_soon
+    from mesosctl.support.expiry import ending_soon
     from mesosctl.support.text import host_list
     from mesosctl.transport import server_time
 

@@ -17,7 +17,7 @@ from mesosctl.facts.record import RecordFacts
 from mesosctl.facts.root_login import RootLogin
 from mesosctl.facts.ssh import SshFacts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
-from mesosctl.model.expiry import Expiry
+from mesosctl.support.expiry import Expiry
 from mesosctl.support.frozen import frozen
 
 

@@ -17,12 +17,12 @@ from mesosctl.engine.scripts import script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import control_machine, disasters, disks, unlisted
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.expiry import LAST_DAYS
 from mesosctl.problems import Problem
 from mesosctl.problems.documents import as_cause, as_failure
 from mesosctl.resources.program import unindented, without_comments
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.shared.marathon_model.answers.troubles import BlockedJob, HeldApp
+from mesosctl.support.expiry import LAST_DAYS
 from mesosctl.support.polling import wait_until
 from mesosctl.tasks import components
 from mesosctl.tasks.components import COMPONENTS

@@ -13,10 +13,10 @@ from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict
 from mesosctl.inspection.doctor import ENDS_SOON
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster, Role
-from mesosctl.model.expiry import AUTHORITY
 from mesosctl.problems import Problem, Severity
 from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus, Diagnosis
 from mesosctl.shared.marathon_model.answers.serving import UrlReason
+from mesosctl.support.expiry import AUTHORITY
 from mesosctl.support.text import SHOWN
 from mesosctl.tasks.common import agent_hostname, set_aside
 from mesosctl.tasks.ingress import acme

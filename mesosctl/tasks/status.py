@@ -9,10 +9,10 @@ from typing import Any, ClassVar, Protocol
 
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.expiry import Expiry
 from mesosctl.model.report import HostFailure
 from mesosctl.problems import Problem
 from mesosctl.shared.disk_space import DiskSpace
+from mesosctl.support.expiry import Expiry
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural
 

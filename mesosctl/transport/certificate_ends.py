@@ -8,7 +8,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Iterable
 
-from mesosctl.model.expiry import Expiry
+from mesosctl.support.expiry import Expiry
 
 _seen: dict[str, tuple[Expiry, ...]] = {}
 _lock = threading.Lock()

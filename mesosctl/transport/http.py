@@ -21,8 +21,8 @@ from typing import Any
 from urllib.parse import urlencode, urlsplit
 
 from mesosctl.errors import MesosctlError, UsageError
-from mesosctl.model.expiry import AUTHORITY, HOST, INGRESS, NOTICE, Expiry
 from mesosctl.shared import client_tls
+from mesosctl.support.expiry import AUTHORITY, HOST, INGRESS, NOTICE, Expiry
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import bracketed
 from mesosctl.transport import TransportError, certificate_ends, server_time

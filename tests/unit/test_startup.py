@@ -57,6 +57,7 @@ def closed_port() -> Iterator[int]:
 def test_app_list_imports_nothing_heavy(closed_port: int) -> None:
     imported = imported_by_app_list("--marathon", f"http://127.0.0.1:{closed_port}")
     assert not imported & HEAVY
+    assert "mesosctl.model" not in imported
 
 
 def test_app_list_adds_only_yaml_to_read_an_inventory(tmp_path: Path, closed_port: int) -> None:

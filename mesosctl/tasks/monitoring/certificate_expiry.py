@@ -9,8 +9,8 @@ from contextlib import suppress
 from datetime import UTC, datetime
 
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.expiry import AUTHORITY, HOST, INGRESS, Expiry, ending_soon
 from mesosctl.problems import Problem, Severity
+from mesosctl.support.expiry import AUTHORITY, HOST, INGRESS, Expiry, ending_soon
 from mesosctl.tasks.common import configuration_directory
 from mesosctl.tasks.zookeeper import tls as zookeeper_tls
 from mesosctl.templates.filters import sh

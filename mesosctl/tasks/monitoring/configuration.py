@@ -11,9 +11,9 @@ from typing import NamedTuple
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Capability
-from mesosctl.model.expiry import NOTICE
 from mesosctl.model.vault import METRICS
 from mesosctl.resources.types import File, FileReverted, Resource
+from mesosctl.support.expiry import NOTICE
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.common.local_http import basic, get
 from mesosctl.tasks.marathon import configuration as marathon

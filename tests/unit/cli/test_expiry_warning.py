@@ -13,7 +13,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import pytest
 
 from mesosctl.cli import main
-from mesosctl.model.expiry import HOST, Expiry, ending_soon
+from mesosctl.support.expiry import HOST, Expiry, ending_soon
 from tests.authority import Authority
 
 

@@ -50,11 +50,11 @@ from mesosctl.model import (
     TaskLimits,
     Zookeeper,
 )
-from mesosctl.model.expiry import Expiry
 from mesosctl.model.report import HostFailure
 from mesosctl.problems import Problem, Severity
 from mesosctl.problems.ids import preflight
 from mesosctl.resources.types import Block, Packages, Service
+from mesosctl.support.expiry import Expiry
 from mesosctl.tasks import ports, safety_checks
 
 SERVER = frozenset({Role.ZOOKEEPER, Role.MASTER, Role.MARATHON})

@@ -25,10 +25,10 @@ from mesosctl.inspection.doctor import diagnose, faulty_hosts
 from mesosctl.inspection.doctor_run import Examination
 from mesosctl.inspection.status import ClusterStatus, read
 from mesosctl.model import Cluster, Host, Mesos, Role, Tls
-from mesosctl.model.expiry import Expiry
 from mesosctl.problems import Problem
 from mesosctl.security import certificates
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, InstanceCounts, WaitingInstances
+from mesosctl.support.expiry import Expiry
 from mesosctl.tasks.marathon import component as marathon
 from mesosctl.tasks.mesos import interpreter, master
 from mesosctl.tasks.mesos.master import Masters

@@ -1,4 +1,8 @@
-"""The ends of the certificates that hosts have installed, and from when on they matter."""
+"""When the certificates on the hosts expire, and how early that is reported.
+
+This is not part of `mesosctl.model`, because every HTTP client needs it. A command that reads no inventory would
+otherwise load the declarations of all keys.
+"""
 
 from __future__ import annotations
 
