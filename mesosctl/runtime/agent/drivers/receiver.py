@@ -1,7 +1,10 @@
-"""Handles the messages of executors on libmesos' driver.
+"""Receives the messages of executors that use the libmesos driver, and turns them into calls of the executor API.
 
-After a restart of its agent, such an executor does not look for the new one: it waits for a message from it. So the
-address of each executor is checkpointed.
+These executors talk to the agent over libprocess, the older transport of Mesos, in which each side has an address of
+the form `name@ip:port` (a `Pid`) and opens its own connection for sending.
+
+When the agent restarts, such an executor does not reconnect by itself, but waits for a message from the new agent. The
+agent therefore checkpoints the address of each executor.
 """
 
 from __future__ import annotations
@@ -54,7 +57,7 @@ _SENT: tuple[type[WireMessage], ...] = (
 
 
 class ExecutorDrivers:
-    """The executors on libmesos' driver. `receive` handles their messages, as soon as the agent has recovered."""
+    """The agent's endpoint for all executors that use the libmesos driver."""
 
     def __init__(
         self,
@@ -68,7 +71,10 @@ class ExecutorDrivers:
         requires_tokens: bool = False,
         audit: AuditLog | None = None,
     ) -> None:
-        """`requires_tokens`: executors must address the agent by the secret name that it has for each of them."""
+        """With `requires_tokens`, each executor must address the agent by a secret libprocess name.
+
+        The agent has a different name for each executor, so the name proves who sent a message.
+        """
         self._agent = agent
         self._api = api
         self._streams = streams
@@ -80,16 +86,21 @@ class ExecutorDrivers:
         self._recovered = asyncio.Event()
 
     def start(self) -> None:
-        """Find the executors of the previous agent, and handle messages."""
+        """Start handling messages, and contact the executors that were running before the agent restarted."""
         self._recovered.set()
         for _, executor in self._agent.registry.executors():
             if executor.address and executor.state is not ExecutorState.TERMINATED:
                 start_one_off(self._reconnect(executor, executor.address))
 
     async def receive(self, message: Incoming) -> bool:
+        """Handle one message of an executor. Return False if it was invalid or refused.
+
+        Messages wait here until the agent has recovered and `start` has been called.
+        """
         await self._recovered.wait()
         for kind in _SENT:
             await prepare(kind, MediaType.PROTOBUF)
+
         try:
             if (kind_ := _BY_NAME.get(message.name)) is None:
                 raise Refusal(404, "Unknown message type")
@@ -101,6 +112,7 @@ class ExecutorDrivers:
         return True
 
     async def _handle(self, message: Incoming, decoded: WireMessage) -> None:
+        """Translate a decoded message into the equivalent call of the executor API, and carry it out."""
         types = Call.Type
         match decoded:
             case messages.RegisterExecutorMessage():
@@ -121,8 +133,14 @@ class ExecutorDrivers:
                 self._perform(message, Call(decoded.executor_id, decoded.framework_id, types.MESSAGE, message=data))
 
     async def _subscribe(self, message: Incoming, call: Call, *, again: bool) -> None:
+        """Register an executor: connect back to it, and use that connection as its event stream.
+
+        `again` is true if the executor was already registered with the previous agent. If the executor cannot be
+        reached, that is only logged.
+        """
         framework, executor = self._api.find(call)
         self._check(message, executor)
+
         opened: list[ExecutorLink] = []
 
         def ended() -> None:
@@ -134,6 +152,7 @@ class ExecutorDrivers:
         except OSError as error:
             log.warning("Cannot connect to executor %s at %s: %s", executor.id, message.sender, error)
             return
+
         assert call.subscribe
         assert self._agent.info.id  # it was registered before it launched anything
         stream = ExecutorLink(link, self._agent.info.id, framework, call.executor_id, again=again)
@@ -143,6 +162,10 @@ class ExecutorDrivers:
         self._agent.subscribed(framework, executor, call.subscribe)
 
     def _perform(self, message: Incoming, call: Call) -> None:
+        """Carry out a call of a registered executor.
+
+        Raises Refusal if the call is invalid or does not come from the address at which the executor registered.
+        """
         if problem := invalid(call):
             raise Refusal(400, problem)
         framework, executor = self._api.find(call)
@@ -152,7 +175,10 @@ class ExecutorDrivers:
         self._api.perform(framework, executor, call)
 
     def _check(self, message: Incoming, executor: ExecutorRecord) -> None:
-        """Raises Refusal (403) if the sender does not know the secret of its executor."""
+        """Check that the sender used the executor's secret name for the agent, if tokens are required.
+
+        Otherwise write an audit record and raise Refusal (403).
+        """
         if self._requires_tokens and message.receiver != agent_process(self._tokens, executor.container_id):
             self._audit.record(None, message.peer, message.name, executor.id, "refused")
             raise Refusal(403, f"The sender is not executor {executor.id}")
@@ -170,7 +196,10 @@ class ExecutorDrivers:
         link.close()
 
     async def _connect(self, to: Pid, process: str, ended: Callable[[], None], *, secure: bool) -> Link:
-        """Raises OSError."""
+        """Open a connection to the executor at `to`. Raises OSError.
+
+        `process` is the libprocess name under which the agent sends. `ended` is called when the connection closes.
+        """
         own = f"{process}@{address_text(self._address.ip, self._address.port)}"
         if secure and self._tls:
             return await connect(to, own, ended, self._tls.context, self._tls.name(self._address.hostname))
@@ -178,6 +207,9 @@ class ExecutorDrivers:
 
 
 def _status(update: messages.StatusUpdateContent) -> TaskStatus:
-    """Older executors set the uuid and the source outside of the status, or not at all."""
+    """Return the task status of an update, with its uuid and source filled in.
+
+    Older executors set these two fields outside of the status, or not at all.
+    """
     source = TaskStatus.Source.SOURCE_EXECUTOR
     return replace(update.status, uuid=update.uuid or update.status.uuid, source=source)

@@ -1,4 +1,8 @@
-"""The connection to an executor on libmesos' driver: the events of the executor API become messages."""
+"""Sends the agent's events to an executor that uses the libmesos driver.
+
+The agent produces the events of the executor HTTP API for every executor. The driver only understands the older
+libprocess messages, so each event is translated here. `receiver` handles the opposite direction.
+"""
 
 from __future__ import annotations
 
@@ -14,12 +18,12 @@ from mesosctl.runtime.protocol.wire import WireMessage
 
 
 class ExecutorLink:
-    """Sends the events of an executor over a link."""
+    """The event stream of one executor, carried by a libprocess connection (`Link`)."""
 
     def __init__(
         self, link: Link, agent_id: AgentID, framework: FrameworkRecord, executor_id: ExecutorID, *, again: bool
     ) -> None:
-        """`again`: the executor was registered with the previous agent."""
+        """`again` is true if the executor was already registered with the previous agent."""
         self.link = link
         self._agent_id = agent_id
         self._framework = framework
@@ -34,6 +38,7 @@ class ExecutorLink:
         self.link.close()
 
     def _messages(self, event: Event) -> Iterator[WireMessage]:
+        """Yield the libprocess messages that are equivalent to an event. Some events have none."""
         framework_id = self._framework.info_id
         if event.subscribed and self._again:
             yield messages.ExecutorReregisteredMessage(self._agent_id, event.subscribed.agent_info)

@@ -1,11 +1,13 @@
-"""Checkpoints nested containers, so that the next agent finds their processes again.
+"""Records nested containers on disk, so that the agent can find their processes again after a restart.
 
-Each has a file in `work_dir/meta/nested`, which only root can read: a sandbox belongs to its task. The files need not
-survive a crash of the host, as the processes do not either.
+Each container has a checkpoint file in `work_dir/meta/nested`, which only root can read. The sandbox would not be a
+safe place, because the task controls it. The files are not synced, since the processes do not survive a crash of the
+host either.
 
-Nobody learns the exit status of a process whose parent is gone. So a command that may outlive the agent is run by a
-shell, which writes the status to its standard input: a file here. The shell cannot tell a command that was killed by a
-signal from one that exited with 128 and the signal's number. Both count as killed.
+Only a process's parent can learn its exit status, and a restarted agent is no longer the parent. A command that may
+outlive the agent is therefore run by a wrapper shell (`KEEP_STATUS`), which writes the exit status to a second file in
+the same folder. The shell cannot tell whether the command was killed by signal N or exited with 128 + N, so both count
+as killed.
 """
 
 from __future__ import annotations
@@ -38,11 +40,14 @@ done
 echo $status >&0
 exit $status"""
 KEEP_STATUS = ("/bin/sh", "-c", _KEEP_STATUS, "sh")
-"""Runs the command that follows, and writes its status to the standard input.
+"""The wrapper shell. It runs the command that is appended to these arguments, and writes the exit status to file
+descriptor 0, which the agent has opened on the status file.
 
-If the shell is a subreaper, the command's orphans are its children. After the command it kills them, or waits for them
-if it got SIGTERM."""
+If the shell is a subreaper, it inherits the command's orphans. It kills them when the command has exited. If the shell
+has received SIGTERM, it waits for them instead.
+"""
 _SIGNALLED = 128
+"""A shell reports a command that was killed by a signal as this number plus the signal's."""
 
 
 class Kept(msgspec.Struct, frozen=True):
@@ -54,33 +59,37 @@ class Kept(msgspec.Struct, frozen=True):
     environment: dict[str, str] = field(name="environment")
     pid: int = field(name="pid")
     started: int | None = field(name="started")
-    """See `start_time`."""
+    """When the process started (see `start_time`). It tells the process from a later one with the same pid."""
     is_attachable: bool = field(name="is_attachable")
     """Whether its input and output went through the agent that started it."""
     is_forking: bool = field(name="is_forking")
+    """Whether the command runs as a child of the process `pid`. See `ContainerEntry`."""
 
 
 class NestedCheckpoint:
+    """The folder with the checkpoint and the status file of each nested container, addressed by container name."""
+
     def __init__(self, work_dir: str) -> None:
         self._folder = Path(work_dir, "meta", "nested")
 
     def keep(self, name: str, kept: Kept) -> None:
-        """Raises OSError."""
+        """Write the checkpoint of a container. Raises OSError."""
         self._folder.mkdir(parents=True, exist_ok=True, mode=0o700)
         path = self._path(name)
         write_atomically(path, msgspec.json.encode(kept), mode=0o600, sync=False, temporary=path.with_suffix(".new"))
 
     def forget(self, name: str) -> None:
+        """Delete the checkpoint and the status file of a container."""
         self._path(name).unlink(missing_ok=True)
         self._status_path(name).unlink(missing_ok=True)
 
     def open_status(self, name: str) -> BinaryIO:
-        """Open the file for the status of a container. Raises OSError."""
+        """Open an empty file into which the wrapper shell writes the container's exit status. Raises OSError."""
         self._folder.mkdir(parents=True, exist_ok=True, mode=0o700)
         return open(os.open(self._status_path(name), os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb")
 
     def status(self, name: str) -> int | None:
-        """Read the exit status of a container, as of waitpid(2). None if there is none."""
+        """Return the exit status that the wrapper shell wrote, encoded as by waitpid(2), or None if it wrote none."""
         try:
             return wait_status(int(self._status_path(name).read_text()) << 8)
         except (OSError, ValueError):
@@ -93,7 +102,7 @@ class NestedCheckpoint:
                 yield msgspec.json.decode(path.read_bytes(), type=Kept)
 
     def _path(self, name: str) -> Path:
-        # Names of deeply nested containers would be too long for a file.
+        # The name is hashed, because that of a deeply nested container would be too long for a file name.
         return self._folder / f"{hashlib.sha256(name.encode()).hexdigest()}.json"
 
     def _status_path(self, name: str) -> Path:
@@ -101,6 +110,6 @@ class NestedCheckpoint:
 
 
 def wait_status(status: int) -> int:
-    """Turn the status of the shell that ran a command into that of the command, as of waitpid(2)."""
+    """Convert the wrapper shell's wait status into that of the command it ran. Both are encoded as by waitpid(2)."""
     code = os.WEXITSTATUS(status) if os.WIFEXITED(status) else 0
     return code - _SIGNALLED if _SIGNALLED < code < _SIGNALLED + signal.NSIG else status

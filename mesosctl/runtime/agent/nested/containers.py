@@ -1,11 +1,13 @@
-"""Starts, watches and ends nested and standalone containers.
+"""Starts, watches and kills the nested and standalone containers that clients request through the agent's API.
 
-A nested container has its sandbox in that of its parent (`containers/ID`), runs as the parent's user unless its command
-names one, and ends when its parent does. A session (`mesos task exec` starts one) runs in its parent's sandbox with its
-parent's environment. Containers that have ended are remembered until they are removed or their parent ends.
+A nested container runs within a parent container. Its sandbox is `containers/ID` in the parent's sandbox, it runs as
+the parent's user unless its command specifies another, and it is killed when the parent exits. A standalone container
+has no parent. A session, which `mesos task exec` starts, is a nested container that shares its parent's sandbox and
+environment. Containers that have exited are remembered until a client removes them or their parent exits.
 
-A container is all of its processes. They are in a control group of its own if the agent can create one. Otherwise the
-shell that runs the command (`KEEP_STATUS`) is their subreaper.
+The "first process" of a container is the one that the agent started, but the container also includes all descendants of
+that process. To keep track of them, the agent puts them in a control group of their own. If it cannot create one, a
+wrapper shell (`KEEP_STATUS`) runs the command and acts as their subreaper.
 """
 
 from __future__ import annotations
@@ -59,7 +61,7 @@ log = logging.getLogger(__name__)
 CONTAINERS = "containers"
 _POLL_SECONDS = 0.05
 _KILL_TRIES = 100
-"""A killed process may be stuck in the kernel."""
+"""How often a container's remaining processes are killed before the agent gives up. They may be stuck in the kernel."""
 
 
 class NotFoundError(Exception):
@@ -75,40 +77,45 @@ class RunningError(Exception):
 
 @dataclass(frozen=True)
 class Surroundings:
-    """The place and settings in which a container runs. A session within it gets the same."""
+    """The directory, user and environment in which a container runs. A session within it inherits them."""
 
     directory: str
     user: str | None
     environment: Mapping[str, str]
     inside: int | None = None
-    """A process in the parent container."""
+    """The pid of a process in the parent container, whose namespaces a new process joins."""
     outlives: bool = False
-    """Whether it keeps running while there is no agent."""
+    """Whether the container keeps running while the agent is down."""
 
 
 @dataclass
 class NestedContainer:
-    """A container, running or ended."""
+    """A nested or standalone container that is running or has exited."""
 
     id: ContainerID
     surroundings: Surroundings
     pid: int
     switchboard: Switchboard | None
+    """Relays the input and output. None if clients cannot attach to the container."""
     is_forking: bool = False
-    """See `ContainerEntry`."""
+    """Whether the command runs as a child of the first process. See `ContainerEntry`."""
     started: int | None = None
-    """When its process started (see `start_time`). Set only if the previous agent launched it."""
+    """When the first process started (see `start_time`). It is set only for containers recovered after a restart."""
     is_wrapped: bool = False
-    """Whether its first process is the shell `KEEP_STATUS`."""
+    """Whether the first process is the wrapper shell `KEEP_STATUS`."""
     is_stopping: bool = False
-    """Between SIGTERM and SIGKILL: its other processes may outlive the first."""
+    """True between SIGTERM and SIGKILL. In this grace period, the other processes may outlive the first one."""
     has_first_process: bool = True
+    """False once the first process has exited."""
     ended: asyncio.Future[int | None] = field(default_factory=lambda: asyncio.get_running_loop().create_future())
-    """The status of its first process, as of waitpid(2). None: unknown, because it was not a child of this agent."""
+    """Resolves to the first process's status, encoded as by waitpid(2).
+
+    The result is None if the status is unknown, because the process was not a child of this agent.
+    """
 
 
 def name_of(container_id: ContainerID) -> str:
-    """Join the ids from the outermost container on with dots."""
+    """Return a container's full name: the ids of its ancestors and its own, outermost first, joined with dots."""
     return f"{name_of(container_id.parent)}.{container_id.value}" if container_id.parent else container_id.value
 
 
@@ -122,7 +129,7 @@ def base_environment(sandbox: str, ip: str) -> dict[str, str]:
 
 
 def surroundings_of(agent: Agent, ip: str, container_id: str) -> Surroundings | None:
-    """Return the surroundings in the container of an executor, or None if it is not running."""
+    """Return the directory, user and environment of an executor's container, or None if it is not running."""
     owners = agent.registry.find_container(container_id)
     if owners is None or owners[1].state is ExecutorState.TERMINATED:
         return None
@@ -133,6 +140,8 @@ def surroundings_of(agent: Agent, ip: str, container_id: str) -> Surroundings | 
 
 
 class NestedContainers:
+    """All nested and standalone containers of an agent, indexed by full name (see `name_of`)."""
+
     def __init__(
         self,
         executor: Callable[[str], Surroundings | None],
@@ -146,9 +155,12 @@ class NestedContainers:
         secrets: SecretFiles | None = None,
         confines: Callable[[str | None], bool] = lambda user: False,
     ) -> None:
-        """`executor` returns the surroundings in an executor's container while it runs. `fetch` raises LaunchError.
+        """Create an empty set of containers.
 
-        `variables`: see `host_variables`. `confines` says whose processes must not gain rights.
+        - `executor` looks up the container of an executor by id, and returns None if it is not running.
+        - `fetch` downloads URIs into a sandbox. It raises LaunchError.
+        - `variables` are the environment variables that every container starts with (see `host_variables`).
+        - `confines` returns whether a user's processes must be prevented from gaining privileges.
         """
         self._confines = confines
         self._variables = variables or {"PATH": os.environ.get("PATH", os.defpath)}
@@ -174,15 +186,17 @@ class NestedContainers:
         session: bool = False,
         held: Holding | None = None,
     ) -> bool:
-        """Start a container. `held`: its own limits, if it does not share its parent's.
+        """Create a container's sandbox, fetch its URIs and start its command. Return False if it already exists.
 
-        Returns False if it already exists. Raises NotFoundError (no parent) and LaunchError.
+        `held` gives the container resource limits of its own. Without it, the container shares its parent's. Raises
+        NotFoundError if the parent is not running, and LaunchError if the launch fails.
         """
         if "/" in container_id.value or container_id.value in ("", ".", ".."):
             raise LaunchError(f"'{container_id.value}' cannot be used as a directory name")
         name = name_of(container_id)
         if name in self._containers or name in self._launching:
             return False
+
         parent = self._surroundings(container_id.parent) if container_id.parent else None
         self._launching.add(name)
         try:
@@ -192,11 +206,13 @@ class NestedContainers:
             surroundings = replace(surroundings, environment=environment)
             if parent:
                 surroundings = replace(surroundings, inside=parent.inside, outlives=parent.outlives)
+
             await self._fetch(command.uris, Destination(name, surroundings.directory, surroundings.user))
             if container_id.parent:
                 self._surroundings(container_id.parent)  # raises NotFoundError if it has ended in the meantime
                 if not session:
                     self._groups.create(container_id, held)
+
             self._enter(self._start(container_id, command, info, surroundings, session=session))
         except (OSError, ValueError, LookupError, subprocess.SubprocessError) as error:
             raise LaunchError(str(error)) from None
@@ -207,7 +223,11 @@ class NestedContainers:
         return True
 
     def recover(self, roots: Collection[str]) -> None:
-        """Adopt the containers that the previous agent started within those of `roots`, and kill all others."""
+        """Take over the containers that were checkpointed before the agent restarted.
+
+        `roots` are the ids of the outermost containers that are still running. Containers outside of them are killed.
+        So are attachable containers, whose input and output went through the previous agent.
+        """
         for kept in self._checkpoint.all():
             surroundings = Surroundings(kept.directory, kept.user, kept.environment, outlives=True)
             container = NestedContainer(
@@ -218,7 +238,9 @@ class NestedContainers:
                 is_forking=kept.is_forking,
                 started=kept.started,
             )
+
             if start_time(kept.pid) != kept.started:
+                # The first process exited while the agent was down. Its pid may belong to another process by now.
                 container.has_first_process = False
                 self._destroy(container)
                 self._secrets.remove(name_of(kept.id))
@@ -228,20 +250,25 @@ class NestedContainers:
                 else:
                     self._checkpoint.forget(name_of(kept.id))
                 continue
+
             self._watch(container)
             if kept.is_attachable or root_of(kept.id).value not in roots:
                 log.warning("Killing leftover container %s", name_of(kept.id))
                 self._destroy(container)
 
     def find(self, container_id: ContainerID) -> NestedContainer:
-        """Raises NotFoundError."""
+        """Return a container, whether it is running or has exited. Raises NotFoundError."""
         try:
             return self._containers[name_of(container_id)]
         except KeyError:
             raise NotFoundError(container_id) from None
 
     def user_in(self, container_id: ContainerID) -> str | None:
-        """Return the user of a container, or of a session that would get this id. None: the agent's, or unknown."""
+        """Return the user that a container runs as.
+
+        If there is no such container yet, return its parent's user, which a session with this id would inherit. None
+        means the agent's own user, or that neither container is known.
+        """
         if container := self._containers.get(name_of(container_id)):
             return container.surroundings.user
         with suppress(NotFoundError):
@@ -257,13 +284,16 @@ class NestedContainers:
         container = self.find(container_id)
         if container.ended.done():
             return
+
         if number == signal.SIGKILL:
             self.destroy_within(name_of(container_id))
             self._destroy(container)
             return
+
         tracked = self._groups.processes(container_id)
         container.is_stopping = number == signal.SIGTERM and tracked is not None
         if container.is_forking:
+            # The first process only waits for the command, so the signal goes to the other processes.
             signal_all(None, (tracked or members(container.pid)) - {container.pid}, number)
         elif container.has_first_process:
             signal_all(container.pid, tracked or descendants(container.pid), number)
@@ -271,6 +301,7 @@ class NestedContainers:
             signal_all(None, tracked or (), number)
 
     def _destroy(self, container: NestedContainer) -> None:
+        """Send SIGKILL to all processes of a container, which also ends any grace period."""
         container.is_stopping = False
         if container.has_first_process:
             kill_tree(container.pid)
@@ -285,7 +316,7 @@ class NestedContainers:
             self._forget(member)
 
     def destroy_within(self, name: str) -> None:
-        """Kill the containers within another one."""
+        """Kill all containers that are nested, at any depth, in the container `name`."""
         for inner in self._within(name):
             if not self._containers[inner].ended.done():
                 self._destroy(self._containers[inner])
@@ -301,7 +332,10 @@ class NestedContainers:
         self._checkpoint.forget(name)
 
     def usage(self, containers: Sequence[NestedContainer]) -> dict[str, ResourceStatistics]:
-        """Read what running containers use, by the last part of their ids. Not for an event loop. Raises OSError."""
+        """Return the resource usage of running containers, keyed by their own ids (without those of their parents).
+
+        This blocks, so do not call it on the event loop. Raises OSError.
+        """
         by_pid = usages_of_processes([container.pid for container in containers])
         return {
             container.id.value: msgspec.structs.replace(by_pid[container.pid], **self._groups.usage(container.id))
@@ -314,9 +348,14 @@ class NestedContainers:
         return [container for container in self._containers.values() if not container.ended.done()]
 
     def _within(self, name: str) -> list[str]:
+        """Return the names of all containers that are nested, at any depth, in the container `name`."""
         return [other for other in self._containers if other.startswith(f"{name}.")]
 
     def _surroundings(self, container_id: ContainerID) -> Surroundings:
+        """Return what a new container inherits from the running container `container_id`. Raises NotFoundError.
+
+        The id may be that of a container started here, or that of an executor's container.
+        """
         container = self._containers.get(name_of(container_id))
         if container and not container.ended.done():
             return replace(container.surroundings, inside=container.pid)
@@ -326,21 +365,29 @@ class NestedContainers:
         return surroundings
 
     def _outermost(self, container_id: ContainerID) -> str:
-        """Return the directory that holds a container's sandbox, and that no task can replace."""
+        """Return an ancestor directory of the container's sandbox that no task can replace.
+
+        This is the sandbox of the enclosing executor or, if there is none, the agent's work directory.
+        """
         executor = self._executor(root_of(container_id).value) if container_id.parent else None
         return executor.directory if executor else self._work_dir
 
     def _prepare(
         self, container_id: ContainerID, command: CommandInfo, info: ContainerInfo | None, parent: Surroundings | None
     ) -> Surroundings:
-        """Create the sandbox. Raises OSError, ValueError and LookupError."""
+        """Create a container's sandbox with its output files and volumes, and return where and as whom it runs.
+
+        Raises OSError, ValueError and LookupError.
+        """
         own = command.user if self._switch_user else None
         user = own or (parent.user if parent else None)
         directory = Path(parent.directory if parent else self._work_dir, CONTAINERS, container_id.value)
+
         outermost = self._outermost(container_id)
         with directory_within(outermost, directory, user) as opened:
             for output in ("stdout", "stderr"):
                 open_output(str(opened), output, user).close()
+
         if info:
             secrets = self._secrets.write(name_of(container_id), info, user)
             make_volumes(info, outermost, directory, Path(parent.directory) if parent else None, user, secrets)
@@ -355,10 +402,19 @@ class NestedContainers:
         *,
         session: bool,
     ) -> NestedContainer:
+        """Start the first process of a container, and return the container.
+
+        The command is wrapped as needed: in the shell that records its exit status and adopts its orphans, and in the
+        programs that enter the parent's control groups and namespaces. A session or a container with a terminal is
+        attachable, so its input and output go through a `Switchboard`. Others write to files in the sandbox.
+        """
         executable, arguments = command_line(command)
         tty = info.tty_info if info else None
         attachable = session or tty is not None
+        # An attachable container cannot outlive the agent, which holds its input and output.
         surroundings = replace(surroundings, outlives=surroundings.outlives and not attachable)
+
+        # Without a control group of its own, a container needs a subreaper so that its orphans can be found.
         adopts = not attachable and surroundings.inside is not None and self._groups.processes(container_id) is None
         is_wrapped = surroundings.outlives or adopts
         if is_wrapped:
@@ -368,8 +424,10 @@ class NestedContainers:
         groups = self._groups.directories(container_id)
         way = entry(inside, groups, surroundings.directory, user, surroundings.environment) if inside else None
         if way:
+            # The entry command starts as the agent's user, and switches to the container's user itself.
             executable, arguments, user = way.command[0], [*way.command, executable, *arguments[1:]], None
         outside = replace(surroundings, environment=way.environment) if way else surroundings
+
         preparations = [adopt_orphans] if adopts else []
         if self._confines(surroundings.user):
             preparations.append(forgo_new_privileges)
@@ -398,7 +456,7 @@ class NestedContainers:
         )
 
     def _spawn_attached(self, spawn: Callable[[int, int, int], int], switchboard: Switchboard) -> int:
-        """Start a process whose input and output go through the agent. Returns its id."""
+        """Start a process whose input and output go through the switchboard, and return its pid."""
         ends = switchboard.ends
         try:
             pid = spawn(ends.stdin, ends.stdout, ends.stderr)
@@ -410,13 +468,19 @@ class NestedContainers:
         return pid
 
     def _status_file(self, container_id: ContainerID, surroundings: Surroundings) -> BinaryIO:
-        """Open the standard input of a container that nobody can attach to."""
+        """Open the file that becomes descriptor 0 of a container that is not attachable.
+
+        If the container may outlive the agent, this is the file to which the wrapper shell writes the exit status.
+        Otherwise it is /dev/null.
+        """
         if surroundings.outlives:
             return self._checkpoint.open_status(name_of(container_id))
         return open(os.devnull, "rb")
 
     def _enter(self, container: NestedContainer) -> None:
+        """Start watching a new container, and checkpoint it. A failure to checkpoint is only logged."""
         self._watch(container)
+
         at, pid = container.surroundings, container.pid
         kept = Kept(
             id=container.id,
@@ -428,6 +492,7 @@ class NestedContainers:
             is_attachable=container.switchboard is not None,
             is_forking=container.is_forking,
         )
+
         try:
             self._checkpoint.keep(name_of(container.id), kept)
         except OSError as error:
@@ -438,7 +503,11 @@ class NestedContainers:
         exit_of(container.pid).add_done_callback(lambda _: self._ended(container))
 
     def _ended(self, container: NestedContainer, tries: int = _KILL_TRIES) -> None:
-        """The first process has ended. The others get the rest of a grace period, or are killed."""
+        """Wait until the container's other processes are gone too, and then schedule its cleanup.
+
+        During a grace period the other processes are left to exit by themselves. Otherwise they are killed, at most
+        `tries` times. The method polls by scheduling itself again.
+        """
         container.has_first_process = False
         if tries and self._groups.processes(container.id):
             if not container.is_stopping:
@@ -446,16 +515,19 @@ class NestedContainers:
                 tries -= 1
             asyncio.get_running_loop().call_later(_POLL_SECONDS, self._ended, container, tries)
             return
+
         self.destroy_within(name_of(container.id))
         self._secrets.remove(name_of(container.id))
         if not self._over:
-            asyncio.get_running_loop().call_soon(self._clean_up)  # once for all that end together
+            # One call handles all containers that exit in this iteration of the event loop.
+            asyncio.get_running_loop().call_soon(self._clean_up)
         self._over.append(container)
 
     def _clean_up(self) -> None:
-        """Kill what is left of containers that have ended, reap their first processes, and report their ends.
+        """Kill what is left of the containers that have exited, reap their first processes, and publish their statuses.
 
-        In this order: until a process is reaped, no other session can have its id.
+        Killing must come before reaping. The leftovers are found by session id, which is the pid of the first process,
+        and that pid cannot be reused until the process has been reaped.
         """
         over, self._over = self._over, []
         kill_all(
@@ -472,7 +544,7 @@ class NestedContainers:
 
 
 def _open_output(outermost: str, surroundings: Surroundings, name: str) -> BinaryIO:
-    """Raises OSError and LookupError."""
+    """Open the file "stdout" or "stderr" in a container's sandbox. Raises OSError and LookupError."""
     with directory_within(outermost, Path(surroundings.directory)) as directory:
         return open_output(str(directory), name, surroundings.user)
 
@@ -488,9 +560,11 @@ def _spawn(
     stdout: int,
     stderr: int,
 ) -> int:
-    """Start a process in its own session, with its terminal if it has one. It calls `preparations` first.
+    """Start a process as the leader of a new Unix session, and return its pid.
 
-    Raises OSError and SubprocessError."""
+    With `tty`, the terminal becomes its controlling terminal. The child calls `preparations` before it executes the
+    program. Raises OSError and SubprocessError.
+    """
 
     def prepare() -> None:
         for preparation in preparations:
@@ -510,5 +584,6 @@ def _spawn(
         preexec_fn=prepare if preparations else None,
         **identity(user),
     )
-    process.returncode = 0  # reaped elsewhere, not by Popen
+    # `_clean_up` reaps the process. This keeps Popen from doing so first.
+    process.returncode = 0
     return process.pid

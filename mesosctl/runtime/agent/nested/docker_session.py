@@ -1,6 +1,8 @@
-"""A session in a Docker container: a command that the engine runs there, with the container's user and limits.
+"""Runs one command inside a running Docker container, like `docker exec`, and relays its input and output.
 
-The engine cannot signal such a command, and leaves it running when its client disconnects. So the agent does that.
+Mesos calls this a session; `mesos task exec` starts one. The Docker engine runs the command with the container's user
+and limits. The engine has no API for signalling the command, and leaves it running when the client disconnects, so the
+agent signals the processes itself.
 """
 
 from __future__ import annotations
@@ -30,7 +32,11 @@ _Type = ProcessIO.Data.Type
 
 
 class DockerSession(Audience):
-    """`ended` gets the command's status as of waitpid(2), or None if the engine does not tell it."""
+    """A command that runs in a Docker container, and the clients that are attached to it.
+
+    The future `ended` resolves to the command's status, encoded as by waitpid(2), or to None if the engine does not
+    report one.
+    """
 
     def __init__(self, engine: Engine, container: str, tty: TTYInfo | None) -> None:
         super().__init__(is_terminal=tty is not None)
@@ -43,7 +49,7 @@ class DockerSession(Audience):
         self.ended: asyncio.Future[int | None] = asyncio.get_running_loop().create_future()
 
     async def start(self, command: CommandInfo) -> None:
-        """Raises EngineError and ValueError."""
+        """Have the engine start the command, and begin to relay its output. Raises EngineError and ValueError."""
         executable, arguments = command_line(command)
         variables = [f"{name}={value}" for name, value in with_environment({}, command.environment).items()]
         size = self._tty.window_size if self._tty else None
@@ -54,9 +60,11 @@ class DockerSession(Audience):
             tty=self.is_terminal,
             size=(size.rows, size.columns) if size else None,
         )
+
         reader, self._writer = await self._engine.start_exec(self._id, tty=self.is_terminal)
         if self._tty:
-            await self._resize(self._tty)  # engines before 23.0 ignore the first size
+            # Docker engines before 23.0 ignore the initial size.
+            await self._resize(self._tty)
         self._spawn(lambda: self._pump(reader))
 
     def resize(self, tty: TTYInfo) -> None:
@@ -82,7 +90,7 @@ class DockerSession(Audience):
                 self._writer.write_eof()
 
     def kill(self, number: int) -> None:
-        """Send a signal to the command and all that it has started."""
+        """Send the signal `number` to the command and all its descendants, in the background."""
         if not self.ended.done():
             self._spawn(lambda: self._signal(number))
 
@@ -95,6 +103,8 @@ class DockerSession(Audience):
                 task.cancel()
 
     async def _signal(self, number: int) -> None:
+        """Send the signal `number` to the command and its descendants. Do nothing if the command has exited."""
+        # Wait until the engine reports the command's pid.
         for _ in range(_START_TRIES):
             about = await self._engine.inspect_exec(self._id)
             if about is None or about["ExitCode"] is not None:
@@ -104,20 +114,27 @@ class DockerSession(Audience):
             await asyncio.sleep(_POLL_SECONDS)
         else:
             return
-        # If the agent has other process ids than the engine, the number is that of a stranger.
+
+        # If the agent runs in another PID namespace than the engine, the pid belongs to an unrelated process. So only
+        # processes in the container's control group are signalled.
         pids = [pid for pid in members(about["Pid"]) if about["ContainerID"] in _about_process(pid, "cgroup")]
         denied = []
+        # The command's own process comes first.
         for pid in sorted(pids, key=about["Pid"].__ne__):
             try:
                 os.kill(pid, number)
             except ProcessLookupError:
                 continue
             except PermissionError:
+                # Note the pid that the process has inside the container, which is the last one on the NSpid line.
                 denied += _about_process(pid, "status").partition("NSpid:")[2].partition("\n")[0].split()[-1:]
-        if denied:  # an agent that is not root
+
+        # An agent that is not root may lack the permission. It then runs `kill` inside the container.
+        if denied:
             await self._engine.run(self._container, [SHELL, "-c", f"kill -{int(number)} {' '.join(denied)}"], [])
 
     async def _pump(self, reader: asyncio.StreamReader) -> None:
+        """Forward the command's output to the attached clients until it ends, and then publish the exit status."""
         status = None
         try:
             with suppress(OSError):
@@ -127,15 +144,19 @@ class DockerSession(Audience):
                 else:
                     async for stream, data in frames(reader):
                         await self._send(_Type.STDERR if stream == STDERR else _Type.STDOUT, data)
+
             while (about := await self._engine.inspect_exec(self._id)) and about["ExitCode"] is None:
                 await asyncio.sleep(_POLL_SECONDS)
-            status = about["ExitCode"] << 8 if about else signal.SIGKILL.value  # it ended with its container
+            # If the engine no longer knows the command, it was killed together with its container.
+            status = about["ExitCode"] << 8 if about else signal.SIGKILL.value
         finally:
             self._writer.close()
             self.ended.set_result(status)
             await self._end()
 
     def _spawn(self, work: Callable[[], Awaitable[None]]) -> None:
+        """Run `work` as a task that `close` cancels. Errors of the engine are logged."""
+
         async def logged() -> None:
             try:
                 await work()
@@ -148,6 +169,7 @@ class DockerSession(Audience):
 
 
 def _about_process(pid: int, name: str) -> str:
+    """Return the content of /proc/PID/NAME, or "" if it cannot be read."""
     try:
         return Path(f"/proc/{pid}/{name}").read_text(errors="replace")
     except OSError:

@@ -1,4 +1,9 @@
-"""The sessions that run in Docker containers, by their container ids."""
+"""Keeps track of the agent's sessions in Docker containers.
+
+A session is an extra command that a client runs inside a task's container, for example with `mesos task exec`. The
+agent's API treats it as a nested container with an id of its own. In a Docker container, the engine runs the command
+(see `DockerSession`).
+"""
 
 from __future__ import annotations
 
@@ -18,7 +23,10 @@ _CLOSE_SECONDS = 5.0
 
 
 class DockerSessions:
-    """Has the methods of `NestedContainers` that sessions need, and raises the same errors."""
+    """The sessions in Docker containers, indexed by the full names of their container ids.
+
+    The methods mirror those of `NestedContainers` and raise the same errors.
+    """
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
@@ -26,13 +34,19 @@ class DockerSessions:
         self._launching: dict[str, asyncio.Task[None]] = {}
 
     async def launch(self, container_id: ContainerID, command: CommandInfo, info: ContainerInfo | None) -> bool:
+        """Start a session in the Docker container that is the outermost parent of `container_id`.
+
+        Return False if the session already exists. Raises LaunchError.
+        """
         name = name_of(container_id)
         if name in self._sessions or name in self._launching:
             return False
+
         container = NAME_PREFIX + root_of(container_id).value
         session = DockerSession(self._engine, container, info.tty_info if info else None)
         starting = self._launching[name] = asyncio.create_task(session.start(command))
         starting.add_done_callback(lambda _: self._launching.pop(name))
+
         try:
             await asyncio.shield(starting)
         except asyncio.CancelledError:  # the client has left, and the engine starts the command all the same
@@ -52,18 +66,20 @@ class DockerSessions:
         return self._sessions[name_of(container_id)]
 
     async def wait(self, container_id: ContainerID) -> int | None:
+        """Wait until a session has exited, and return its wait status, or None if that is unknown."""
         return await asyncio.shield(self.find(container_id).ended)
 
     def kill(self, container_id: ContainerID, number: int = signal.SIGKILL) -> None:
         self.find(container_id).kill(number)
 
     def remove(self, container_id: ContainerID) -> None:
+        """Forget a session that has exited. Raises NotFoundError and RunningError."""
         if not self.find(container_id).ended.done():
             raise RunningError("Nested container has not terminated yet")
         del self._sessions[name_of(container_id)]
 
     async def close(self) -> None:
-        """Kill all sessions: the next agent would not know of them."""
+        """Kill all sessions when the agent stops, because a restarted agent would not know about them."""
         running = (session for session in self._sessions.values() if not session.ended.done())
         with suppress(TimeoutError):
             async with asyncio.timeout(_CLOSE_SECONDS):

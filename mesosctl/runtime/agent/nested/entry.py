@@ -1,7 +1,8 @@
-"""Gets a process into a running container: into its control groups and namespaces.
+"""Builds the command prefix that moves a new process into a running container.
 
-Programs of util-linux do that, and then run the container's command. A container without control groups and namespaces
-of its own needs none of this.
+The agent uses it to start a nested container within its parent. The prefix is a chain of shell snippets and programs of
+util-linux (`nsenter`, `setpriv`). They join the container's control groups and namespaces, switch to its user, and then
+execute the actual command. A container without control groups or namespaces of its own needs no prefix.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from dataclasses import dataclass
 from mesosctl.runtime.process.user import identity
 
 _NAMESPACES = {"mnt": "mount", "pid_for_children": "pid", "ipc": "ipc", "net": "net", "uts": "uts"}
-"""By their names in /proc/PID/ns, those of nsenter(1)'s options."""
+"""Maps the name of each namespace in /proc/PID/ns to the option of nsenter(1) that enters it."""
 _JOIN = """\
 while test "$1" != --; do
     if test -f "$1/tasks"; then echo 0 >"$1/tasks"; else echo 0 >"$1/cgroup.procs"; fi || exit 125
@@ -22,39 +23,51 @@ while test "$1" != --; do
 done
 shift
 exec "$@\""""
-"""See `spawn._join` for the choice of the file."""
+"""A shell program that joins the control groups listed before `--`, and executes the remaining arguments.
+
+It prefers the file `tasks` of cgroup v1, through which joining is faster (see `runtime/process/spawn.py`).
+"""
 _GO = 'cd "$1" && shift && exec "$@"'
 _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _HELD = "MESOS_HELD_"
+"""The container's environment variables carry this prefix until the process has switched to the container's user."""
 
 
 @dataclass(frozen=True)
 class ContainerEntry:
+    """How to start a process so that it runs inside a container."""
+
     command: list[str]
-    """Goes before the command to run."""
+    """The prefix to put before the actual command."""
     environment: dict[str, str]
-    """That of `command`, which restores the container's."""
+    """The environment with which to start the prefix. Its last step restores the container's own variables."""
     is_forking: bool
-    """Whether the command becomes a child of the started process. Then signals must go to the child."""
+    """Whether the actual command becomes a child of the started process, as it does when a PID namespace is entered.
+    Signals must then be sent to the child.
+    """
 
 
 def entry(
     pid: int, groups: Sequence[str], directory: str, user: str | None, environment: Mapping[str, str]
 ) -> ContainerEntry | None:
-    """Return how to enter the container of process `pid`, or None if it has nothing to enter.
+    """Return the command prefix and environment for entering the container of process `pid`.
 
-    `groups`: the directories of its control groups. Raises OSError and LookupError.
+    `groups` are the directories of the control groups to join. The result is None if there are neither control groups
+    nor namespaces to enter. Raises OSError and LookupError.
     """
     namespaces = _namespaces(pid)
     if not groups and not namespaces:
         return None
+
     command = ["/bin/sh", "-c", _JOIN, "sh", *groups, "--"]
     if namespaces:
         command += ["nsenter", *(f"--{option}=/proc/{pid}/ns/{name}" for name, option in namespaces.items()), "--"]
         command += ["/bin/sh", "-c", _GO, "sh", directory]
     if ids := identity(user):
         command += ["setpriv", f"--reuid={ids['user']}", f"--regid={ids['group']}", "--init-groups", "--"]
-    # All this runs as root: the container's PATH or LD_PRELOAD must not take effect before the user has changed.
+
+    # The steps above run as root, so the container's PATH or LD_PRELOAD must not take effect until the user has
+    # changed. The variables are passed under other names, and a last shell restores them.
     names = [*filter(_VARIABLE.fullmatch, environment)]
     held = {f"{_HELD}{name}": environment[name] for name in names}
     restore = "".join(f'export {name}="${_HELD}{name}"; unset {_HELD}{name}; ' for name in names)
@@ -65,6 +78,8 @@ def entry(
 
 
 def _namespaces(pid: int) -> dict[str, str]:
+    """Return the entries of `_NAMESPACES` for the namespaces that process `pid` does not share with the agent."""
+
     def is_own(name: str) -> bool:
         return os.readlink(f"/proc/{pid}/ns/{name}") != os.readlink(f"/proc/self/ns/{name}")
 

@@ -1,4 +1,8 @@
-"""The control groups of nested containers, which the isolators of the mesos containerizer keep."""
+"""Creates and reads the control groups (cgroups) of nested containers.
+
+The groups are managed by the isolators of the Mesos containerizer, each of which enforces one kind of limit, such as
+CPU or memory. This module passes each request to all isolators and combines their answers.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +15,8 @@ from mesosctl.runtime.protocol.basics import ContainerID
 
 
 class NestedGroups:
+    """Access to the control groups of nested containers. Without isolators, no container has any."""
+
     def __init__(self, isolators: Sequence[Isolator] = ()) -> None:
         self._isolators = isolators
 
@@ -20,7 +26,7 @@ class NestedGroups:
             isolator.nest(_name(container_id), held)
 
     def directories(self, container_id: ContainerID) -> list[str]:
-        """Return the groups that a new process of a container joins."""
+        """Return the directories of the control groups that a new process of a container must join."""
         name = _name(container_id)
         return list(dict.fromkeys(path for isolator in self._isolators for path in isolator.cgroups(name)))
 
@@ -30,7 +36,10 @@ class NestedGroups:
         return next((pids for pids in answers if pids is not None), None)
 
     def usage(self, container_id: ContainerID) -> Json:
-        """Return the fields of ResourceStatistics that the container's own groups have. Not for an event loop."""
+        """Return the fields of ResourceStatistics that can be read from the container's own control groups.
+
+        This blocks, so do not call it on the event loop.
+        """
         fields: Json = {}
         for isolator in self._isolators:
             with suppress(OSError):  # it shares its parent's
@@ -39,6 +48,7 @@ class NestedGroups:
 
 
 def _name(container_id: ContainerID) -> str:
+    """Return the name of a container's control group, which is made of its ancestors' ids and its own."""
     ids = [container_id.value]
     while container_id.parent:
         container_id = container_id.parent

@@ -1,7 +1,8 @@
-"""The input and output of a container that clients can attach to: pipes or a terminal, held by the agent.
+"""Relays input and output between a nested container and the API clients that attach to it.
 
-Output goes to all attached clients, as fast as the slowest of them reads, and to files in the sandbox. Output that is
-written before the first client comes is buffered for it, up to a limit.
+The agent holds the other end of the container's pipes or terminal. It copies the output to every attached client and,
+optionally, to files in the sandbox. The slowest client sets the pace. Output that is written before the first client
+attaches is buffered for that client; when the buffer is full, the oldest output is dropped.
 """
 
 from __future__ import annotations
@@ -28,7 +29,10 @@ Data = ProcessIO.Data
 
 
 class Ends:
-    """The container's ends of its input and output. The agent closes its copies once the container has started."""
+    """The file descriptors that a container gets as stdin, stdout and stderr.
+
+    The agent closes its copies once the container has started.
+    """
 
     def __init__(self, stdin: int, stdout: int, stderr: int) -> None:
         self.stdin, self.stdout, self.stderr = stdin, stdout, stderr
@@ -39,7 +43,10 @@ class Ends:
 
 
 class Audience(ABC):
-    """The clients that are attached to a container. A subclass connects them to its processes."""
+    """The input and output of a container, as attached clients see them.
+
+    This class distributes the output to one queue per client. A subclass connects it to the container's processes.
+    """
 
     def __init__(self, *, is_terminal: bool) -> None:
         self.is_terminal = is_terminal
@@ -60,7 +67,10 @@ class Audience(ABC):
     def close_input(self) -> None: ...
 
     async def output(self) -> AsyncGenerator[ProcessIO, None]:
-        """Iterate over the output until the container has ended. The first client also gets what is buffered."""
+        """Attach a client, and yield the output until the container has exited.
+
+        The first client also gets the output that was buffered before it attached.
+        """
         queue = self._early or asyncio.Queue(_WAITING)
         self._early = None
         self._attached.add(queue)
@@ -69,7 +79,8 @@ class Audience(ABC):
                 yield record
         finally:
             self._attached.discard(queue)
-            while not queue.empty():  # frees a pump that waits for this one
+            # Unblock `_deliver`, which may be waiting for room in this queue.
+            while not queue.empty():
                 queue.get_nowait()
 
     async def _send(self, stream: Data.Type, data: bytes) -> None:
@@ -80,20 +91,26 @@ class Audience(ABC):
         await self._deliver(None)
 
     async def _deliver(self, record: ProcessIO | None) -> None:
+        """Put a record into every client's queue, waiting while a queue is full. None marks the end of the output."""
         for queue in list(self._attached):
+            # Nobody reads this queue yet, so drop the oldest record instead of blocking the container.
             if queue is self._early and queue.full():
                 queue.get_nowait()
             await queue.put(record)
 
 
 class Switchboard(Audience):
-    def __init__(self, tty: TTYInfo | None, user: str | None, keep: Callable[[str], BinaryIO] | None) -> None:
-        """`keep` opens the file for "stdout" or "stderr" in the sandbox. None: the output is not kept.
+    """The pipes or the terminal of a container whose process the agent starts itself."""
 
-        A terminal belongs to `user`. Raises OSError and LookupError.
+    def __init__(self, tty: TTYInfo | None, user: str | None, keep: Callable[[str], BinaryIO] | None) -> None:
+        """Open a terminal if `tty` is given, otherwise pipes, and start to relay the output.
+
+        The terminal is owned by `user`. `keep` opens the file "stdout" or "stderr" in the sandbox, which gets a copy of
+        the output. If it is None, no copy is written. Raises OSError and LookupError.
         """
         super().__init__(is_terminal=tty is not None)
         self._input_open = True
+
         if tty is not None:
             master, slave = open_terminal(tty, user)
             self.ends = Ends(slave, slave, slave)
@@ -108,6 +125,7 @@ class Switchboard(Audience):
                 _Output(stdout, Data.Type.STDOUT, keep("stdout") if keep else None),
                 _Output(stderr, Data.Type.STDERR, keep("stderr") if keep else None),
             ]
+
         for descriptor in {self._stdin, *(output.descriptor for output in self._outputs)}:
             os.set_blocking(descriptor, False)
         self._pumps = asyncio.gather(*(self._pump(output) for output in self._outputs))
@@ -118,7 +136,7 @@ class Switchboard(Audience):
             set_size(self._stdin, tty)
 
     async def write(self, data: bytes) -> None:
-        """Write to the container's input. Dropped once that is closed."""
+        """Write to the container's input. The data is dropped if the input has been closed."""
         while data and self._input_open:
             try:
                 data = data[os.write(self._stdin, data) :]
@@ -139,7 +157,9 @@ class Switchboard(Audience):
             os.close(self._stdin)
 
     async def finish(self) -> None:
-        """Deliver the remaining output and end the streams. Called when the container's processes are gone."""
+        """Deliver the remaining output and end the clients' streams. Call it when the container's processes are
+        gone.
+        """
         await self._pumps
         if not self.is_terminal:
             self.close_input()
@@ -157,6 +177,8 @@ class Switchboard(Audience):
 
 @dataclass
 class _Output:
+    """One output stream of a container: the agent's end of it, and the sandbox file that gets a copy, if any."""
+
     descriptor: int
     type: Data.Type
     file: BinaryIO | None
@@ -168,6 +190,7 @@ class _Output:
 
 
 async def _chunks(descriptor: int) -> AsyncIterator[bytes]:
+    """Yield the data from a non-blocking descriptor until the end of the file."""
     while True:
         try:
             data = os.read(descriptor, _CHUNK_BYTES)

@@ -1,8 +1,8 @@
-"""Volumes of nested containers: directories of the host, of the parent's sandbox, or of their own (SANDBOX_PATH).
+"""Sets up the volumes of a nested container as symbolic links in its sandbox.
 
-A container without a mount namespace finds a volume through a symbolic link in its sandbox, as with Apache Mesos' posix
-launcher. So `container_path` must be relative. If the parent's path is a link too, e.g. to a persistent volume, the new
-link has the same target: only the parent's user can pass through the parent's sandbox.
+A volume is a directory of the host, a directory in the container's own sandbox or its parent's (SANDBOX_PATH), or a
+file with a secret. Links take the place of mounts, as with the posix launcher of Apache Mesos, because the container
+has no mount namespace of its own. A volume's `container_path` must therefore be relative to the sandbox.
 """
 
 from __future__ import annotations
@@ -28,29 +28,37 @@ def make_volumes(
     owner: str | None,
     secrets: Mapping[str, str],
 ) -> None:
-    """Create the volumes of a container, which is below the sandbox `outermost`. `secrets`: see `SecretFiles.write`.
+    """Create a link in `sandbox` for each volume in `info`.
 
-    Raises ValueError, LookupError and OSError.
+    `outermost` is an ancestor directory of the sandbox that no task can replace. `parent` is the parent container's
+    sandbox. `secrets` maps the `container_path` of each secret volume to its file (see `SecretFiles.write`). Raises
+    ValueError, LookupError and OSError.
     """
     if info.type is ContainerInfo.Type.DOCKER:
         raise ValueError("A nested container cannot be of type DOCKER")
     if problem := refused_field(info, Place.POD, "container"):
         raise ValueError(problem)
+
     for volume in info.volumes:
         target = Path(secrets[volume.container_path]) if is_secret(volume) else _target(volume, sandbox, parent)
         _link(volume, target, outermost, sandbox, owner)
 
 
 def _link(volume: Volume, target: Path, outermost: str, sandbox: Path, owner: str | None) -> None:
+    """Link the volume's `container_path` to `target`, which is created as a directory if it is missing."""
     link = sandbox / _inside(volume.container_path)
     if not target.exists():
+        # Entering the directory creates it.
         with directory_within(outermost, target, owner):
             pass
     if link != target:
+        # The target may be a link itself, for example from the parent's sandbox to a persistent volume. The new link
+        # then points directly to the destination, because only the parent's user can pass through that sandbox.
         link_within(outermost, link, target.resolve() if target.is_symlink() else target)
 
 
 def _target(volume: Volume, sandbox: Path, parent: Path | None) -> Path:
+    """Return the path on the host that a volume refers to. Raises ValueError if it is invalid or unsupported."""
     source = volume.source
     path = source.sandbox_path if source else None
     if source and source.type is Volume.Source.Type.SANDBOX_PATH and path:
@@ -59,6 +67,7 @@ def _target(volume: Volume, sandbox: Path, parent: Path | None) -> Path:
         if path.type is SandboxPath.Type.PARENT and parent:
             return parent / _inside(path.path)
         raise ValueError("A SANDBOX_PATH volume must be of type SELF or, in a nested container, PARENT")
+
     host = source.host_path.path if source and source.host_path else volume.host_path
     if host is None or not os.path.isabs(host):
         raise ValueError(f"Volume '{volume.container_path}' has no source that this agent can mount")
