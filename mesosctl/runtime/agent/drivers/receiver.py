@@ -98,13 +98,13 @@ class ExecutorDrivers:
         Messages wait here until the agent has recovered and `start` has been called.
         """
         await self._recovered.wait()
-        for kind in _SENT:
-            await prepare(kind, MediaType.PROTOBUF)
+        for sent_type in _SENT:
+            await prepare(sent_type, MediaType.PROTOBUF)
 
         try:
-            if (kind_ := _BY_NAME.get(message.name)) is None:
+            if (received_type := _BY_NAME.get(message.name)) is None:
                 raise Refusal(404, "Unknown message type")
-            await self._handle(message, await read_as(kind_, message.body))
+            await self._handle(message, await read_as(received_type, message.body))
         except (DecodeError, Refusal) as problem:
             text = problem.text if isinstance(problem, Refusal) else problem
             log.warning("Ignoring %s from %s: %s", message.name, message.sender, text)
@@ -126,8 +126,8 @@ class ExecutorDrivers:
             case messages.StatusUpdateMessage(update=update):
                 if update.executor_id is None:
                     raise Refusal(400, "Expecting 'executor_id' to be present")
-                changed = Call.Update(_status(update))
-                self._perform(message, Call(update.executor_id, update.framework_id, types.UPDATE, update=changed))
+                update_call = Call.Update(_status(update))
+                self._perform(message, Call(update.executor_id, update.framework_id, types.UPDATE, update=update_call))
             case messages.ExecutorToFrameworkMessage():
                 data = Call.Message(decoded.data)
                 self._perform(message, Call(decoded.executor_id, decoded.framework_id, types.MESSAGE, message=data))
@@ -154,7 +154,7 @@ class ExecutorDrivers:
             return
 
         assert call.subscribe
-        assert self._agent.info.id  # it was registered before it launched anything
+        assert self._agent.info.id  # the agent registers with the master before it launches any executor
         stream = ExecutorLink(link, self._agent.info.id, framework, call.executor_id, again=again)
         opened.append(stream)
         self._streams.open(executor.container_id, stream)

@@ -49,13 +49,14 @@ class ExecutorLink:
             )
         elif event.launch:
             yield self._run(event.launch.task)
-        elif event.launch_group:  # the driver knows no groups
+        elif event.launch_group:
+            # The driver has no message for task groups, so the tasks are sent one by one.
             yield from map(self._run, event.launch_group.task_group.tasks)
         elif event.kill:
             yield messages.KillTaskMessage(framework_id, event.kill.task_id, event.kill.kill_policy)
         elif event.acknowledged:
-            found_id, uuid = event.acknowledged.task_id, event.acknowledged.uuid
-            yield messages.StatusUpdateAcknowledgementMessage(self._agent_id, framework_id, found_id, uuid)
+            task_id, uuid = event.acknowledged.task_id, event.acknowledged.uuid
+            yield messages.StatusUpdateAcknowledgementMessage(self._agent_id, framework_id, task_id, uuid)
         elif event.message:
             data = event.message.data
             yield messages.FrameworkToExecutorMessage(self._agent_id, framework_id, self._executor_id, data)

@@ -72,11 +72,11 @@ class NestedCheckpoint:
     def __init__(self, work_dir: str) -> None:
         self._folder = Path(work_dir, "meta", "nested")
 
-    def keep(self, name: str, kept: Kept) -> None:
+    def keep(self, name: str, record: Kept) -> None:
         """Write the checkpoint of a container. Raises OSError."""
         self._folder.mkdir(parents=True, exist_ok=True, mode=0o700)
         path = self._path(name)
-        write_atomically(path, msgspec.json.encode(kept), mode=0o600, sync=False, temporary=path.with_suffix(".new"))
+        write_atomically(path, msgspec.json.encode(record), mode=0o600, sync=False, temporary=path.with_suffix(".new"))
 
     def forget(self, name: str) -> None:
         """Delete the checkpoint and the status file of a container."""

@@ -175,7 +175,7 @@ class NestedContainers:
         self._launching: set[str] = set()
         self._checkpoint = NestedCheckpoint(work_dir)
         self._over: list[NestedContainer] = []
-        """Those whose first processes have just ended."""
+        """The containers whose first processes have exited, and that `_clean_up` has yet to reap."""
 
     async def launch(
         self,
@@ -201,15 +201,16 @@ class NestedContainers:
         self._launching.add(name)
         try:
             surroundings = parent if session and parent else self._prepare(container_id, command, info, parent)
-            inherited = user_variables(surroundings.user, surroundings.directory) | dict(self._variables)
-            environment = with_environment({**inherited, **surroundings.environment}, command.environment)
+            defaults = user_variables(surroundings.user, surroundings.directory) | dict(self._variables)
+            environment = with_environment({**defaults, **surroundings.environment}, command.environment)
             surroundings = replace(surroundings, environment=environment)
             if parent:
                 surroundings = replace(surroundings, inside=parent.inside, outlives=parent.outlives)
 
             await self._fetch(command.uris, Destination(name, surroundings.directory, surroundings.user))
             if container_id.parent:
-                self._surroundings(container_id.parent)  # raises NotFoundError if it has ended in the meantime
+                # Raises NotFoundError if the parent has exited during the fetch.
+                self._surroundings(container_id.parent)
                 if not session:
                     self._groups.create(container_id, held)
 
@@ -228,32 +229,32 @@ class NestedContainers:
         `roots` are the ids of the outermost containers that are still running. Containers outside of them are killed.
         So are attachable containers, whose input and output went through the previous agent.
         """
-        for kept in self._checkpoint.all():
-            surroundings = Surroundings(kept.directory, kept.user, kept.environment, outlives=True)
+        for record in self._checkpoint.all():
+            surroundings = Surroundings(record.directory, record.user, record.environment, outlives=True)
             container = NestedContainer(
-                id=kept.id,
+                id=record.id,
                 surroundings=surroundings,
-                pid=kept.pid,
+                pid=record.pid,
                 switchboard=None,
-                is_forking=kept.is_forking,
-                started=kept.started,
+                is_forking=record.is_forking,
+                started=record.started,
             )
 
-            if start_time(kept.pid) != kept.started:
+            if start_time(record.pid) != record.started:
                 # The first process exited while the agent was down. Its pid may belong to another process by now.
                 container.has_first_process = False
                 self._destroy(container)
-                self._secrets.remove(name_of(kept.id))
-                if root_of(kept.id).value in roots:
-                    self._containers[name_of(kept.id)] = container
-                    container.ended.set_result(self._checkpoint.status(name_of(kept.id)))
+                self._secrets.remove(name_of(record.id))
+                if root_of(record.id).value in roots:
+                    self._containers[name_of(record.id)] = container
+                    container.ended.set_result(self._checkpoint.status(name_of(record.id)))
                 else:
-                    self._checkpoint.forget(name_of(kept.id))
+                    self._checkpoint.forget(name_of(record.id))
                 continue
 
             self._watch(container)
-            if kept.is_attachable or root_of(kept.id).value not in roots:
-                log.warning("Killing leftover container %s", name_of(kept.id))
+            if record.is_attachable or root_of(record.id).value not in roots:
+                log.warning("Killing leftover container %s", name_of(record.id))
                 self._destroy(container)
 
     def find(self, container_id: ContainerID) -> NestedContainer:
@@ -290,15 +291,15 @@ class NestedContainers:
             self._destroy(container)
             return
 
-        tracked = self._groups.processes(container_id)
-        container.is_stopping = number == signal.SIGTERM and tracked is not None
+        cgroup_pids = self._groups.processes(container_id)
+        container.is_stopping = number == signal.SIGTERM and cgroup_pids is not None
         if container.is_forking:
             # The first process only waits for the command, so the signal goes to the other processes.
-            signal_all(None, (tracked or members(container.pid)) - {container.pid}, number)
+            signal_all(None, (cgroup_pids or members(container.pid)) - {container.pid}, number)
         elif container.has_first_process:
-            signal_all(container.pid, tracked or descendants(container.pid), number)
+            signal_all(container.pid, cgroup_pids or descendants(container.pid), number)
         else:
-            signal_all(None, tracked or (), number)
+            signal_all(None, cgroup_pids or (), number)
 
     def _destroy(self, container: NestedContainer) -> None:
         """Send SIGKILL to all processes of a container, which also ends any grace period."""
@@ -379,8 +380,8 @@ class NestedContainers:
 
         Raises OSError, ValueError and LookupError.
         """
-        own = command.user if self._switch_user else None
-        user = own or (parent.user if parent else None)
+        command_user = command.user if self._switch_user else None
+        user = command_user or (parent.user if parent else None)
         directory = Path(parent.directory if parent else self._work_dir, CONTAINERS, container_id.value)
 
         outermost = self._outermost(container_id)
@@ -415,37 +416,47 @@ class NestedContainers:
         surroundings = replace(surroundings, outlives=surroundings.outlives and not attachable)
 
         # Without a control group of its own, a container needs a subreaper so that its orphans can be found.
-        adopts = not attachable and surroundings.inside is not None and self._groups.processes(container_id) is None
-        is_wrapped = surroundings.outlives or adopts
+        needs_subreaper = (
+            not attachable and surroundings.inside is not None and self._groups.processes(container_id) is None
+        )
+        is_wrapped = surroundings.outlives or needs_subreaper
         if is_wrapped:
             executable, arguments = KEEP_STATUS[0], [*KEEP_STATUS, executable, *arguments[1:]]
 
         inside, user = surroundings.inside, surroundings.user
         groups = self._groups.directories(container_id)
-        way = entry(inside, groups, surroundings.directory, user, surroundings.environment) if inside else None
-        if way:
+        container_entry = (
+            entry(inside, groups, surroundings.directory, user, surroundings.environment) if inside else None
+        )
+        if container_entry:
             # The entry command starts as the agent's user, and switches to the container's user itself.
-            executable, arguments, user = way.command[0], [*way.command, executable, *arguments[1:]], None
-        outside = replace(surroundings, environment=way.environment) if way else surroundings
+            executable, arguments, user = (
+                container_entry.command[0],
+                [*container_entry.command, executable, *arguments[1:]],
+                None,
+            )
+        spawn_surroundings = (
+            replace(surroundings, environment=container_entry.environment) if container_entry else surroundings
+        )
 
-        preparations = [adopt_orphans] if adopts else []
+        preparations = [adopt_orphans] if needs_subreaper else []
         if self._confines(surroundings.user):
             preparations.append(forgo_new_privileges)
-        spawn = partial(_spawn, executable, arguments, outside, user, tty, preparations)
+        spawn = partial(_spawn, executable, arguments, spawn_surroundings, user, tty, preparations)
 
         switchboard: Switchboard | None = None
-        keep = partial(_open_output, self._outermost(container_id), surroundings)
+        open_log = partial(_open_output, self._outermost(container_id), surroundings)
         if attachable:
-            switchboard = Switchboard(tty, surroundings.user, None if session else keep)
+            switchboard = Switchboard(tty, surroundings.user, None if session else open_log)
             pid = self._spawn_attached(spawn, switchboard)
         else:
             with (
-                keep("stdout") as stdout,
-                keep("stderr") as stderr,
+                open_log("stdout") as stdout,
+                open_log("stderr") as stderr,
                 self._status_file(container_id, surroundings) as file,
             ):
                 pid = spawn(file.fileno(), stdout.fileno(), stderr.fileno())
-        is_forking = way is not None and way.is_forking
+        is_forking = container_entry is not None and container_entry.is_forking
         return NestedContainer(
             id=container_id,
             surroundings=surroundings,
@@ -481,12 +492,12 @@ class NestedContainers:
         """Start watching a new container, and checkpoint it. A failure to checkpoint is only logged."""
         self._watch(container)
 
-        at, pid = container.surroundings, container.pid
-        kept = Kept(
+        surroundings, pid = container.surroundings, container.pid
+        record = Kept(
             id=container.id,
-            directory=at.directory,
-            user=at.user,
-            environment=dict(at.environment),
+            directory=surroundings.directory,
+            user=surroundings.user,
+            environment=dict(surroundings.environment),
             pid=pid,
             started=start_time(pid),
             is_attachable=container.switchboard is not None,
@@ -494,7 +505,7 @@ class NestedContainers:
         )
 
         try:
-            self._checkpoint.keep(name_of(container.id), kept)
+            self._checkpoint.keep(name_of(container.id), record)
         except OSError as error:
             log.error("Cannot checkpoint container %s: %s", name_of(container.id), error)
 
@@ -529,11 +540,16 @@ class NestedContainers:
         Killing must come before reaping. The leftovers are found by session id, which is the pid of the first process,
         and that pid cannot be reused until the process has been reaped.
         """
-        over, self._over = self._over, []
-        kill_all(
-            *(first.pid for first in over if first.started is None or start_time(first.pid) in (None, first.started))
-        )
-        for container in over:
+        exited, self._over = self._over, []
+        # A recovered container's process is not our child, so its pid may already have been reused.
+        session_leaders = [
+            container.pid
+            for container in exited
+            if container.started is None or start_time(container.pid) in (None, container.started)
+        ]
+        kill_all(*session_leaders)
+
+        for container in exited:
             if container.started is None:
                 _, status = os.waitpid(container.pid, 0)
                 container.ended.set_result(wait_status(status) if container.is_wrapped else status)

@@ -78,7 +78,7 @@ class DockerSession(Audience):
 
     async def write(self, data: bytes) -> None:
         if not self._writer.is_closing():
-            with suppress(OSError, RuntimeError):  # the command has ended, or its input has
+            with suppress(OSError, RuntimeError):  # the command has exited, or its input is closed
                 self._writer.write(data)
                 await self._writer.drain()
 
@@ -106,10 +106,10 @@ class DockerSession(Audience):
         """Send the signal `number` to the command and its descendants. Do nothing if the command has exited."""
         # Wait until the engine reports the command's pid.
         for _ in range(_START_TRIES):
-            about = await self._engine.inspect_exec(self._id)
-            if about is None or about["ExitCode"] is not None:
+            exec_info = await self._engine.inspect_exec(self._id)
+            if exec_info is None or exec_info["ExitCode"] is not None:
                 return
-            if about["Pid"]:
+            if exec_info["Pid"]:
                 break
             await asyncio.sleep(_POLL_SECONDS)
         else:
@@ -117,21 +117,21 @@ class DockerSession(Audience):
 
         # If the agent runs in another PID namespace than the engine, the pid belongs to an unrelated process. So only
         # processes in the container's control group are signalled.
-        pids = [pid for pid in members(about["Pid"]) if about["ContainerID"] in _about_process(pid, "cgroup")]
-        denied = []
+        pids = [pid for pid in members(exec_info["Pid"]) if exec_info["ContainerID"] in _about_process(pid, "cgroup")]
+        denied_pids = []
         # The command's own process comes first.
-        for pid in sorted(pids, key=about["Pid"].__ne__):
+        for pid in sorted(pids, key=exec_info["Pid"].__ne__):
             try:
                 os.kill(pid, number)
             except ProcessLookupError:
                 continue
             except PermissionError:
                 # Note the pid that the process has inside the container, which is the last one on the NSpid line.
-                denied += _about_process(pid, "status").partition("NSpid:")[2].partition("\n")[0].split()[-1:]
+                denied_pids += _about_process(pid, "status").partition("NSpid:")[2].partition("\n")[0].split()[-1:]
 
         # An agent that is not root may lack the permission. It then runs `kill` inside the container.
-        if denied:
-            await self._engine.run(self._container, [SHELL, "-c", f"kill -{int(number)} {' '.join(denied)}"], [])
+        if denied_pids:
+            await self._engine.run(self._container, [SHELL, "-c", f"kill -{int(number)} {' '.join(denied_pids)}"], [])
 
     async def _pump(self, reader: asyncio.StreamReader) -> None:
         """Forward the command's output to the attached clients until it ends, and then publish the exit status."""
@@ -145,10 +145,10 @@ class DockerSession(Audience):
                     async for stream, data in frames(reader):
                         await self._send(_Type.STDERR if stream == STDERR else _Type.STDOUT, data)
 
-            while (about := await self._engine.inspect_exec(self._id)) and about["ExitCode"] is None:
+            while (exec_info := await self._engine.inspect_exec(self._id)) and exec_info["ExitCode"] is None:
                 await asyncio.sleep(_POLL_SECONDS)
             # If the engine no longer knows the command, it was killed together with its container.
-            status = about["ExitCode"] << 8 if about else signal.SIGKILL.value
+            status = exec_info["ExitCode"] << 8 if exec_info else signal.SIGKILL.value
         finally:
             self._writer.close()
             self.ended.set_result(status)

@@ -49,7 +49,8 @@ class DockerSessions:
 
         try:
             await asyncio.shield(starting)
-        except asyncio.CancelledError:  # the client has left, and the engine starts the command all the same
+        except asyncio.CancelledError:
+            # The client has disconnected, but the engine starts the command anyway. Kill it once it has started.
             starting.add_done_callback(lambda _: None if starting.exception() else session.kill(signal.SIGKILL))
             raise
         except (EngineError, ValueError) as error:

@@ -69,11 +69,11 @@ def entry(
     # The steps above run as root, so the container's PATH or LD_PRELOAD must not take effect until the user has
     # changed. The variables are passed under other names, and a last shell restores them.
     names = [*filter(_VARIABLE.fullmatch, environment)]
-    held = {f"{_HELD}{name}": environment[name] for name in names}
+    hidden = {f"{_HELD}{name}": environment[name] for name in names}
     restore = "".join(f'export {name}="${_HELD}{name}"; unset {_HELD}{name}; ' for name in names)
     command += ["/bin/sh", "-c", f'{restore}exec "$@"', "sh"]
     return ContainerEntry(
-        command, {"PATH": os.environ.get("PATH", os.defpath), **held}, "pid_for_children" in namespaces
+        command, {"PATH": os.environ.get("PATH", os.defpath), **hidden}, "pid_for_children" in namespaces
     )
 
 

@@ -42,7 +42,7 @@ class NestedGroups:
         """
         fields: Json = {}
         for isolator in self._isolators:
-            with suppress(OSError):  # it shares its parent's
+            with suppress(OSError):  # the container has no such group of its own, and shares its parent's
                 fields |= isolator.usage(_name(container_id))
         return fields
 

@@ -51,7 +51,7 @@ class Audience(ABC):
     def __init__(self, *, is_terminal: bool) -> None:
         self.is_terminal = is_terminal
         self.input_taken = False
-        """Only one client at a time may be attached to the input."""
+        """Whether a client is attached to the input. Only one may be at a time."""
         self._attached: set[asyncio.Queue[ProcessIO | None]] = set()
         self._early: asyncio.Queue[ProcessIO | None] | None = asyncio.Queue(_WAITING)
         self._attached.add(self._early)
