@@ -13,7 +13,7 @@ from mesosctl.ansible import variables
 from mesosctl.inventory.exported import lost_hosts_setting
 from mesosctl.model import Role
 from mesosctl.model.distribution import Capability
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.problems import Problem
 from mesosctl.tasks.marathon import principal
 from mesosctl.tasks.mesos.service import MASTER
@@ -27,7 +27,7 @@ _WITH_BOOTSTRAP = (
 )
 
 
-def refusals(context: Context, survey: SurveyedRun) -> Iterator[Problem]:
+def refusals(context: ClusterReader, survey: SurveyedRun) -> Iterator[Problem]:
     yield from _several_members(survey)
     yield from _other_principal(context)
     yield from _forgotten_lost_hosts(survey)
@@ -40,7 +40,7 @@ def _several_members(survey: SurveyedRun) -> Iterator[Problem]:
             yield replace(problem, fix=f"{_WITH_BOOTSTRAP}. Or change one server in each run")
 
 
-def _other_principal(context: Context) -> Iterator[Problem]:
+def _other_principal(context: ClusterReader) -> Iterator[Problem]:
     cluster, facts = context.cluster, context.facts
     marathons = tuple(host.name for host in context.limit.hosts if host.has(Role.MARATHON))
     is_running = any(MASTER in host_facts.running for host_facts in facts.values())

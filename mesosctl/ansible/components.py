@@ -171,7 +171,7 @@ class HostComponents:
     def _try_proxy(self, survey: SurveyedRun) -> bool:
         """Only one host tries: each attempt with a wrong password brings the account closer to being locked."""
         context = self.gate.context(survey.cluster, survey.hosts)
-        context.ledger.facts.update(survey.facts)
+        context.survey.facts.update(survey.facts)
         with advice_for_ansible():
             proxy_gate.try_changed_settings(context)
         proxy.review(context, overrides=False)

@@ -1,7 +1,7 @@
 """Takes a playbook through the gate of `mesosctl bootstrap`: once, before any of its tasks writes.
 
 A task cannot know which roles and plays follow it. So the playbook is judged as a bootstrap through all stages, on all
-hosts that Ansible's `--limit` leaves. The runner does that as it does for a dry run, and the tasks get its verdict.
+hosts that Ansible's `--limit` leaves. `runner.check_only` does that, and the tasks get its verdict.
 """
 
 from __future__ import annotations
@@ -14,7 +14,6 @@ from dataclasses import dataclass, replace
 
 from mesosctl.ansible import beyond_the_roles, masters
 from mesosctl.ansible.memory import RunMemory
-from mesosctl.distribution import tarball
 from mesosctl.engine import audit, lock, probe
 from mesosctl.engine.limit import Limit
 from mesosctl.engine.lock_holder import Holder, locked_out
@@ -27,10 +26,10 @@ from mesosctl.model.record import Member, Record, read_cached
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
 from mesosctl.operations import record, runner
-from mesosctl.operations.context import CONTROL_MACHINE, Context
+from mesosctl.operations.context import CONTROL_MACHINE, ClusterReader
 from mesosctl.operations.events import Events
 from mesosctl.operations.refusals import SafetyRefusal, refuse
-from mesosctl.operations.setup.bootstrap import Bootstrap, BootstrapPlan, exposure
+from mesosctl.operations.setup.bootstrap import Bootstrap, describe_exposure
 from mesosctl.operations.upgrade import implicit
 from mesosctl.problems import Problem
 from mesosctl.problems.accepted import Accepted
@@ -91,9 +90,9 @@ class Gate:
         survey: SurveyedRun = self.memory.within(admission.id).get("survey")
         return survey
 
-    def context(self, cluster: Cluster, hosts: Sequence[Host]) -> Context:
+    def context(self, cluster: Cluster, hosts: Sequence[Host]) -> ClusterReader:
         """For questions to these hosts."""
-        context = Context(
+        context = ClusterReader(
             cluster=cluster,
             limit=Limit(hosts=tuple(hosts), stages=None),
             action=ACTION,
@@ -117,16 +116,23 @@ class Gate:
 
     def _judge(self, cluster: Cluster) -> Admission:
         selected = [host for host in cluster.hosts if self.is_selected(cluster, host)]
-        operation = _PlaybookRun(gate=self)
-        with advice_for_ansible():
-            plan = runner.perform(operation, self.context(cluster, selected), dry_run=True).plan
-        assert isinstance(plan, _JudgedPlan)
+        context = self.context(cluster, selected)
+        preconditions = [_report_unreached, _refuse_if_locked] if self.writes else [_report_unreached]
 
-        survey, admission_id = plan.survey, secrets.token_hex(8)
+        with (
+            advice_for_ansible(),
+            runner.check_only(Bootstrap(ACTION), context, preconditions=preconditions, download=self.writes) as checked,
+        ):
+            context, survey = checked.context, checked.surveyed_run
+            former = self._find_former_members(context)
+            _check_limits_of_roles(context, survey, former)
+            _announce_side_effects(context)
+
+        admission_id = secrets.token_hex(8)
         self.memory.within(admission_id).put("survey", survey)
         writes = self.writes and bool(selected)
         if writes:
-            self._remember(survey.cluster, plan.facts)
+            self._remember(survey.cluster, context.facts)
 
         return Admission(
             id=admission_id,
@@ -134,8 +140,22 @@ class Gate:
             next_record=record.next_revision(survey.cluster, survey.all_facts, ["identity"], write=writes),
             cached_record=read_cached(ClusterState(cluster.state_dir)),
             packages={name: facts.packages for name, facts in survey.facts.items()},
-            former={host.name: host for host in plan.former},
+            former={host.name: host for host in former},
         )
+
+    def _find_former_members(self, context: ClusterReader) -> dict[Host, Facts]:
+        """Return the selected hosts that have left the inventory and still run services of the cluster.
+
+        The record alone does not tell: a host that `mesosctl remove` has cleaned may have another job by now.
+        """
+        cluster = context.cluster
+        candidates = [host for host in _once_recorded(cluster, context.facts) if self.is_selected(cluster, host)]
+        if not (candidates and cluster.record):
+            return {}
+
+        with context.on(*candidates).open_run(transport=context.connect(cluster)) as run:
+            run.gather()
+        return {host: run.facts[host.name] for host in run.alive if _works_for(cluster.record, run.facts[host.name])}
 
     def _remember(self, cluster: Cluster, facts: Mapping[str, Facts]) -> None:
         """Keep on this machine what the hosts are about to get. Ansible does not say when a playbook ends."""
@@ -149,68 +169,26 @@ class Gate:
             self.warn(note)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _JudgedPlan(BootstrapPlan):
-    survey: SurveyedRun
-    facts: Mapping[str, Facts]
-    """Of all hosts that have answered, also outside `--limit`."""
-    former: Sequence[Host]
+def _check_limits_of_roles(context: ClusterReader, survey: SurveyedRun, former: Mapping[Host, Facts]) -> None:
+    """Raise RefusedError for what `bootstrap` can do safely, and the tasks of a playbook cannot."""
+    refuse(beyond_the_roles.refusals(context, survey), context.accepted)
+    refuse(_of_former_agents(context, former), context.accepted)
+    if implicit.is_possible(context):
+        refuse(edition.with_upgrade(context.cluster, context.facts), context.accepted)
 
 
-@dataclass(kw_only=True)
-class _PlaybookRun(Bootstrap):
-    """A bootstrap that the playbook's tasks will carry out."""
-
-    gate: Gate
-    action: str = ACTION
-
-    def hosts(self, context: Context) -> Sequence[Host]:
-        return context.cluster.hosts
-
-    def plan(self, context: Context) -> BootstrapPlan:
-        _report_unreached(context)
-        if self.gate.writes:
-            _refuse_if_locked(context)
-        return super().plan(context)
-
-    def check(self, plan: BootstrapPlan, context: Context) -> None:
-        super().check(plan, replace(context, preview=False))  # a preview would search every host for proxy settings
-        if self.gate.writes:
-            tarball.ensure(context.cluster)  # the checks look at which runtime it contains
-
-    def preview(self, plan: BootstrapPlan, context: Context) -> _JudgedPlan:
-        """Make the checks that only a playbook needs, in place of a dry run."""
-        assert context.ledger.verdict
-        survey = context.ledger.verdict.survey
-        former = self._former_members(context)
-
-        refuse(beyond_the_roles.refusals(context, survey), context.accepted)
-        refuse(_of_former_agents(context, former), context.accepted)
-        if implicit.is_possible(context):
-            refuse(edition.with_upgrade(context.cluster, context.facts), context.accepted)
-
-        _announce_new_members(context)
-        if warning := exposure(context):
-            context.events.warn(warning)
-        for problem in authority.postponed(context.cluster, context.facts):
-            context.events.warn(f"{problem}; {problem.fix}")
-        return _JudgedPlan(**plan.fields(), survey=survey, facts=context.facts, former=list(former))
-
-    def _former_members(self, context: Context) -> dict[Host, Facts]:
-        """The record alone does not tell: a host that `mesosctl remove` has cleaned may have another job by now."""
-        cluster = context.cluster
-        candidates = [host for host in _once_recorded(cluster, context.facts) if self.gate.is_selected(cluster, host)]
-        if not (candidates and cluster.record):
-            return {}
-
-        with context.on(*candidates).run(transport=context.connect(cluster)) as run:
-            run.gather()
-        return {host: run.facts[host.name] for host in run.alive if _works_for(cluster.record, run.facts[host.name])}
+def _announce_side_effects(context: ClusterReader) -> None:
+    """Print the warnings that `bootstrap` shows with its plan, as far as they apply to a playbook."""
+    _announce_new_members(context)
+    if warning := describe_exposure(context):
+        context.events.warn(warning)
+    for problem in authority.postponed(context.cluster, context.facts):
+        context.events.warn(f"{problem}; {problem.fix}")
 
 
-def _report_unreached(context: Context) -> None:
+def _report_unreached(context: ClusterReader) -> None:
     """Ansible reports a selected host itself, when a task fails to reach it. Raises MesosctlError if none answers."""
-    failures, selected = context.ledger.unreachable, [host.name for host in context.limit.hosts]
+    failures, selected = context.unreachable, [host.name for host in context.limit.hosts]
     if selected and all(name in failures for name in selected):
         first = failures[selected[0]]
         raise MesosctlError(first.message, where=selected[0], fix=first.fix)
@@ -220,7 +198,7 @@ def _report_unreached(context: Context) -> None:
         context.events.warn(f"{host_list(list(failures), 60)} could not be surveyed; {name}: {first.message}")
 
 
-def _announce_new_members(context: Context) -> None:
+def _announce_new_members(context: ClusterReader) -> None:
     """A group of the same name may have another purpose in Ansible's inventory."""
     cluster = context.cluster
     if not (cluster.record and cluster.record.revision):
@@ -231,11 +209,11 @@ def _announce_new_members(context: Context) -> None:
         context.events.warn(f"{host_list(new, 60)} will join the cluster {cluster.name}")
 
 
-def _refuse_if_locked(context: Context) -> None:
+def _refuse_if_locked(context: ClusterReader) -> None:
     """The tasks lock a host for one program at a time, so they would only meet another run's lock halfway."""
     lock.refuse_if_locked(context.cluster)
 
-    with context.run() as run:
+    with context.open_run() as run:
         run.gather()
         answers = probe.ask(run, "lock", lambda host: "! read_lock || say_holder held_by\n")
     holders = {name: Holder.parse(text) for name, answer in answers.items() if (text := answer.first("held_by"))}
@@ -268,7 +246,7 @@ def _works_for(cluster_record: Record, facts: Facts) -> bool:
     return bool(facts.mesos.installed or facts.zookeeper.ours) and not is_of_another_cluster
 
 
-def _of_former_agents(context: Context, former: Mapping[Host, Facts]) -> Iterator[Problem]:
+def _of_former_agents(context: ClusterReader, former: Mapping[Host, Facts]) -> Iterator[Problem]:
     """Judge the agents that would be cut off, although the runner has not: a former member that was down when it was
     dropped, and a host outside `--limit` that keeps other roles. The masters would revoke its login all the same."""
     cluster = context.cluster

@@ -15,7 +15,7 @@ from mesosctl.engine.host_program import Execute
 from mesosctl.engine.scripts import TELL
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.resources.program import assemble
 from mesosctl.tasks.ssh.client import KNOWN_HOSTS
 
@@ -31,9 +31,9 @@ KNOWN = (
 )
 
 
-def own_keys(context: Context) -> dict[str, str]:
+def own_keys(context: ClusterReader) -> dict[str, str]:
     """The key that the SSH server of each selected host presents, "" if its public half is not there."""
-    with context.run() as run:
+    with context.open_run() as run:
         answers = probe.ask(run, "host keys", lambda host: OWN)
     return {name: _preferred(answer) for name, answer in answers.items()}
 

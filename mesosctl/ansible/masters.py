@@ -9,7 +9,7 @@ from mesosctl.engine import probe
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.vault import agent_principal
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.tasks.common import configuration_directory, local_http
 from mesosctl.tasks.mesos import logins
 from mesosctl.templates.filters import sh
@@ -18,7 +18,7 @@ from mesosctl.templates.filters import sh
 class ApisOnHosts(ClusterApis):
     """What the checks ask of the leading master."""
 
-    def __init__(self, context: Context) -> None:
+    def __init__(self, context: ClusterReader) -> None:
         super().__init__(context.cluster)
         self._context = context
 
@@ -29,12 +29,12 @@ class ApisOnHosts(ClusterApis):
 class _MasterOnHosts(Master):
     """It can only be read. Masters that do not lead answer with a redirection."""
 
-    def __init__(self, context: Context) -> None:
+    def __init__(self, context: ClusterReader) -> None:
         self._context = context
 
     def _get(self, path: str) -> Json:
         cluster = self._context.cluster
-        with self._context.on(*cluster.with_role(Role.MASTER)).run() as run:
+        with self._context.on(*cluster.with_role(Role.MASTER)).open_run() as run:
             answers = probe.ask(run, "master", lambda host: _request(cluster, host, path))
 
         for answer in answers.values():
@@ -57,11 +57,11 @@ def _request(cluster: Cluster, host: Host, path: str) -> str:
     return f'export _login={sh(credential)}\ntell answer "$({local_http.packed(request)})"\n'
 
 
-def refusing(context: Context, agent: Host) -> list[str]:
+def refusing(context: ClusterReader, agent: Host) -> list[str]:
     """Those of the context's masters that answer, and have no login for an agent."""
     path = f"{configuration_directory(context.cluster)}/{logins.FILES[Role.MASTER]}"
     name = f'"{agent_principal(agent.name)}"'
 
-    with context.run() as run:
+    with context.open_run() as run:
         answers = probe.ask(run, "logins", lambda host: f"grep -qsF {sh(name)} {sh(path)} || tell unknown yes\n")
     return sorted(master for master, answer in answers.items() if answer.first("unknown"))

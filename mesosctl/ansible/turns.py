@@ -78,7 +78,7 @@ def _other_members(playbook: Playbook, stage: tasks.Stage, looks: Sequence[Look]
         ]
         outside.append({"host": names[host.name], "member": asdict(rolling.member(run.dry_run(host, services)))})
 
-    with playbook.gate.context(cluster, [cluster.host(name) for name in names]).run() as run:
+    with playbook.gate.context(cluster, [cluster.host(name) for name in names]).open_run() as run:
         run.gather()
         run.on_hosts(stage.name, run.alive, look_at)
     return list(members), outside

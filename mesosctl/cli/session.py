@@ -47,7 +47,7 @@ from mesosctl.model.record import Record
 from mesosctl.model.report import Report, ReportListener
 from mesosctl.operations import runner
 from mesosctl.operations.base import Operation, P, R
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.events import Events
 from mesosctl.problems.accepted import Accepted
 from mesosctl.settings.problem import InvalidInventory
@@ -197,12 +197,12 @@ class Session(Events):
             self.warn(f"note: {note}")
             self.reload()
 
-    def _create_context(self, cluster: Cluster) -> Context:
+    def _create_context(self, cluster: Cluster) -> ClusterReader:
         """Return the object through which an operation reaches the cluster, and this session as its `Events`."""
         options = self.options
         if self._bundle:
             cluster = replace(cluster, bundle=self._bundle)
-        return Context(
+        return ClusterReader(
             cluster=cluster,
             limit=parse(options.limit, cluster, self._stages),
             options=Options(parallel=options.parallel, host_timeout=options.timeout, step_timeout=options.step_timeout),
@@ -221,7 +221,7 @@ class Session(Events):
         def become_root(host: Host) -> None:
             run.connection(host).run("true\n", lambda line: None, timeout=self.options.timeout)
 
-        with replace(self.context, action="log in to").run() as run:
+        with replace(self.context, action="log in to").open_run() as run:
             run.on_hosts("login", run.hosts, become_root)
         prompts.terminal = None
 
@@ -233,7 +233,7 @@ class Session(Events):
         then says `interrupted`.
         """
         self.catch_up(only_if_behind=True)
-        with replace(self.context, action=action).run() as run:
+        with replace(self.context, action=action).open_run() as run:
             try:
                 yield run
                 look_at_certificates(run)
@@ -242,7 +242,7 @@ class Session(Events):
 
     def look_at_certificates(self) -> None:
         """Read when the hosts' certificates expire, so that a command without a `run` can warn of it too."""
-        with replace(self.context, action="look at").run() as run:
+        with replace(self.context, action="look at").open_run() as run:
             look_at_certificates(run)
 
     def status(self) -> ClusterStatus:

@@ -47,7 +47,7 @@ def around(run: Run, host: Host, stage: str, resources: Sequence[Resource]) -> I
         yield
         return
     _hold_back(run, host, packages)
-    results, ids = run.at(host, stage).results, {item.id for item in packages}
+    results, ids = run.stage_report(host, stage).results, {item.id for item in packages}
     try:
         yield
     except TransportError as error:

@@ -1,16 +1,20 @@
-"""A run: a set of hosts, and the programs that check and change them.
+"""A run: a set of hosts, a connection to each, and the report of what was done there.
 
-Hosts work in parallel, in a sliding window. A host that fails drops out, and the others continue. `Run` keeps a
-connection per host from its first program to its last, collects the report, and takes the lock of every host that it
-may write to.
+Nothing is installed on a host for this. Each piece of work is one POSIX sh *program*, which is generated on the control
+machine, sent over SSH, and run as root. It prints a line for each result. `Run` gathers facts and asks questions.
+`ApplyingRun` can also apply resources, and its method `apply` is where a file on a host changes.
 
-    with Run(cluster, transport, action="bootstrap", lock=lock, final=True) as run:
+    with ApplyingRun(cluster, transport, action="bootstrap", lock=lock, release_locks=True) as run:
         run.gather()                             # the facts of all hosts
-        run.on_hosts(stage, run.alive, work)     # `work` gets a host, and calls `run.look` or `run.apply`
+        run.on_hosts(stage, run.alive, work)     # `work` gets a host, and calls `run.apply`
     run.report
 
-An operation makes several runs. The first, its survey, only gathers facts. The others `follow` it, and so need not
-connect or gather again.
+Hosts work in parallel. A host that fails drops out of the run, and the others continue. An operation makes several
+runs. The first, its survey, only gathers facts. Later ones `follow` it, and so need not connect or gather again.
+
+Ctrl-C cuts all connections, and hosts that have not begun are not contacted (`on_hosts`). Nothing is rolled back. A
+program is not killed: it finishes what it is doing, such as installing a package, ends when it notices that nobody
+reads its output, and releases its host's lock. A restart that it still owes is marked on the host for the next run.
 """
 
 from __future__ import annotations
@@ -22,7 +26,7 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from functools import partial
 from types import TracebackType
-from typing import BinaryIO
+from typing import BinaryIO, Self
 
 from mesosctl.engine import upload
 from mesosctl.engine.failure_causes import failure_of
@@ -47,7 +51,7 @@ from mesosctl.model.report import (
     Status,
     new_run_id,
 )
-from mesosctl.resources.program import PLAN, Lock, Mode
+from mesosctl.resources.program import PLAN, RESTARTS, Lock, Mode
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import Resource, Service, ServiceRemoved
 from mesosctl.settings.mask import Mask
@@ -64,19 +68,21 @@ AppWatch = Callable[["Run", Host, Callable[[], None]], HostFailure | None]
 
 @frozen(kw_only=True)
 class Options:
+    """The limits that the command line sets for a run."""
+
     parallel: int = 32
-    """Hosts worked on at the same time."""
+    """How many hosts are worked on at the same time."""
     host_timeout: float = 1800.0
     """Seconds that one stage may take on one host."""
     step_timeout: int = 900
-    """Seconds that one step (a package installation, the start of a service) may take."""
+    """Seconds that one resource may take, such as the installation of a package or the start of a service."""
 
 
 class Run:
-    """Runs programs on hosts. A context manager: leaving it closes the connections.
+    """Gathers facts from hosts and asks them questions. Leaving its `with` statement closes the connections.
 
-    `action` is its name in the report. Only a run with a `lock` may change hosts; it locks each with its first program.
-    A `final` run also releases them.
+    `action` is the run's name in the report. With a `lock`, the run locks each host with its first program there. With
+    `release_locks`, it also releases those locks when it ends. `listener` is told of the progress.
     """
 
     def __init__(
@@ -86,7 +92,7 @@ class Run:
         *,
         action: str,
         lock: ClusterLock | None = None,
-        final: bool = False,
+        release_locks: bool = False,
         hosts: Sequence[Host] | None = None,
         listener: ReportListener | None = None,
         options: Options | None = None,
@@ -96,26 +102,20 @@ class Run:
         self.hosts = list(cluster.hosts if hosts is None else hosts)
         self.options = options or Options()
         self.mask = Mask(cluster)
-        self.watch_apps: AppWatch | None = None
+        """Hides the cluster's secrets in all text that comes from a host."""
 
         self.facts: dict[str, Facts] = {}
         self.report = Report(run_id=lock.on_host.run if lock else new_run_id(), cluster=cluster.name, action=action)
         self.report.hosts = {host.name: HostReport(host=host.name) for host in self.hosts}
-        self.writes: Counter[str] = Counter()
-        """How many programs may have changed each host."""
-        self.service_changes = 0
-        """How often a service of any host was changed, or has failed."""
 
         self._listener = SerialListener(listener or Silent())
         self._lock = lock
-        self._final = final
+        self._release_locks = release_locks
         self._survey: Run | None = None
         self._connections: dict[str, Connection] = {}
-        self._pending_restarts: dict[str, frozenset[str]] = {}
-        """In a dry run, the services of each host that the stages so far would restart."""
         self._started = time.monotonic()
 
-    def __enter__(self) -> Run:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(
@@ -124,9 +124,11 @@ class Run:
         self.close()
 
     def close(self) -> None:
+        """Release the hosts' locks if this run was told to, and close the connections unless they are the survey's."""
         try:
-            # After Ctrl-C a host's program may still be at work. It releases the lock itself when it ends.
-            if self._lock and self._final and not self.report.interrupted:
+            # Ctrl-C has cut this run's connections. The runner then unlocks the hosts over new ones.
+            releases_locks = self._release_locks and not self.report.interrupted
+            if self._lock and releases_locks:
                 self._unlock_hosts(self._lock)
         finally:
             owns_connections = self._survey is None
@@ -144,19 +146,19 @@ class Run:
     def is_alive(self, host: str) -> bool:
         return host in self.report.hosts and self.report.hosts[host].failure is None
 
-    def on_hosts(self, stage: str, hosts: Sequence[Host], work: Callable[[Host], None], *, told: bool = True) -> None:
-        """Call `work` for each host in a sliding window of `options.parallel` threads.
+    def on_hosts(self, stage: str, hosts: Sequence[Host], work: Callable[[Host], None], *, shown: bool = True) -> None:
+        """Call `work` for each host in a thread, at most `options.parallel` at a time.
 
         A TransportError of `work` drops the host from the run. Ctrl-C interrupts running work and cancels the rest;
-        KeyboardInterrupt is raised once all threads have ended. Unless `told`, the stage is neither shown nor timed.
+        KeyboardInterrupt is raised once all threads have ended. Unless `shown`, the work is not displayed or timed.
         """
         if not hosts:
             return
-        if told:
+        if shown:
             self._listener.stage_started(stage, [host.name for host in hosts])
 
         with ThreadPoolExecutor(min(self.options.parallel, len(hosts)), thread_name_prefix="host") as pool:
-            futures = {pool.submit(self._work_on, host, stage, work, told=told) for host in hosts}
+            futures = {pool.submit(self._work_on, host, stage, work, shown=shown) for host in hosts}
             try:
                 for future in as_completed(futures):
                     future.result()
@@ -170,10 +172,10 @@ class Run:
 
         changed_host_keys.join_failures(self.report)
 
-    def _work_on(self, host: Host, stage: str, work: Callable[[Host], None], *, told: bool) -> None:
-        """One host's part of `on_hosts`, in its own thread."""
+    def _work_on(self, host: Host, stage: str, work: Callable[[Host], None], *, shown: bool) -> None:
+        """Do one host's part of `on_hosts`, and record its failure and its time."""
         started = time.monotonic()
-        if told:
+        if shown:
             self._listener.host_started(host.name, stage)
 
         failure = None
@@ -184,15 +186,16 @@ class Run:
             self.report.hosts[host.name].failure = failure
             self._hang_up(host.name)
 
-        if told:
-            self.at(host, stage).seconds += time.monotonic() - started
+        if shown:
+            self.stage_report(host, stage).seconds += time.monotonic() - started
             self._listener.host_finished(host.name, stage, failure)
 
     # Facts
 
     def gather(self, *, deep: bool = False, prerequisites: bool = True, unlocked: Collection[str] = ()) -> None:
-        """Fill `facts` for every host that can be reached. A run that writes locks them, except the `unlocked`.
+        """Fill `facts` for every host that can be reached. A run with a lock also locks them, except the `unlocked`.
 
+        `deep` adds the costly facts that only diagnoses need; see `engine/gather.py`, also for `prerequisites`.
         Raises RefusedError, before anything is changed, if another run has the lock of a host.
         """
         lock_holders: dict[str, Holder] = {}
@@ -219,7 +222,7 @@ class Run:
             raise locked_out(in_order, self._lock.on_host.control_machine)
 
     def _is_surveyed(self, host: Host) -> bool:
-        """Whether the survey has the host's facts, and its lock if this run needs that."""
+        """Return whether the survey has the host's facts, and also its lock if this run needs that."""
         has_facts = self._survey is not None and host.name in self._survey.facts
         lacks_lock = self._lock is not None and host.name not in self._lock.held
         return has_facts and not lacks_lock
@@ -232,7 +235,7 @@ class Run:
 
         for host in hosts:
             surveyed = survey.report.hosts[host.name]
-            self.at(host, FACTS_STAGE).seconds = sum(stage.seconds for stage in surveyed.stages)
+            self.stage_report(host, FACTS_STAGE).seconds = sum(stage.seconds for stage in surveyed.stages)
             self.report.hosts[host.name].failure = surveyed.failure
             if not surveyed.failure:
                 self.facts[host.name] = survey.facts[host.name]
@@ -241,7 +244,7 @@ class Run:
             self._listener.host_finished(host.name, FACTS_STAGE, surveyed.failure)
 
     def gather_extra(self, extra: Extra, add: Callable[[Cluster, Host, Facts, Execute], Facts]) -> None:
-        """Add an extra to the facts of the hosts that lack it. The survey keeps it for the runs that follow."""
+        """Add facts that only some checks need, on the hosts that lack them. The survey keeps them for later runs."""
 
         def add_to(host: Host) -> None:
             self.facts[host.name] = add(self.cluster, host, self.facts[host.name], partial(self._execute, host))
@@ -249,10 +252,10 @@ class Run:
                 self._survey.facts[host.name] = self.facts[host.name]
 
         lacking = [host for host in self.alive if not extra.is_in(self.facts[host.name])]
-        self.on_hosts(FACTS_STAGE, lacking, add_to, told=False)
+        self.on_hosts(FACTS_STAGE, lacking, add_to, shown=False)
 
     def facts_of(self, hosts: Sequence[Host]) -> dict[str, Facts]:
-        """The present facts of any hosts; those that cannot be reached are missing."""
+        """Return the current facts of any hosts of the cluster, except those that cannot be reached."""
         # This run may have changed its own hosts, so the survey answers only for the others.
         still_current = self._survey.report.hosts.keys() - self.report.hosts if self._survey else set()
         surveyed = self._survey.facts if self._survey else {}
@@ -264,18 +267,172 @@ class Run:
             with suppress(TransportError):
                 facts[host.name] = gather(self.cluster, host, partial(self._execute, host))
 
-        self.on_hosts(FACTS_STAGE, [host for host in hosts if host.name not in still_current], gather_one, told=False)
+        self.on_hosts(FACTS_STAGE, [host for host in hosts if host.name not in still_current], gather_one, shown=False)
         return facts
 
-    # Programs on one host
+    def dry_run(self, host: Host, resources: Sequence[Resource], *, only_restarts: bool = False) -> ResultReader:
+        """Return what the resources would change on any host of the cluster, without adding to the report.
+
+        For `only_restarts` see `Mode`. Raises TransportError.
+        """
+        mode = RESTARTS if only_restarts else PLAN
+        program = HostProgram(host.name, resources, mode, mask=self.mask, step_timeout=self.options.step_timeout)
+        return program.run(partial(self._execute, host))
+
+    # The report
+
+    def stage_report(self, host: Host, stage: str) -> StageResult:
+        """Return the host's report of this stage, and begin it if the host has just reached the stage."""
+        stages = self.report.hosts[host.name].stages
+        if not stages or stages[-1].stage != stage:
+            stages.append(StageResult(stage=stage))
+        return stages[-1]
+
+    def add_results(self, host: Host, stage: str, results: Sequence[Result], notes: Sequence[str]) -> None:
+        """Add to the report of a host, and tell the listener."""
+        self.stage_report(host, stage).results.extend(results)
+        self._listener.results(host.name, stage, results)
+
+        report = self.report.hosts[host.name]
+        report.notes += [note for note in notes if note not in report.notes]
+
+    def fail(self, host: Host, stage: str, failure: HostFailure) -> None:
+        """Drop a host from the run."""
+        self.report.hosts[host.name].failure = failure
+        self._listener.host_finished(host.name, stage, failure)
+
+    @contextmanager
+    def waiting(self, host: Host, what: str) -> Iterator[None]:
+        """Show what the run waits for on behalf of a host."""
+        stage = self.report.hosts[host.name].stages[-1].stage
+        self._listener.resource_started(host.name, stage, f"waiting for {what}")
+        yield
+        self._listener.host_finished(host.name, stage, None)
+
+    # The other runs of the operation
+
+    def follow(self, survey: Run) -> None:
+        """Use the facts and connections of a run on the same transport. Nothing may have changed since it gathered."""
+        self._survey = survey
+        self._connections = survey._connections
+        self._started -= survey.report.seconds  # the operator has waited for the survey too
+
+    def continue_with(self, cluster: Cluster) -> None:
+        """Replace the run's cluster by one with the same hosts, which has been resolved with their facts."""
+        self.cluster = cluster
+        self.hosts = [cluster.host(host.name) for host in self.hosts]
+
+    # Connections
+
+    def connection(self, host: Host) -> Connection:
+        """Return the connection to a host, and open it on first use."""
+        if host.name not in self._connections:
+            self._connections[host.name] = self.transport.connect(host)
+        return self._connections[host.name]
+
+    def _execute(self, host: Host, program: str, on_line: Callable[[str], None]) -> None:
+        """Run a sh program on a host as root, and pass each line of its output to `on_line` as it arrives."""
+        self.connection(host).run(program, on_line, timeout=self.options.host_timeout)
+
+    def _hang_up(self, host: str) -> None:
+        connection = self._connections.pop(host, None)
+        if connection:
+            connection.close()
+
+    # The locks of the hosts
+
+    def _locking(self, host: Host, *, writes: bool, unlock: bool = False) -> AbstractContextManager[Lock | None]:
+        """Provide the lock that one program has to take or renew on its host, or None if it needs none."""
+        if not self._lock or not writes:
+            return nullcontext()
+
+        self.connection(host)  # a host that cannot be reached gets no lock to release
+        return self._lock.during(host, unlock=unlock)
+
+    def _show_awaited_lock(self, host: Host, holder: str) -> None:
+        if self._lock:
+            with self._listener.turn:
+                self._lock.awaiting(host, holder)
+
+    def _unlock_hosts(self, lock: ClusterLock) -> None:
+        """Release the locks that no last program has released, such as those of hosts that have failed."""
+        unreachable: set[str] = set()
+
+        def unlock_one(host: Host) -> None:
+            try:
+                self._unlock(host, lock)
+            except TransportError:
+                unreachable.add(host.name)
+            del lock.hosts[host.name]
+            lock.held.discard(host.name)
+
+        locked = [host for host in self.hosts if host.name in lock.hosts]
+        self.on_hosts("unlock", locked, unlock_one, shown=False)
+
+        if unreachable:
+            names = host_list((host.name for host in locked if host.name in unreachable), 60)
+            lock.warn(f"{names} could not be reached, and may still be locked for other machines: mesosctl unlock")
+
+    def _unlock(self, host: Host, lock: ClusterLock) -> None:
+        """Release one host's lock, or tell the operator that a program which is still working there will do so."""
+        execute = partial(self.connection(host).run, timeout=UNLOCK_TIMEOUT)
+        answer = answer_to([release_program(lock.on_host.run)], host.name, execute, PrintedValues)
+
+        if holder := answer.first("held_by"):
+            work = Holder.parse(holder).work
+            with self._listener.turn:
+                lock.warn(f"{host.name} is still working on {work}; its lock will be released when that ends")
+
+
+class ApplyingRun(Run):
+    """A run that can also apply resources to its hosts. Operations get one only from a `ClusterWriter`."""
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        transport: Transport,
+        *,
+        action: str,
+        lock: ClusterLock | None = None,
+        release_locks: bool = False,
+        hosts: Sequence[Host] | None = None,
+        listener: ReportListener | None = None,
+        options: Options | None = None,
+    ) -> None:
+        super().__init__(
+            cluster,
+            transport,
+            action=action,
+            lock=lock,
+            release_locks=release_locks,
+            hosts=hosts,
+            listener=listener,
+            options=options,
+        )
+        self.watch_apps: AppWatch | None = None
+        """None if no app has to be waited for after a restart."""
+        self.writes: Counter[str] = Counter()
+        """How many programs may have changed each host."""
+        self.service_changes = 0
+        """How often a service of any host was changed, or has failed."""
+        self._pending_restarts: dict[str, frozenset[str]] = {}
+        """In a dry run, the services of each host that the stages so far would restart."""
 
     def apply(self, host: Host, stage: str, resources: Sequence[Resource], mode: Mode, *, unlock: bool) -> None:
-        """Apply the resources of a stage to a host, and report their results.
+        """Apply the resources of a stage to one host, and add their results to the report.
 
-        With `unlock` a final run releases the host's lock at the end. Raises TransportError.
+        `HostProgram` compiles them into one sh program, and reads the lines that it prints (`resources/reader.py`). The
+        program renews the host's lock, compares each resource with what the host has, and changes only those that
+        differ. Without `mode.write` it only compares. It stops at the first resource that fails.
+
+        For a file that differs, the program marks the services that read it for a restart, and saves the original for
+        `reset`. It then writes the content under a temporary name and renames that, so nobody sees half a file. A
+        marked service restarts when its own resource is applied.
+
+        With `unlock`, a run that releases its locks lets this program do so. Raises TransportError if the host fails.
         """
-        unlock = unlock and self._final
-        results = self.at(host, stage).results
+        unlock = unlock and self._release_locks
+        results = self.stage_report(host, stage).results
 
         def started(index: int, wait: str) -> None:
             step = f"{resources[index].id}: {wait}" if wait else resources[index].id
@@ -317,6 +474,7 @@ class Run:
         self.add_results(host, stage, (), reader.notes)
 
     def _track_services(self, host: Host, resource: Resource, result: Result, mode: Mode) -> None:
+        """Note what a result means for services: a restart that a dry run would cause, or a service that changed."""
         if result.status is Status.PENDING:
             # A dry run leaves no mark on the host, so its later stages have to be told what would restart.
             earlier = self._pending_restarts.get(host.name, frozenset())
@@ -327,18 +485,21 @@ class Run:
             self.service_changes += 1
 
     def _upload(self, host: Host, stage: str, resources: Sequence[Resource]) -> None:
+        """Send the archives that the resources need. The content of an ordinary file is part of the program."""
+
         def put(source: BinaryIO, path: str) -> None:
             self.connection(host).put(source, path, timeout=self.options.host_timeout)
 
         show_step = partial(self._listener.resource_started, host.name, stage)
         upload.send(resources, self.facts.get(host.name), put, show_step)
 
-    def look(
+    def check_stages(
         self, host: Host, stage: str, resources: Sequence[Resource], mode: Mode, dirty: frozenset[str]
     ) -> tuple[ResultReader, TransportError | None]:
-        """Check the resources of several stages. Returns the answer as far as it came, and why it ended early.
+        """Run the program of the drift check, which compares the resources of several stages with a host.
 
-        The time counts for `stage`, the first of them. For `dirty` see `compile_program`.
+        Returns the answer as far as it came, and the error if it ended early. The time counts for `stage`, the first
+        of those stages. `dirty` names the services that earlier stages of a dry run would restart.
         """
         self._listener.host_started(host.name, stage)
         started = time.monotonic()
@@ -357,119 +518,13 @@ class Run:
                 raise
             return reader, error
         finally:
-            self.at(host, stage).seconds += time.monotonic() - started
+            self.stage_report(host, stage).seconds += time.monotonic() - started
         return reader, None
 
-    def dry_run(self, host: Host, resources: Sequence[Resource], mode: Mode = PLAN) -> ResultReader:
-        """What a host would change, without a trace in the report. Any host of the cluster. Raises TransportError."""
-        program = HostProgram(host.name, resources, mode, mask=self.mask, step_timeout=self.options.step_timeout)
-        return program.run(partial(self._execute, host))
-
-    # The report
-
-    def at(self, host: Host, stage: str) -> StageResult:
-        """The report of the stage that a host has reached."""
-        stages = self.report.hosts[host.name].stages
-        if not stages or stages[-1].stage != stage:
-            stages.append(StageResult(stage=stage))
-        return stages[-1]
-
-    def add_results(self, host: Host, stage: str, results: Sequence[Result], notes: Sequence[str]) -> None:
-        """Add to the report of a host, and tell the listener."""
-        self.at(host, stage).results.extend(results)
-        self._listener.results(host.name, stage, results)
-
-        report = self.report.hosts[host.name]
-        report.notes += [note for note in notes if note not in report.notes]
-
-    def fail(self, host: Host, stage: str, failure: HostFailure) -> None:
-        """Drop a host from the run."""
-        self.report.hosts[host.name].failure = failure
-        self._listener.host_finished(host.name, stage, failure)
-
-    @contextmanager
-    def waiting(self, host: Host, what: str) -> Iterator[None]:
-        """Show what the run waits for on behalf of a host."""
-        stage = self.report.hosts[host.name].stages[-1].stage
-        self._listener.resource_started(host.name, stage, f"waiting for {what}")
-        yield
-        self._listener.host_finished(host.name, stage, None)
-
-    # The other runs of the operation
-
-    def follow(self, survey: Run) -> None:
-        """Use the facts and connections of a run on the same transport. Nothing may have changed since it gathered."""
-        self._survey = survey
-        self._connections = survey._connections
-        self._started -= survey.report.seconds  # the operator has waited for the survey too
-
-    def continue_with(self, cluster: Cluster) -> None:
-        """Use a cluster with the same hosts, which the facts have completed."""
-        self.cluster = cluster
-        self.hosts = [cluster.host(host.name) for host in self.hosts]
-
-    def aside(self, hosts: Sequence[Host]) -> Run:
-        """A run on other hosts, with the same lock and connections, and a report of its own."""
-        action = self.report.action
-        other = Run(self.cluster, self.transport, action=action, lock=self._lock, hosts=hosts, options=self.options)
+    def for_other_hosts(self, hosts: Sequence[Host]) -> ApplyingRun:
+        """Return a run on other hosts, with the same lock and connections, and a report of its own."""
+        other = ApplyingRun(
+            self.cluster, self.transport, action=self.report.action, lock=self._lock, hosts=hosts, options=self.options
+        )
         other.follow(self)
         return other
-
-    # Connections
-
-    def connection(self, host: Host) -> Connection:
-        """The host's connection, opened on first use."""
-        if host.name not in self._connections:
-            self._connections[host.name] = self.transport.connect(host)
-        return self._connections[host.name]
-
-    def _execute(self, host: Host, program: str, on_line: Callable[[str], None]) -> None:
-        self.connection(host).run(program, on_line, timeout=self.options.host_timeout)
-
-    def _hang_up(self, host: str) -> None:
-        connection = self._connections.pop(host, None)
-        if connection:
-            connection.close()
-
-    # The locks of the hosts
-
-    def _locking(self, host: Host, *, writes: bool, unlock: bool = False) -> AbstractContextManager[Lock | None]:
-        """The lock that a program has to take or renew on its host; None if it needs none."""
-        if not self._lock or not writes:
-            return nullcontext()
-
-        self.connection(host)  # a host that cannot be reached gets no lock to release
-        return self._lock.during(host, unlock=unlock)
-
-    def _show_awaited_lock(self, host: Host, holder: str) -> None:
-        if self._lock:
-            with self._listener.turn:
-                self._lock.awaiting(host, holder)
-
-    def _unlock_hosts(self, lock: ClusterLock) -> None:
-        """Release the locks that no last program has released, such as those of hosts that have failed."""
-        unreachable: set[str] = set()
-
-        def unlock_one(host: Host) -> None:
-            try:
-                self._unlock(host, lock)
-            except TransportError:
-                unreachable.add(host.name)
-            del lock.hosts[host.name]
-            lock.held.discard(host.name)
-
-        locked = [host for host in self.hosts if host.name in lock.hosts]
-        self.on_hosts("unlock", locked, unlock_one, told=False)
-
-        if unreachable:
-            names = host_list((host.name for host in locked if host.name in unreachable), 60)
-            lock.warn(f"{names} could not be reached, and may still be locked for other machines: mesosctl unlock")
-
-    def _unlock(self, host: Host, lock: ClusterLock) -> None:
-        execute = partial(self.connection(host).run, timeout=UNLOCK_TIMEOUT)
-        answer = answer_to([release_program(lock.on_host.run)], host.name, execute, PrintedValues)
-
-        if holder := answer.first("held_by"):
-            work = Holder.parse(holder).work
-            with self._listener.turn:
-                lock.warn(f"{host.name} is still working on {work}; its lock will be released when that ends")

@@ -1,8 +1,11 @@
-"""One stage of a run: the order in which its hosts go through it.
+"""Decides in which order the hosts of a run go through one stage.
 
-All at once; or one before the others, which follow in batches and stay unchanged if the first does not come up; or, for
-the members of one service, one restart at a time (see `mesosctl.engine.rolling`). Services that belong to something
-else, such as a Docker engine, restart in batches in every stage, after all hosts have the stage's other resources.
+- By default, all hosts go at once.
+- With a canary, one host restarts first. The others follow in batches, and stay unchanged if it does not come up.
+- The members of one service, such as ZooKeeper's servers, restart one at a time (see `mesosctl.engine.rolling`).
+
+Shared services, such as a Docker engine, belong to something else than the cluster. In every stage they restart in
+batches, after all hosts have the stage's other resources.
 """
 
 from __future__ import annotations
@@ -11,9 +14,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from mesosctl.engine import login_proof, rolling
-from mesosctl.engine.run import Run
+from mesosctl.engine.run import ApplyingRun
 from mesosctl.model import Host, Role
-from mesosctl.resources.program import RESTARTS, Mode
+from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service, is_shared
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.status import majority
@@ -22,134 +25,167 @@ from mesosctl.transport import TransportError
 
 @frozen(kw_only=True)
 class StageRun:
-    """Resources by host name, in the order in which they are reached."""
+    """One stage of a run, with the resources that it gives each host."""
 
-    run: Run
+    run: ApplyingRun
     name: str
     resources: Mapping[str, Sequence[Resource]]
+    """By host name, in the order in which they are applied."""
     mode: Mode
-    last: bool
-    """The hosts' locks are released in the same round trip."""
+    is_last: bool
+    """Whether the run ends with this stage, so that the same round trip can release the hosts' locks."""
 
-    def take(self, *, quorum_role: Role | None = None, rolling_role: Role | None = None, canary: bool = False) -> None:
-        """Take the run's hosts through the stage.
+    def apply(self, *, quorum_role: Role | None = None, rolling_role: Role | None = None, canary: bool = False) -> None:
+        """Apply the stage to all hosts of the run that have resources in it.
 
-        Hosts with the `quorum_role` are members of one voting service: they restart one at a time, and so do those with
-        the `rolling_role`, which need no majority. With `canary` one host restarts before all others, which follow in
-        batches.
+        Hosts with the `quorum_role` are members of one voting service, and restart one at a time. So do those with the
+        `rolling_role`, which need no majority. With `canary` one host restarts before the others.
         """
-        shared = self._only(shared=True)
+        shared = self._select_resources(shared=True)
         if shared.resources and (self.mode.write or self.mode.revert):
-            own = replace(self._only(shared=False), last=False)
-            own.take(quorum_role=quorum_role, rolling_role=rolling_role, canary=canary)
-            # Undoing a setting restarts what reads it, just as setting it does.
-            shared = replace(shared, mode=replace(self.mode, revert=False))
-            if self.mode.write:
-                shared._in_batches(shared._hosts())
-            else:
-                shared._at_once(shared._hosts())
+            own = replace(self._select_resources(shared=False), is_last=False)
+            own.apply(quorum_role=quorum_role, rolling_role=rolling_role, canary=canary)
+            shared._restart_shared_services()
             return
-        hosts = self._hosts()
-        restarts = self.mode.write and not self.mode.revert
-        role = quorum_role or rolling_role
-        if role and restarts:
-            self._in_turn(hosts, role, quorum=quorum_role is not None)
-        elif canary and restarts and len(hosts) > 1:
-            self._in_batches(hosts)
-        else:
-            self._at_once(hosts)
 
-    def _at_once(self, hosts: Sequence[Host]) -> None:
-        def apply(host: Host) -> None:
+        hosts = self._list_hosts()
+        may_restart = self.mode.write and not self.mode.revert
+        needs_canary = canary and len(hosts) > 1
+        role = quorum_role or rolling_role
+
+        if may_restart and role:
+            self._apply_one_at_a_time(hosts, role, needs_quorum=quorum_role is not None)
+        elif may_restart and needs_canary:
+            self._apply_in_batches(hosts)
+        else:
+            self._apply_at_once(hosts)
+
+    def _restart_shared_services(self) -> None:
+        # Undoing a setting restarts the service that reads it, just as making the setting does.
+        forwards = replace(self, mode=replace(self.mode, revert=False))
+        if self.mode.write:
+            forwards._apply_in_batches(self._list_hosts())
+        else:
+            forwards._apply_at_once(self._list_hosts())
+
+    def _apply_at_once(self, hosts: Sequence[Host]) -> None:
+        """Apply the stage to these hosts in parallel. `login_proof` guards against packages that break SSH logins."""
+
+        def apply_to(host: Host) -> None:
             resources = self.resources[host.name]
             with login_proof.around(self.run, host, self.name, resources if self.mode.write else ()):
-                self.run.apply(host, self.name, resources, self.mode, unlock=self.last)
+                self.run.apply(host, self.name, resources, self.mode, unlock=self.is_last)
 
-        for wave in login_proof.waves(self.run, hosts, self.resources) if self.mode.write else [hosts]:
-            self.run.on_hosts(self.name, wave, apply)
+        waves = login_proof.waves(self.run, hosts, self.resources) if self.mode.write else [hosts]
+        for wave in waves:
+            self.run.on_hosts(self.name, wave, apply_to)
 
-    def _hosts(self) -> list[Host]:
-        return [host for host in self.run.alive if self.resources.get(host.name)]
+    def _apply_in_batches(self, hosts: Sequence[Host]) -> None:
+        """Apply the stage to a canary and then to batches of hosts, until a restart fails."""
+        members = self._ask_members(hosts)
 
-    def _only(self, *, shared: bool) -> StageRun:
-        """The stage with only the restarts of services that belong to something else, or without them."""
-        parts = {name: [item for item in items if is_shared(item) is shared] for name, items in self.resources.items()}
-        return replace(self, resources={name: items for name, items in parts.items() if items})
-
-    def _in_batches(self, hosts: Sequence[Host]) -> None:
-        members = self._dry_run(hosts)
+        # A host whose service must not restart now fails without being changed.
         for host in self.run.alive:
             if host.name in members and members[host.name].obstacle:
                 self.run.fail(host, self.name, rolling.left_alone(members.pop(host.name).obstacle))
-        failed = ""
-        for batch in rolling.turns(members):
-            turn = [host for host in self.run.alive if host.name in batch]
-            ends_tasks = members[batch[0]].ends_tasks
-            if failed:
-                failure = rolling.tasks_spared(failed) if ends_tasks else rolling.held_back(failed)
-                for host in turn:
+
+        failed_host = ""
+        for names in rolling.turns(members):
+            batch = [host for host in self.run.alive if host.name in names]
+            ends_tasks = members[names[0]].ends_tasks
+
+            if failed_host:
+                failure = rolling.tasks_spared(failed_host) if ends_tasks else rolling.held_back(failed_host)
+                for host in batch:
                     self.run.fail(host, self.name, failure)
                 continue
-            if ends_tasks:
-                self._with_apps(turn[0])
-            else:
-                self._at_once(turn)
-            failed = self._did_not_come_back(batch, members)
 
-    def _with_apps(self, host: Host) -> None:
-        """Take a host through a restart that ends tasks. It fails if their apps do not recover."""
+            if ends_tasks:
+                self._apply_and_await_apps(batch[0])  # such a batch has only one host
+            else:
+                self._apply_at_once(batch)
+            failed_host = self._find_failed_restart(names, members)
+
+    def _apply_and_await_apps(self, host: Host) -> None:
+        """Take a host through a restart that ends its tasks. The host fails if their apps do not recover."""
         if not self.run.watch_apps:
-            self._at_once([host])
-        elif failure := self.run.watch_apps(self.run, host, lambda: self._at_once([host])):
+            self._apply_at_once([host])
+        elif failure := self.run.watch_apps(self.run, host, lambda: self._apply_at_once([host])):
             self.run.fail(host, self.name, failure)
 
-    def _in_turn(self, hosts: Sequence[Host], role: Role, *, quorum: bool) -> None:
-        members = self._dry_run(hosts)
-        self._ask_other_members(role, members)
-        ensemble = len(self.run.cluster.with_role(role))
-        mine = {host.name: host for host in hosts if self.run.is_alive(host.name)}
-        together, one_by_one = rolling.order(members, majority(ensemble) if quorum else 0)
-        self._at_once([mine[name] for name in together if name in mine])
-        for name in mine.keys() & set(together):
+    def _apply_one_at_a_time(self, hosts: Sequence[Host], role: Role, *, needs_quorum: bool) -> None:
+        """Restart the members of one service in turn. Once a restart fails, the remaining members stay unchanged."""
+        members = self._ask_members(hosts)
+        members |= self._ask_members_outside_run(role)
+        member_count = len(self.run.cluster.with_role(role))
+        own_hosts = {host.name: host for host in hosts if self.run.is_alive(host.name)}
+
+        # The members that need no turn of their own go first, all together.
+        together, one_by_one = rolling.order(members, majority(member_count) if needs_quorum else 0)
+        together = [name for name in together if name in own_hosts]
+        self._apply_at_once([own_hosts[name] for name in together])
+        for name in together:
             members[name] = replace(members[name], mode="follower" if self.run.is_alive(name) else "")
-        failed = self._did_not_come_back([name for name in together if name in mine], members)
+        failed_host = self._find_failed_restart(together, members)
+
         for name in one_by_one:
-            failure = rolling.held_back(failed) if failed else None
-            if quorum and not failure:
-                failure = rolling.unsafe(name, members, ensemble)
+            failure = rolling.held_back(failed_host) if failed_host else None
+            if needs_quorum and not failure:
+                failure = rolling.unsafe(name, members, member_count)
             if failure:
-                self.run.fail(mine[name], self.name, failure)
+                self.run.fail(own_hosts[name], self.name, failure)
                 continue
-            self._at_once([mine[name]])
+
+            self._apply_at_once([own_hosts[name]])
             if not self.run.is_alive(name):
                 members[name] = replace(members[name], mode="")
-                failed = failed or name
+                failed_host = failed_host or name
 
-    def _dry_run(self, hosts: Sequence[Host]) -> dict[str, rolling.RollingMember]:
-        """A dry run that is not part of the report, in the order of the hosts."""
+    def _ask_members(self, hosts: Sequence[Host]) -> dict[str, rolling.RollingMember]:
+        """Return the state of each host's service and whether it would restart, in the order of the hosts.
+
+        This takes a dry run, whose results are not reported.
+        """
         members: dict[str, rolling.RollingMember] = {}
 
         def ask(host: Host) -> None:
-            self.run.at(host, self.name)
+            self.run.stage_report(host, self.name)  # so that a failure is reported in this stage
             resources = rolling.deciding(self.resources[host.name])
-            members[host.name] = rolling.member(self.run.dry_run(host, resources, RESTARTS))
+            members[host.name] = rolling.member(self.run.dry_run(host, resources, only_restarts=True))
 
-        self.run.on_hosts(self.name, hosts, ask, told=False)
+        self.run.on_hosts(self.name, hosts, ask, shown=False)
         return {host.name: members[host.name] for host in hosts if host.name in members}
 
-    def _ask_other_members(self, role: Role, members: dict[str, rolling.RollingMember]) -> None:
-        """Ask the members outside of this run's hosts what they are; one that cannot be asked does not serve."""
-        items = [item for of_host in self.resources.values() for item in of_host]
-        services = [item for item in items if isinstance(item, Service) and item.member]
+    def _ask_members_outside_run(self, role: Role) -> dict[str, rolling.RollingMember]:
+        """Return the state of the service's other members. One that cannot be asked is left out, as not serving."""
+        resources = [item for host_resources in self.resources.values() for item in host_resources]
+        service = next((item for item in resources if isinstance(item, Service) and item.member), None)
+        if not service:
+            return {}
+
+        members: dict[str, rolling.RollingMember] = {}
         for host in self.run.cluster.with_role(role):
-            if host.name in self.run.report.hosts or not services:
+            if host.name in self.run.report.hosts:
                 continue
             try:
-                dry_run = self.run.dry_run(host, services[:1], RESTARTS)
+                answer = self.run.dry_run(host, [service], only_restarts=True)
             except TransportError:
                 continue
-            members[host.name] = rolling.RollingMember(rolling.member(dry_run).mode, restarts=False)
+            members[host.name] = rolling.RollingMember(rolling.member(answer).mode, restarts=False)
+        return members
 
-    def _did_not_come_back(self, names: Sequence[str], members: Mapping[str, rolling.RollingMember]) -> str:
-        """The first of these hosts whose restart failed, or ""."""
+    def _find_failed_restart(self, names: Sequence[str], members: Mapping[str, rolling.RollingMember]) -> str:
+        """Return the first of these hosts whose restart has failed, or "" if there is none."""
         return next((name for name in names if members[name].restarts and not self.run.is_alive(name)), "")
+
+    def _list_hosts(self) -> list[Host]:
+        """Return the hosts that have not failed and have resources in this stage."""
+        return [host for host in self.run.alive if self.resources.get(host.name)]
+
+    def _select_resources(self, *, shared: bool) -> StageRun:
+        """Return the stage with only the restarts of shared services, or with everything else."""
+        selected: dict[str, list[Resource]] = {}
+        for name, resources in self.resources.items():
+            if matching := [resource for resource in resources if is_shared(resource) is shared]:
+                selected[name] = matching
+        return replace(self, resources=selected)

@@ -47,7 +47,7 @@ def _read_clocks_again(run: Run) -> None:
         if reading.clock_uncertainty < facts.clock_uncertainty:
             run.facts[host.name] = replace(facts, clock=reading.clock, clock_uncertainty=reading.clock_uncertainty)
 
-    run.on_hosts(FACTS_STAGE, run.alive, read_clock, told=False)
+    run.on_hosts(FACTS_STAGE, run.alive, read_clock, shown=False)
 
 
 def _doubtful_targets(cluster: Cluster, host: Host, everyone: Mapping[str, Facts]) -> Iterator[_Target]:
@@ -74,7 +74,7 @@ def _connect_again(run: Run, targets: Mapping[str, Sequence[_Target]]) -> None:
         outcomes = dict(map(parse_knock, answer.all("knock")))
         run.facts[host.name] = replace(facts, port_probes={**facts.port_probes, **outcomes})
 
-    run.on_hosts(FACTS_STAGE, [host for host in run.alive if targets[host.name]], connect, told=False)
+    run.on_hosts(FACTS_STAGE, [host for host in run.alive if targets[host.name]], connect, shown=False)
 
 
 def _forget_refusals_of_restarted_servers(run: Run, targets: Mapping[str, Sequence[_Target]]) -> None:
@@ -92,7 +92,7 @@ def _forget_refusals_of_restarted_servers(run: Run, targets: Mapping[str, Sequen
         answer = ask_one(run, host, _LIST_LISTENERS, PrintedValues, timeout=run.options.host_timeout)
         listeners_now[host.name] = list(map(parse_listener, answer.all("listener")))
 
-    run.on_hosts(FACTS_STAGE, [host for host in run.alive if host.name in refusing], list_listeners, told=False)
+    run.on_hosts(FACTS_STAGE, [host for host in run.alive if host.name in refusing], list_listeners, shown=False)
 
     for name, other, port in refusals:
         # Without `ss`, the processes are unknown, and the refusal stands.

@@ -113,7 +113,7 @@ def search(run: Run, revoked: str) -> KeySearch:
         execute = partial(run.connection(host).run, timeout=run.options.host_timeout)
         answers[host.name] = answer_to([program], host.name, execute, PrintedValues)
 
-    run.on_hosts("keys", run.alive, ask, told=False)
+    run.on_hosts("keys", run.alive, ask, shown=False)
 
     found = KeySearch(failures=run.report.failures)
     for name in (host.name for host in run.alive):

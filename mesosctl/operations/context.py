@@ -1,16 +1,24 @@
-"""What an operation works with: the cluster, its hosts and its APIs."""
+"""How an operation reaches its cluster: a `ClusterReader` while it plans, and a `ClusterWriter` while it applies.
+
+A reader has no method that applies steps or resources, rewrites the inventory or records a change, and the `Run` that
+it opens has none either. So mypy rejects a plan that calls one of them, directly or through a helper.
+
+The types do not cover what a shell script or a request does. A plan can send its own script to a host (`engine.probe`,
+`Run.connection`, `connect`), and the clients of `apis` also have methods that write. Whoever uses these in a plan must
+only read with them. Nor do the types protect the control machine, where planning fills caches.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Self, TypeVar
 
 from mesosctl.engine.limit import Limit
 from mesosctl.engine.lock import ClusterLock
-from mesosctl.engine.run import AppWatch, Options, Run
+from mesosctl.engine.run import ApplyingRun, AppWatch, Options, Run
 from mesosctl.engine.step import Step
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
@@ -19,14 +27,14 @@ from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster, Host, Keys, learned
 from mesosctl.model.report import HostFailure, HostReport, Report, ReportListener, Result, StageResult, Status
-from mesosctl.operations import gate, record, workflow
+from mesosctl.operations import gate, workflow
+from mesosctl.operations.change_log import ChangeLog
 from mesosctl.operations.events import Events
-from mesosctl.operations.preparation import prepare_cluster_for_run
 from mesosctl.operations.refusals import refuse
+from mesosctl.operations.survey import Survey
 from mesosctl.problems.accepted import Accepted
 from mesosctl.resources.program import Mode
 from mesosctl.settings.problem import InvalidInventory
-from mesosctl.tasks import Effect, Stage
 from mesosctl.tasks.safety_checks import identity
 from mesosctl.transport import Transport
 
@@ -37,103 +45,95 @@ if TYPE_CHECKING:
 CONTROL_MACHINE = "(control machine)"
 """Stands for a host where the audit log lists a changed inventory or key."""
 
+Reader = TypeVar("Reader", bound="ClusterReader")
+"""For a function that returns a writer if it is given one, and otherwise a reader."""
+AnyRun = TypeVar("AnyRun", bound=Run)
 
-def over_ssh(cluster: Cluster) -> Transport:
+
+def connect_over_ssh(cluster: Cluster) -> Transport:
     from mesosctl.transport.ssh import SshTransport  # importing Paramiko takes longer than many commands
 
     return SshTransport(cluster)
 
 
-def apis_over_ssh(cluster: Cluster) -> ClusterApis:
+def open_apis_over_ssh(cluster: Cluster) -> ClusterApis:
     from mesosctl.clients.apis import ClusterApis
 
     return ClusterApis(cluster, via_ssh=True)
 
 
-@dataclass(slots=True)
-class Ledger:
-    """The course of one operation. All its contexts share it, and the runner acts on it."""
-
-    lock: ClusterLock | None = None
-    """None in a dry run."""
-    writable: bool = False
-    """True while the plan is applied."""
-    facts: dict[str, Facts] = field(default_factory=dict)
-    """Of the surveyed hosts, as they were before the operation changed them."""
-    unreachable: dict[str, HostFailure] = field(default_factory=dict)
-    survey: Run | None = None
-    """The survey while its facts still hold. Runs use them and its connections instead of asking again."""
-    verdict: gate.GateVerdict | None = None
-    """The gate's latest. It ends with the survey."""
-    reports: list[Report] = field(default_factory=list)
-    """Everything that was written."""
-    declared: Cluster | None = None
-    """The cluster of the inventory, if the operation has edited that."""
-    watch_apps: AppWatch | None = None
-    """None if the operation has no apps to look after."""
-    sources: dict[Path, BundleSource] = field(default_factory=dict)
-
-    @property
-    def has_changed(self) -> bool:
-        return any(report.count(Status.CHANGED) for report in self.reports)
-
-    def end_survey(self) -> None:
-        if self.survey:
-            self.survey.close()
-        self.survey = self.verdict = None
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Context:
-    """A cluster and the hosts that are selected. `on` and the `with_…` methods give other views of the operation."""
+class ClusterReader:
+    """A cluster, the hosts that are selected in it, and the means to examine them.
+
+    `on`, `accepting` and the `with_…` methods return a copy of the same class, which shares the survey.
+    """
 
     cluster: Cluster
     limit: Limit
+    """The selected hosts and stages."""
     action: str = ""
+    """The operation's name in locks, reports and the audit log."""
     options: Options = field(default_factory=Options)
     events: Events = field(default_factory=Events)
+    """Shows progress and warnings, and asks questions."""
     accepted: Accepted = field(default_factory=Accepted)
+    """The refusals that do not stop the operation."""
     works_without_vault: bool = False
     """See `Operation.works_without_vault`."""
     makes_ssh_keys: bool = True
     """False if the operation has chosen the SSH keys to install."""
-    preview: bool = False
+    shows_preview: bool = False
     """Whether somebody will read the plan before it is applied."""
+    defers_downloads: bool = False
+    """Whether tarballs are downloaded only once a run writes, because the plan may never be applied."""
     diff: bool = False
-    """Whether reports have diffs."""
-    connect: Callable[[Cluster], Transport] = over_ssh
-    open_apis: Callable[[Cluster], ClusterApis] = apis_over_ssh
-    ledger: Ledger = field(default_factory=Ledger)
+    """Whether the operator wants to see diffs."""
+    connect: Callable[[Cluster], Transport] = connect_over_ssh
+    open_apis: Callable[[Cluster], ClusterApis] = open_apis_over_ssh
+    survey: Survey = field(default_factory=Survey)
+    opened_bundles: dict[Path, BundleSource] = field(default_factory=dict)
+    """The cache of `source`, which all copies share."""
 
-    def on(self, *hosts: Host) -> Context:
+    # Copies for other hosts, or for another state of the cluster
+
+    def on(self, *hosts: Host) -> Self:
+        """Return a copy in which only these hosts are selected."""
         return replace(self, limit=replace(self.limit, hosts=hosts))
 
-    def with_cluster(self, cluster: Cluster) -> Context:
-        """Another state of the cluster, with all its hosts selected."""
+    def with_cluster(self, cluster: Cluster) -> Self:
+        """Return a copy for another state of the cluster, with all its hosts and all stages selected."""
         return replace(self, cluster=cluster, limit=Limit(hosts=cluster.hosts, stages=None))
 
-    def with_inventory(self, text: bytes) -> Context:
-        """The cluster as an edited inventory declares it, with the present keys and secrets of this machine."""
-        loaded = read_bytes(self._named(text), self.cluster.path)
+    def with_inventory(self, text: bytes) -> Self:
+        """Return a copy for the cluster that an edited inventory declares. The file is not written.
+
+        That cluster has the keys and secrets that this machine has now.
+        """
+        loaded = read_bytes(self._add_cluster_name(text), self.cluster.path)
         if loaded.cluster is None:
             raise InvalidInventory(self.cluster.path, loaded.problems)
-        cluster = learned.applied(loaded.cluster, self.cluster.origins.learned)
-        return self.with_cluster(cluster).completed()
 
-    def completed(self) -> Context:
-        """With what the surveyed hosts add to the inventory; see `resolve_cluster`."""
-        cluster, survey = resolve_cluster(self.cluster, self.facts), self.ledger.survey
-        if survey and survey.cluster == self.cluster:
-            survey.cluster = cluster
+        cluster = learned.applied(loaded.cluster, self.cluster.origins.learned)
+        return self.with_cluster(cluster).with_resolved_cluster()
+
+    def with_resolved_cluster(self) -> Self:
+        """Return a copy whose cluster is resolved with the facts that the survey has now."""
+        cluster = resolve_cluster(self.cluster, self.facts)
+        self.survey.adopt_resolved_cluster(self.cluster, cluster)
+
         selected = tuple(cluster.host(host.name) for host in self.limit.hosts)
         return replace(self, cluster=cluster, limit=replace(self.limit, hosts=selected))
 
-    def with_keys(self, keys: Keys) -> Context:
+    def with_keys(self, keys: Keys) -> Self:
+        """Return a copy whose steps install exactly these SSH keys."""
         return replace(self, cluster=replace(self.cluster, keys=keys), makes_ssh_keys=False)
 
-    def accepting(self, *ids: str) -> Context:
-        """The context in which these refusals stop nothing, because they forbid what the operation is for."""
+    def accepting(self, *ids: str) -> Self:
+        """Return a copy in which these refusals stop nothing, because they forbid what the operation is for."""
         return replace(self, accepted=self.accepted.waiving(*ids))
+
+    # What is known
 
     @property
     def is_whole(self) -> bool:
@@ -142,204 +142,252 @@ class Context:
 
     @property
     def facts(self) -> Mapping[str, Facts]:
-        """What the survey found on the hosts that it reached: the selected ones, and the cluster's servers."""
-        return self.ledger.facts
+        """The facts of the hosts that the survey has reached: the selected ones, and the cluster's servers."""
+        return self.survey.facts
+
+    @property
+    def unreachable(self) -> Mapping[str, HostFailure]:
+        """The hosts that the survey could not reach, each with the reason."""
+        return self.survey.unreachable
 
     @property
     def source(self) -> BundleSource | None:
-        """The bundle that packages come from, None if the hosts have package sources."""
-        path, sources = self.cluster.bundle, self.ledger.sources
-        if path and path not in sources:
+        """The bundle that packages come from, or None if the hosts have package sources."""
+        path = self.cluster.bundle
+        if not path:
+            return None
+
+        if path not in self.opened_bundles:
             from mesosctl.operations.bundles.offline import BundleSource
 
-            sources[path] = BundleSource(path)
-        return sources[path] if path else None
+            self.opened_bundles[path] = BundleSource(path)
+        return self.opened_bundles[path]
+
+    # Gathering facts
+
+    def gather_facts(
+        self, hosts: Sequence[Host], witnesses: Sequence[Host] = (), *, lock: ClusterLock | None = None
+    ) -> None:
+        """Add the facts of `hosts` and `witnesses` to the survey. With a `lock`, `hosts` are locked as well.
+
+        Raises RefusedError if another operation has locked one of them.
+        """
+        self.survey.expire()
+        unlocked = {host.name for host in witnesses} - {host.name for host in hosts}
+        surveyed = self.on(*{host.name: host for host in (*hosts, *witnesses)}.values())
+
+        with surveyed._show_progress((), quiet=True) as listener:
+            run = surveyed._create_run(Run, self.connect(self.cluster), listener, lock=lock)
+            self.survey.gather(run, unlocked=unlocked)
+
+    def check_identity(self, *, may_shrink: bool = True) -> None:
+        """Raise RefusedError if a surveyed host belongs to another cluster, or if this machine is out of date."""
+        refusals = identity.refusals(self.cluster, self.facts, self.accepted, may_shrink=may_shrink)
+        if self.works_without_vault:
+            refusals = [replace(refusal, may_be_accepted=True) for refusal in refusals]
+        refuse(refusals, self.accepted, command=self.action if self.works_without_vault else "bootstrap")
+
+    def survey_hosts(self, hosts: Sequence[Host]) -> None:
+        """Add more hosts to the survey, without locking them. Raises RefusedError like `check_identity`."""
+        self.gather_facts(hosts)
+        self.check_identity()
+
+    # Trying steps
+
+    def check_steps(self, steps: Sequence[Step], *, revert: bool = False) -> None:
+        """Raise RefusedError if the safety checks would refuse these steps on the selected hosts now."""
+        if gate.checks_of(steps, revert=revert):
+            with self.open_run() as run:
+                workflow.check_and_prepare(run, steps, Mode(write=False, revert=revert), self._workflow_inputs())
+
+    def dry_run_steps(self, steps: Sequence[Step], *, revert: bool = False, diff: bool = False) -> Report:
+        """Return what the steps would change on the selected hosts, also after Ctrl-C.
+
+        Raises RefusedError if the safety checks refuse them.
+        """
+        with self._open_run(ApplyingRun, steps) as run:
+            workflow.run_steps(run, steps, Mode(write=False, revert=revert, diff=diff), self._workflow_inputs())
+
+        self.events.ran(run.report, writes=False)
+        return run.report
+
+    def compare_with_steps(self, steps: Sequence[Step], cluster: Cluster) -> Report:
+        """Return how the selected hosts differ from the steps' resources for `cluster`, without any safety check."""
+        with self._open_run(ApplyingRun) as run:
+            run.gather()
+            workflow.run_stages(run, steps, Mode(write=False), cluster=cluster)
+        return run.report
+
+    # Other questions to the cluster
+
+    def open_run(self, *, transport: Transport | None = None) -> AbstractContextManager[Run]:
+        """Open a run that asks the selected hosts questions. It may log in with another `transport`."""
+        return self._open_run(Run, transport=transport)
+
+    def log_in(self, transport: Transport) -> Report:
+        """Log in to the selected hosts with another transport, and do nothing else there."""
+        with self.open_run(transport=transport) as run:
+            run.on_hosts("login", run.hosts, lambda host: run.connection(host).close())
+        return run.report
 
     @contextmanager
     def apis(self) -> Iterator[ClusterApis]:
-        """Clients of the leading master and of Marathon."""
+        """Open clients of the leading master and of Marathon."""
         apis = self.open_apis(self.cluster)
         try:
             yield apis
         finally:
             apis.close()
 
-    def survey(self, locked: Sequence[Host], others: Sequence[Host] = ()) -> None:
-        """Survey more hosts in the course of an operation. Nothing is written to a host that was not surveyed."""
-        self.gather(locked, others)
-        self.check_identity()
-
-    def gather(self, locked: Sequence[Host], others: Sequence[Host]) -> None:
-        """Gather the facts of hosts, and lock the first of them. Raises RefusedError if another run has a lock."""
-        self.ledger.end_survey()
-        hosts = list({host.name: host for host in (*locked, *others)}.values())
-        with self.on(*hosts)._watch([], quiet=True) as listener:
-            run = self.ledger.survey = self._new_run(self.connect(self.cluster), hosts, listener, self.ledger.lock)
-            run.gather(unlocked={host.name for host in others} - {host.name for host in locked})
-        self.ledger.facts.update(run.facts)
-        self.ledger.unreachable.update(run.report.failures)
-
-    def check_identity(self, *, may_shrink: bool = True) -> None:
-        """Raise RefusedError if a surveyed host belongs to another cluster, or if this machine is out of date."""
-        refusals = identity.refusals(self.cluster, self.ledger.facts, self.accepted, may_shrink=may_shrink)
-        if self.works_without_vault:
-            refusals = [replace(refusal, may_be_accepted=True) for refusal in refusals]
-        refuse(refusals, self.accepted, command=self.action if self.works_without_vault else "bootstrap")
-
-    def check(self, steps: Sequence[Step], *, revert: bool = False) -> None:
-        """Raise RefusedError if `execute` would refuse these steps now."""
-        if gate.checks_of(steps, revert=revert):
-            with self.run() as run:
-                self._admit(run, steps, Mode(write=False, revert=revert))
-
-    def execute(self, steps: Sequence[Step], mode: Mode, *, final: bool = False) -> Report:
-        """Take the selected hosts through the gate, and then through the steps. Returns the report, also after Ctrl-C.
-
-        With `final` the operation is done with these hosts, and their last program releases their locks. That saves a
-        round trip, and is the only way if the run removes the key that we log in with.
-        """
-        stages = [step.stage for step in steps]
-        with self._run(stages, writes=mode.write, quiet=not mode.write, final=final) as run:
-            try:
-                cluster, facts = self._admit(run, steps, mode)
-                cluster = record.store(run, cluster, facts, _installed_by(steps, mode), mode)
-                if self.source and not mode.revert:
-                    steps = self.source.steps(steps)
-                workflow.execute(run, steps, mode, cluster=cluster)
-            except KeyboardInterrupt:
-                run.report.interrupted = True
-        self.events.ran(run.report, writes=mode.write)
-        return run.report
-
-    def run(
-        self, *, writes: bool = False, final: bool = False, transport: Transport | None = None
-    ) -> AbstractContextManager[Run]:
-        """A run on the selected hosts for programs that are not steps. It may log in with another `transport`."""
-        return self._run([], writes=writes, quiet=True, final=final, transport=transport)
-
-    def log_in(self, transport: Transport) -> Report:
-        """Log in to the selected hosts with another transport, and do nothing else there."""
-        with self.run(transport=transport) as run:
-            run.on_hosts("login", run.hosts, lambda host: run.connection(host).close())
-        return run.report
-
-    def changing(self, change: str, host: str = CONTROL_MACHINE) -> None:
-        """Record a change that is not made by a run: one through an API, or on the control machine."""
-        self._begin_writing()
-        self.ledger.end_survey()
-        stage = StageResult(stage=self.action, results=[Result(resource=change, status=Status.CHANGED)])
-        hosts = {host: HostReport(host=host, stages=[stage])}
-        self.ledger.reports.append(Report(run_id="", cluster=self.cluster.name, action=self.action, hosts=hosts))
-
-    def write_inventory(self, text: bytes) -> Context:
-        """Replace the inventory. Returns the context of the cluster that it declares."""
-        edited = self.with_inventory(text)
-        self.changing(self.cluster.path.name)
-        edit.write(self.cluster.path, self._named(text))
-        if exported.is_exported(text):
-            self.events.warn(exported.reminder(self.cluster, edited.cluster))
-        self.ledger.declared = edited.cluster
-        return edited
-
-    def _admit(self, run: Run, steps: Sequence[Step], mode: Mode) -> tuple[Cluster, Mapping[str, Facts]]:
-        """Take a run through the gate. Returns the cluster that its steps set up, and the facts that hold now."""
-        components = _installed_by(steps, mode)
-        servers: list[Host] = []
-        if components:
-            self._fetch_tarballs(download=mode.write or not self.preview)
-            outside = self.facts.keys() - run.report.hosts
-            servers = [host for host in self.cluster.hosts if host.is_server and host.name in outside]
-        # The checks of a preview have not seen the tarballs that were downloaded just now.
-        earlier = None if mode.write and self.preview else self.ledger.verdict
-        self.ledger.verdict = gate.admit(
-            run, steps, revert=mode.revert, servers=servers, accepted=self.accepted, source=self.source, earlier=earlier
-        )
-        survey = self.ledger.verdict.survey
-        cluster = prepare_cluster_for_run(survey, components, store=mode.write, makes_ssh_keys=self.makes_ssh_keys)
-        return cluster, survey.all_facts
-
-    def _fetch_tarballs(self, *, download: bool) -> None:
-        """Bring the inventory's tarballs to this machine. The checks look at which runtime they contain."""
-        if self.source:
-            self.source.provide_tarballs(self.cluster)
-        if download:
-            from mesosctl.distribution import tarball  # also imports everything that downloads
-
-            tarball.ensure(self.cluster)
-
-    def _named(self, text: bytes) -> bytes:
-        """Without a name, an inventory with other masters would describe another cluster."""
-        return edit.with_name(self.cluster.path, text, self.cluster.name)
-
-    def _begin_writing(self) -> None:
-        if not self.ledger.writable:
-            raise RuntimeError(f"the plan of {self.action} tried to change something")
-
     @contextmanager
-    def _run(
+    def _open_run(
         self,
-        stages: Sequence[Stage],
+        run_class: type[AnyRun],
+        steps: Sequence[Step] = (),
         *,
-        writes: bool,
-        quiet: bool,
-        final: bool = False,
         transport: Transport | None = None,
-    ) -> Iterator[Run]:
-        ledger = self.ledger
-        if writes:
-            self._begin_writing()
-            if new := [host for host in self.limit.hosts if host.name not in {*ledger.facts, *ledger.unreachable}]:
-                self.survey(new)
-        survey = ledger.survey if ledger.survey and not transport and ledger.survey.cluster == self.cluster else None
-        with self._watch(stages, quiet=quiet) as listener:
-            through = survey.transport if survey else transport or self.connect(self.cluster)
-            run = self._new_run(through, self.limit.hosts, listener, ledger.lock if writes else None, final=final)
-            if survey:
-                run.follow(survey)
-            if writes:
-                ledger.reports.append(run.report)
-                run.watch_apps = ledger.watch_apps
+        quiet: bool = True,
+        could_write: bool = False,
+        lock: ClusterLock | None = None,
+        release_locks: bool = False,
+    ) -> Iterator[AnyRun]:
+        """Open a run on the selected hosts, with the survey's facts and connections if those are still current."""
+        shared_transport = None if transport else self.survey.transport_for(self.cluster)
+
+        with self._show_progress(steps, quiet=quiet) as listener:
+            transport = transport or shared_transport or self.connect(self.cluster)
+            run = self._create_run(run_class, transport, listener, lock=lock, release_locks=release_locks)
+            if shared_transport:
+                self.survey.share_with(run)
+
             try:
                 with run:
                     yield run
             finally:
-                if writes or run.report.interrupted:
-                    ledger.end_survey()
+                self.survey.expire_after(run, could_write=could_write)
 
-    def _new_run(
+    def _create_run(
         self,
+        run_class: type[AnyRun],
         transport: Transport,
-        hosts: Sequence[Host],
         listener: ReportListener,
-        lock: ClusterLock | None,
         *,
-        final: bool = False,
-    ) -> Run:
-        return Run(
+        lock: ClusterLock | None,
+        release_locks: bool = False,
+    ) -> AnyRun:
+        return run_class(
             self.cluster,
             transport,
             action=self.action,
             lock=lock,
-            final=final,
-            hosts=hosts,
+            release_locks=release_locks,
+            hosts=self.limit.hosts,
             listener=listener,
             options=self.options,
         )
 
-    def _watch(self, stages: Sequence[Stage], *, quiet: bool) -> AbstractContextManager[ReportListener]:
+    def _show_progress(self, steps: Sequence[Step], *, quiet: bool) -> AbstractContextManager[ReportListener]:
         names = [host.name for host in self.limit.hosts]
+        stages = [step.stage for step in steps]
         return self.events.watch(f"{self.action} {self.cluster.name}", names, stages, quiet=quiet)
 
+    def _workflow_inputs(self) -> workflow.Inputs:
+        return workflow.Inputs(
+            survey=self.survey,
+            accepted=self.accepted,
+            bundle=self.source,
+            defers_downloads=self.defers_downloads,
+            makes_ssh_keys=self.makes_ssh_keys,
+        )
 
-def _installed_by(steps: Sequence[Step], mode: Mode) -> set[str]:
-    installing = (step for step in steps if step.effect is Effect.INSTALL and not mode.revert)
-    return {name for step in installing for name in step.stage.components}
+    def _add_cluster_name(self, text: bytes) -> bytes:
+        """Return the inventory with the cluster's name. Without it, other masters would mean another cluster."""
+        return edit.with_name(self.cluster.path, text, self.cluster.name)
 
 
-def expect(report: Report, fix: str) -> None:
-    """Raise MesosctlError if a host failed, and KeyboardInterrupt after Ctrl-C."""
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClusterWriter(ClusterReader):
+    """A reader that can also change the cluster. The runner creates it once the plan is checked and confirmed."""
+
+    lock: ClusterLock | None = None
+    """The operation's lock, which every program that writes renews on its host."""
+    change_log: ChangeLog = field(default_factory=ChangeLog)
+    watch_apps: AppWatch | None = None
+    """Waits for the apps after a restart that ends their tasks. None if there are no apps to look after."""
+
+    @classmethod
+    def from_reader(
+        cls, reader: ClusterReader, *, lock: ClusterLock, change_log: ChangeLog, watch_apps: AppWatch | None
+    ) -> Self:
+        inherited = {field.name: getattr(reader, field.name) for field in fields(ClusterReader)}
+        return cls(**inherited, lock=lock, change_log=change_log, watch_apps=watch_apps)
+
+    def lock_hosts(self, hosts: Sequence[Host], witnesses: Sequence[Host] = ()) -> None:
+        """Lock and survey more hosts, and survey the `witnesses` with them. Raises RefusedError."""
+        self.gather_facts(hosts, witnesses, lock=self.lock)
+        self.check_identity()
+
+    def apply_steps(
+        self, steps: Sequence[Step], *, revert: bool = False, diff: bool = False, release_locks: bool = False
+    ) -> Report:
+        """Apply the steps to the selected hosts, or undo them with `revert`. Returns the report, also after Ctrl-C.
+
+        Pass `release_locks` if the operation is done with these hosts. Their last program then releases their locks.
+        That saves a round trip, and is the only way if the steps remove the key that we log in with.
+
+        Raises RefusedError if the safety checks refuse the steps.
+        """
+        with self._open_writing_run(steps, quiet=False, release_locks=release_locks) as run:
+            workflow.run_steps(run, steps, Mode(write=True, revert=revert, diff=diff), self._workflow_inputs())
+
+        self.events.ran(run.report, writes=True)
+        return run.report
+
+    def open_writing_run(self, *, release_locks: bool = False) -> AbstractContextManager[ApplyingRun]:
+        """Open a run for changes to the selected hosts that are not steps. It passes no safety check."""
+        return self._open_writing_run((), quiet=True, release_locks=release_locks)
+
+    def record_change(self, change: str, host: str = CONTROL_MACHINE) -> None:
+        """Record a change that no run makes: one through an API, or one on the control machine."""
+        self.survey.expire()
+
+        stage = StageResult(stage=self.action, results=[Result(resource=change, status=Status.CHANGED)])
+        hosts = {host: HostReport(host=host, stages=[stage])}
+        self.change_log.reports.append(Report(run_id="", cluster=self.cluster.name, action=self.action, hosts=hosts))
+
+    def write_inventory(self, text: bytes) -> Self:
+        """Replace the inventory file, and return a copy for the cluster that it now declares."""
+        edited = self.with_inventory(text)
+        self.record_change(self.cluster.path.name)
+        edit.write(self.cluster.path, self._add_cluster_name(text))
+
+        if exported.is_exported(text):
+            self.events.warn(exported.reminder(self.cluster, edited.cluster))
+        self.change_log.edited_cluster = edited.cluster
+        return edited
+
+    @contextmanager
+    def _open_writing_run(self, steps: Sequence[Step], *, quiet: bool, release_locks: bool) -> Iterator[ApplyingRun]:
+        # Nothing is written to a host that was not surveyed: it might belong to another cluster.
+        if new_hosts := [host for host in self.limit.hosts if not self.survey.has_asked(host.name)]:
+            self.lock_hosts(new_hosts)
+
+        with self._open_run(
+            ApplyingRun, steps, quiet=quiet, could_write=True, lock=self.lock, release_locks=release_locks
+        ) as run:
+            self.change_log.reports.append(run.report)
+            run.watch_apps = self.watch_apps
+            yield run
+
+
+def raise_if_failed(report: Report, fix: str) -> None:
+    """Raise MesosctlError for the first host that has failed, and KeyboardInterrupt after Ctrl-C.
+
+    `fix` tells the operator how to continue.
+    """
     if report.interrupted:
         raise KeyboardInterrupt
+
     for name, failure in report.failures.items():
         advice = "\n  ".join(filter(None, (failure.fix, fix)))
         raise MesosctlError(f"{failure.cause}: {failure.message}", where=name, fix=advice)

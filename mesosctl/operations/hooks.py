@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from mesosctl import tasks
-from mesosctl.engine.run import Run
+from mesosctl.engine.run import ApplyingRun, Run
 from mesosctl.engine.step import Step
 from mesosctl.model import Cluster, Role, TlsPhase
 from mesosctl.model.distribution import Capability
@@ -22,7 +22,7 @@ CONFIGURE = "configure"
 class Hook:
     """One run's hook. It is created before the first change."""
 
-    run: Run
+    run: ApplyingRun
     steps: Sequence[Step]
     mode: Mode
     has_work_after: bool = False
@@ -38,7 +38,7 @@ class Hook:
 class ZooKeeperMembers(Hook):
     """Servers join and leave one at a time, before any client is configured."""
 
-    def __init__(self, run: Run, steps: Sequence[Step], mode: Mode) -> None:
+    def __init__(self, run: ApplyingRun, steps: Sequence[Step], mode: Mode) -> None:
         super().__init__(run, steps, mode)
         self._changes = members.changes(run.cluster, run.facts) if changes_members(run, steps) else ()
 

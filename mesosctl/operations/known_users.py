@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 from mesosctl.model.users import Users
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.record import recall
 
 
-def current_users(context: Context) -> Users:
+def current_users(context: ClusterReader) -> Users:
     """The users that this machine and the servers know. Only this machine's if no server answers, with a warning."""
     cluster = context.cluster
     if not logins.are_used(cluster):
         return ()
-    with context.on(*(host for host in cluster.hosts if host.is_server)).run() as run:
+    with context.on(*(host for host in cluster.hosts if host.is_server)).open_run() as run:
         run.gather()
     if not run.facts:
         context.events.warn("warning: no server can be reached, so changes from other control machines are missing")

@@ -11,7 +11,7 @@ from mesosctl.inventory import edit
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.record import Member, Record
 from mesosctl.model.state import ClusterState
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.problems import Problem
 from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.support.text import host_list, some
@@ -21,7 +21,7 @@ from mesosctl.tasks.record import members
 from mesosctl.tasks.safety_checks import machines, membership
 
 
-def refusals(context: Context, leaving: Collection[str], *, configures: bool) -> list[Problem]:
+def refusals(context: ClusterReader, leaving: Collection[str], *, configures: bool) -> list[Problem]:
     """`leaving` are the hosts that the operation itself gives up. `configures`: it gives hosts their roles."""
     cluster = context.cluster
     if configures and (mistaken := _mistaken_machines(context)):
@@ -36,11 +36,11 @@ def refusals(context: Context, leaving: Collection[str], *, configures: bool) ->
     silent = [member for member in unlisted if Role.AGENT in member.roles and member.name not in judged]
     problems += _with_tasks(context, silent)
     if configures:
-        problems += membership.unreached_servers(cluster, context.ledger.unreachable)
+        problems += membership.unreached_servers(cluster, context.unreachable)
     return problems
 
 
-def announce(context: Context, leaving: Collection[str]) -> None:
+def announce(context: ClusterReader, leaving: Collection[str]) -> None:
     """Say which members a run drops, and which addresses it has found."""
     _announce_addresses(context)
     unlisted = members.find_unlisted(context.cluster, context.facts)
@@ -49,7 +49,7 @@ def announce(context: Context, leaving: Collection[str]) -> None:
         context.events.say(f"The inventory no longer has {host_list(dropped, 60)}; {effect}.")
 
 
-def _announce_addresses(context: Context) -> None:
+def _announce_addresses(context: ClusterReader) -> None:
     cluster, facts = context.cluster, context.facts
     surveyed = [host for host in cluster.hosts if host.name in facts]
     found = [host for host in surveyed if host.place and host.address not in own_addresses(facts[host.name])]
@@ -87,7 +87,7 @@ def relisted(cluster: Cluster, record: Record, name: str) -> tuple[bytes, list[M
     return text, unlisted
 
 
-def _mistaken_machines(context: Context) -> list[Problem]:
+def _mistaken_machines(context: ClusterReader) -> list[Problem]:
     """Hosts outside the survey are asked only if they may be the same machine as another."""
     cluster, facts = context.cluster, dict(context.facts)
     facts |= _facts_of(context, _possible_doubles(context))
@@ -108,7 +108,7 @@ def _mistaken_machines(context: Context) -> list[Problem]:
     ]
 
 
-def _possible_doubles(context: Context) -> list[Host]:
+def _possible_doubles(context: ClusterReader) -> list[Host]:
     """Members whose mark a new host has, and new hosts while a member is missing."""
     cluster, facts = context.cluster, context.facts
     recorded = cluster.record.roles if cluster.record else {}
@@ -118,23 +118,23 @@ def _possible_doubles(context: Context) -> list[Host]:
     doubles = [host for host in cluster.hosts if host.entry in marks]
     if members.find_unlisted(cluster, facts):
         doubles += new
-    return [host for host in doubles if host.name not in facts and host.name not in context.ledger.unreachable]
+    return [host for host in doubles if host.name not in facts and host.name not in context.unreachable]
 
 
 def _is_half_removed(cluster: Cluster, member: Member) -> bool:
     return ClusterState(cluster.state_dir).departure_marker(member.name).exists()
 
 
-def _facts_of(context: Context, hosts: Sequence[Host]) -> dict[str, Facts]:
+def _facts_of(context: ClusterReader, hosts: Sequence[Host]) -> dict[str, Facts]:
     if not hosts:
         return {}
     # A transport of its own: another machine may have taken the name of one of these hosts.
-    with context.on(*hosts).run(transport=context.connect(context.cluster)) as run:
+    with context.on(*hosts).open_run(transport=context.connect(context.cluster)) as run:
         run.gather()
     return run.facts
 
 
-def _with_tasks(context: Context, silent: Sequence[Member]) -> Iterator[Problem]:
+def _with_tasks(context: ClusterReader, silent: Sequence[Member]) -> Iterator[Problem]:
     """An agent that SSH does not reach may still be connected to the masters. A dead one has nothing to lose."""
     if not silent:
         return

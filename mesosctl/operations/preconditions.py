@@ -9,7 +9,7 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inspection import disasters
 from mesosctl.model import Host, Role
 from mesosctl.operations.base import Precondition
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.refusals import refuse
 from mesosctl.problems import Problem
 from mesosctl.support.text import host_list
@@ -21,7 +21,7 @@ LOST = "If a host is permanently lost: mesosctl replace HOST NEW=ADDRESS --force
 
 
 def all_hosts_selected(why: str) -> Precondition:
-    def check(context: Context) -> None:
+    def check(context: ClusterReader) -> None:
         if not context.is_whole:
             raise RefusedError(why, fix="leave out --limit")
 
@@ -31,10 +31,10 @@ def all_hosts_selected(why: str) -> Precondition:
 def reachable(*roles: Role) -> Precondition:
     """All hosts with one of these roles must answer; without roles, all hosts."""
 
-    def check(context: Context) -> None:
+    def check(context: ClusterReader) -> None:
         hosts = [host for host in context.cluster.hosts if not roles or host.roles & set(roles)]
         if silent := _silent(context, hosts):
-            failure = context.ledger.unreachable[silent[0]]
+            failure = context.unreachable[silent[0]]
             raise MesosctlError(
                 f"{host_list(silent, 60)} cannot be reached; nothing was changed\n"
                 f"  {silent[0]}: {failure.cause}: {failure.message}",
@@ -44,7 +44,7 @@ def reachable(*roles: Role) -> Precondition:
     return check
 
 
-def spare_voter(context: Context) -> None:
+def spare_voter(context: ClusterReader) -> None:
     """Every running service that votes must keep its quorum while one of its members restarts."""
     voting = {stage.quorum_role for stage in STAGES}
     refusals = []
@@ -62,7 +62,7 @@ def spare_voter(context: Context) -> None:
 def quorum_without(leaving: str) -> Precondition:
     """A majority of the ZooKeeper servers that stay must answer: otherwise they cannot agree on any change."""
 
-    def check(context: Context) -> None:
+    def check(context: ClusterReader) -> None:
         staying = [host for host in context.cluster.with_role(Role.ZOOKEEPER) if host.name != leaving]
         silent = _silent(context, staying)
         if silent and 0 < len(staying) - len(silent) < majority(len(staying)):
@@ -73,17 +73,17 @@ def quorum_without(leaving: str) -> Precondition:
     return check
 
 
-def data_intact(context: Context) -> None:
+def data_intact(context: ClusterReader) -> None:
     """ZooKeeper must have the state of the Marathon whose tasks run. `bootstrap --accept` overrides that."""
     if loss := disasters.lost_data(context.cluster, context.facts):
         refuse([replace(loss, may_be_accepted=True)], context.accepted)
 
 
-def no_disaster(context: Context) -> None:
+def no_disaster(context: ClusterReader) -> None:
     """Services that are started without ZooKeeper's data or quorum would only be waited for in vain."""
-    diagnosed = disasters.diagnose(context.cluster, context.facts, context.ledger.unreachable)
+    diagnosed = disasters.diagnose(context.cluster, context.facts, context.unreachable)
     refuse(diagnosed)
 
 
-def _silent(context: Context, hosts: Sequence[Host]) -> list[str]:
-    return [host.name for host in hosts if host.name in context.ledger.unreachable]
+def _silent(context: ClusterReader, hosts: Sequence[Host]) -> list[str]:
+    return [host.name for host in hosts if host.name in context.unreachable]

@@ -8,7 +8,7 @@ from typing import TypeVar
 from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
 from mesosctl.inspection.proxy import proxy_present, proxy_trial
 from mesosctl.model import Host, Proxy
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.refusals import refuse
 from mesosctl.problems import Problem
 from mesosctl.support.text import host_list
@@ -19,7 +19,7 @@ REFUSED_LOGIN, UNREACHABLE = "proxy-login", "proxy-unreachable"
 Finding = TypeVar("Finding", ProxyTrial, ProxyOverride)
 
 
-def try_changed_settings(context: Context, *, command: str = "", always: bool = False) -> None:
+def try_changed_settings(context: ClusterReader, *, command: str = "", always: bool = False) -> None:
     """Try the declared proxy if any selected host has other settings, or `always`. Raises RefusedError.
 
     The runner does this for every operation that writes the settings. A refusal names the `--accept` of `command`.
@@ -33,7 +33,7 @@ def try_changed_settings(context: Context, *, command: str = "", always: bool = 
     if not (always or previous or changes_exceptions):
         return
 
-    with context.on(*reached).run() as run:
+    with context.on(*reached).open_run() as run:
         trials = proxy_trial.gather(run)
 
     # New exceptions alone cut no host off, and an expired password must not keep a host from leaving.
@@ -49,11 +49,11 @@ def try_changed_settings(context: Context, *, command: str = "", always: bool = 
             warn(context, hosts, trial)
 
 
-def reached_hosts(context: Context) -> list[Host]:
+def reached_hosts(context: ClusterReader) -> list[Host]:
     return [host for host in context.limit.hosts if host.name in context.facts]
 
 
-def previous_proxies(context: Context) -> dict[Proxy, list[Host]]:
+def previous_proxies(context: ClusterReader) -> dict[Proxy, list[Host]]:
     """The proxies and logins that the run would replace, with their hosts. A new host has an empty one."""
     declared = _access(context.cluster.proxy)
     previous: dict[Proxy, list[Host]] = {}
@@ -81,11 +81,11 @@ def _unusable(trials: Mapping[str, Sequence[ProxyTrial]]) -> Iterator[Problem]:
             yield Problem(UNREACHABLE, hosts, text, trial.fix, may_be_accepted=True)
 
 
-def _works(context: Context, proxy: Proxy) -> bool:
+def _works(context: ClusterReader, proxy: Proxy) -> bool:
     """Whether any host can use any of the addresses."""
     if not proxy.configured:
         return False
-    with context.run() as run:
+    with context.open_run() as run:
         trials = proxy_trial.gather(run, proxy=proxy)
     return any(not proxy_trial.has_failed([trial]) for of_host in trials.values() for trial in of_host)
 
@@ -99,7 +99,7 @@ def grouped(by_host: Mapping[str, Sequence[Finding]]) -> Iterator[tuple[tuple[st
     return ((tuple(names), finding) for finding, names in hosts.items())
 
 
-def warn(context: Context, hosts: Sequence[str], finding: ProxyTrial | ProxyOverride) -> None:
+def warn(context: ClusterReader, hosts: Sequence[str], finding: ProxyTrial | ProxyOverride) -> None:
     context.events.warn(
         f"warning: {host_list(hosts, 60)}: {finding.message}" + (f"\n  → {finding.fix}" if finding.fix else "")
     )

@@ -8,7 +8,7 @@ from dataclasses import replace
 from functools import partial
 
 from mesosctl.engine import lock
-from mesosctl.engine.run import Run
+from mesosctl.engine.run import ApplyingRun
 from mesosctl.engine.stage import StageRun
 from mesosctl.engine.step import Step
 from mesosctl.errors import MesosctlError
@@ -43,7 +43,9 @@ def configures(components: Collection[str]) -> bool:
     return "identity" in components
 
 
-def store(run: Run, cluster: Cluster, facts: Mapping[str, Facts], components: Collection[str], mode: Mode) -> Cluster:
+def store(
+    run: ApplyingRun, cluster: Cluster, facts: Mapping[str, Facts], components: Collection[str], mode: Mode
+) -> Cluster:
     """Give the next revision to all servers that have `facts`, also outside the run. Returns the cluster with it.
 
     Raises MesosctlError if servers answer and none takes it: other control machines would undo the run's changes.
@@ -62,7 +64,7 @@ def store(run: Run, cluster: Cluster, facts: Mapping[str, Facts], components: Co
     failures: dict[str, HostFailure] = {}
     outside = [host for host in servers if host.name not in run.report.hosts]
     if mode.write and outside:
-        with run.aside(outside) as other_run:
+        with run.for_other_hosts(outside) as other_run:
             failures |= _take(other_run, needs(outside), mode)
     failures |= _take(run, needs([cluster.host(host.name) for host in run.alive]), mode)
     if mode.write:
@@ -74,7 +76,7 @@ def store(run: Run, cluster: Cluster, facts: Mapping[str, Facts], components: Co
     return replace(cluster, record=record)
 
 
-def _take(run: Run, resources: Mapping[str, list[Resource]], mode: Mode) -> Mapping[str, HostFailure]:
+def _take(run: ApplyingRun, resources: Mapping[str, list[Resource]], mode: Mode) -> Mapping[str, HostFailure]:
     if any(resources.values()):
-        StageRun(run=run, name=STAGE.name, resources=resources, mode=mode, last=False).take()
+        StageRun(run=run, name=STAGE.name, resources=resources, mode=mode, is_last=False).apply()
     return run.report.failures

@@ -1,4 +1,17 @@
-"""Performs an operation: survey, complete, plan, check, ask, apply, confirm."""
+"""Performs an operation: one command's change to a cluster. `perform` lists the phases that every operation has.
+
+The command has read the inventory, and passes an `Operation` (`base.py`), such as `Bootstrap`. The operation decides
+what to do. The runner adds what no operation may leave out: locks, safety checks, the question and the audit log.
+
+The operation reaches the cluster through its *context* (`context.py`). Until the plan is confirmed, that is a
+`ClusterReader`, which can gather facts and make dry runs. Only `Operation.apply` gets a `ClusterWriter`, which can also
+apply steps (`workflow.py`). So an operation that is refused or declined has changed nothing.
+
+Ctrl-C undoes nothing, and the command exits with 130. Wherever it arrives, the audit record is completed and the locks
+are released. During a run of steps it ends that run, whose report says `interrupted`; `engine/run.py` describes what
+happens on the hosts. The operation then returns that report, or raises KeyboardInterrupt. Every change is made only
+where a host differs from the inventory, so the same command continues where this one stopped.
+"""
 
 from __future__ import annotations
 
@@ -15,17 +28,20 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory import edition_choice, naming
 from mesosctl.model import Host, origins
 from mesosctl.model.report import HostReport, Report, new_run_id
-from mesosctl.operations import hooks, membership, proxy_gate
+from mesosctl.operations import membership, proxy_gate
 from mesosctl.operations.agents import agent_changes
-from mesosctl.operations.base import Operation, Outcome, P, Plan, PlannedRun, R
-from mesosctl.operations.context import Context, Ledger
+from mesosctl.operations.base import Operation, Outcome, P, Plan, Precondition, R
+from mesosctl.operations.change_log import ChangeLog
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.dependents.rule import Dependents
 from mesosctl.operations.refusals import SafetyRefusal, refuse
+from mesosctl.operations.survey import Survey
 from mesosctl.problems.accepted import Accepted
 from mesosctl.settings.mask import Mask
 from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.record import cache
 from mesosctl.tasks.safety_checks import authority
+from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.transport import certificate_ends
 
 CONTINUE = "Completed steps stay in place. Run the command again to continue."
@@ -33,19 +49,31 @@ CONTINUE = "Completed steps stay in place. Run the command again to continue."
 
 @dataclass(frozen=True, slots=True)
 class Performed(Generic[P, R]):
+    """The result of `perform`. The command prints it, and derives its exit code from `report`."""
+
     plan: P
     outcome: R | None
     """None after a dry run, and if there was nothing to do."""
 
     @property
     def report(self) -> Report | None:
-        """The report that stands for the operation."""
+        """The report that stands for the whole operation."""
         return self.outcome.report if self.outcome else self.plan.report
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Checked:
+    """The result of `check_only`."""
+
+    context: ClusterReader
+    """The resolved cluster, with the facts of all hosts that have answered."""
+    surveyed_run: SurveyedRun
+    """What the safety checks have seen and passed."""
 
 
 def perform(
     operation: Operation[P, R],
-    context: Context,
+    context: ClusterReader,
     *,
     dry_run: bool = False,
     yes: bool = False,
@@ -55,221 +83,328 @@ def perform(
 
     Raises RefusedError only if nothing was changed. Raises any other MesosctlError, and KeyboardInterrupt.
     """
-    context = _context_of(operation, context, preview=dry_run or not yes)
-    with ExitStack() as stack:
-        stack.callback(context.ledger.end_survey)
-        if not dry_run:
-            stack.enter_context(_locked_and_audited(context, operation.hosts(context)))
+    shows_preview = dry_run or not yes
+    context = _prepare_context(operation, context, shows_preview=shows_preview, defers_downloads=shows_preview)
+    hosts = operation.hosts(context)
+    change_log = ChangeLog()
 
-        _survey(operation, context)
-        context = _complete(operation, context)
-        plan = _plan(operation, context)
-        dependents = _check(operation, plan, context)
-        plan = _present(operation, plan, context, dependents, show)
+    with ExitStack() as cleanup:
+        cleanup.callback(context.survey.expire)  # closes the connections
+        lock = None if dry_run else cleanup.enter_context(_lock_and_audit(context, hosts, change_log))
+
+        _survey_hosts(operation, context, hosts, lock)
+        context = _resolve_cluster(operation, context)
+        plan = _make_plan(operation, context)
+        dependents = _check_plan(operation, plan, context)
+        plan = _show_plan(operation, plan, context, dependents, show)
+
         if dry_run or not plan.pending:
-            return _leave_unchanged(plan, context, dry_run=dry_run)
-        _ask(plan, context, dependents, yes=yes)
-        outcome = _apply(operation, plan, context)
-        _note_certificates(plan, outcome)
-        _confirm(outcome, context, dependents)
+            _finish_without_changes(plan, context, change_log, dry_run=dry_run)
+            return Performed(plan, None)
+
+        has_asked = _ask_operator(plan, context, yes=yes)
+        watch_apps = dependents.note_working(afresh=has_asked)
+
+        assert lock
+        writer = ClusterWriter.from_reader(context, lock=lock, change_log=change_log, watch_apps=watch_apps)
+        outcome = _apply_plan(operation, plan, writer)
+        _confirm_outcome(plan, outcome, writer, dependents)
         return Performed(plan, outcome)
 
 
-def _survey(operation: Operation[P, R], context: Context) -> None:
-    """Lock the operation's hosts, and gather their facts and those of the cluster's servers."""
+@contextmanager
+def check_only(
+    operation: Operation[P, R],
+    context: ClusterReader,
+    *,
+    preconditions: Sequence[Precondition] = (),
+    download: bool = False,
+) -> Iterator[Checked]:
+    """Plan and check an operation whose steps somebody else will apply, as the tasks of an Ansible playbook do.
+
+    This surveys all hosts of the cluster, locks none, and makes no dry run. `preconditions` are called before the
+    operation's own. With `download`, the checks also see the tarballs that this machine does not have yet.
+
+    The body of the `with` statement can make further checks over the survey's connections. When it ends, the operator
+    is warned of everything that was accepted. Raises RefusedError, and any other MesosctlError.
+    """
+    context = _prepare_context(operation, context, shows_preview=False, defers_downloads=not download)
+    try:
+        _survey_hosts(operation, context, context.cluster.hosts, lock=None)
+        context = _resolve_cluster(operation, context)
+        plan = _make_plan(operation, context, preconditions)
+        dependents = _check_plan(operation, plan, context)
+        _announce_members(operation, plan, context)
+
+        assert context.survey.verdict, "the operation has no steps that a safety check protects"
+        yield Checked(context=context, surveyed_run=context.survey.verdict.survey)
+
+        _warn_of_losses(context, dependents)
+        _warn_of_unmatched_ids(context)
+    finally:
+        context.survey.expire()
+
+
+# The phases, in their order
+
+
+def _prepare_context(
+    operation: Operation[P, R], context: ClusterReader, *, shows_preview: bool, defers_downloads: bool
+) -> ClusterReader:
+    """Return the command's context with the operation's settings and an empty survey."""
+    return replace(
+        context,
+        action=operation.action,
+        accepted=Accepted(context.accepted.ids, waived=operation.accepts, command=operation.accepts_with),
+        works_without_vault=operation.works_without_vault,
+        shows_preview=shows_preview,
+        defers_downloads=defers_downloads,
+        survey=Survey(),
+    )
+
+
+@contextmanager
+def _lock_and_audit(context: ClusterReader, hosts: Sequence[Host], change_log: ChangeLog) -> Iterator[ClusterLock]:
+    """Lock the cluster on this machine, and begin an audit record. Each host is locked later, by its first program.
+
+    However the body ends, this completes the audit record, unlocks the hosts, and then unlocks this machine.
+    """
+    cluster, started = context.cluster, time.monotonic()
+    audit_record = Report(run_id=new_run_id(), cluster=cluster.name, action=context.action)
+    audit_record.hosts = {host.name: HostReport(host=host.name) for host in hosts}
+
+    # A host's lock expires unless a program renews it, so it has to outlast the longest program.
+    lock_seconds = int(context.options.host_timeout) + 60
+    lock = ClusterLock(cluster, audit_record.run_id, context.action, lock_seconds, context.events.warn)
+
+    mask = Mask(cluster)  # hides secrets
+    failure: BaseException | None = None
+    with ExitStack() as cleanup:
+        cleanup.callback(lock.release)
+        audit.begin(cluster, audit_record, mask)
+        try:
+            yield lock
+        except BaseException as error:
+            failure = error
+            # A prompt turns Ctrl-C into an exception of its own.
+            audit_record.interrupted = any(isinstance(cause, KeyboardInterrupt) for cause in (error, error.__context__))
+            raise
+        finally:
+            for report in change_log.reports:
+                audit_record.add(report)
+            audit_record.seconds = time.monotonic() - started
+
+            cleanup.callback(_unlock_hosts, context, lock)  # also if the audit log cannot be written
+            audit.end(cluster, audit_record, mask, failure)
+
+
+def _survey_hosts(
+    operation: Operation[P, R], context: ClusterReader, hosts: Sequence[Host], lock: ClusterLock | None
+) -> None:
+    """Gather the facts of the operation's hosts, and lock them in the same round trip if there is a `lock`.
+
+    The cluster's servers are asked too, without being locked, because they keep the cluster's record.
+    """
     cluster = context.cluster
-    makes_secrets = cluster.vault and not authority.has_secrets(cluster)  # then no host at all may have any
-    may_be_new = makes_secrets or edition_choice.is_undecided(cluster)
+
+    # New secrets, or a choice of defaults, are right only for a new cluster. Any host could show that this is not one.
+    creates_secrets = cluster.vault and not authority.has_secrets(cluster)
+    may_be_new = creates_secrets or edition_choice.is_undecided(cluster)
     witnesses = [host for host in cluster.hosts if may_be_new or host.is_server]
-    context.gather(operation.hosts(context), [host for host in witnesses if host.name not in operation.lost()])
+
+    lost = operation.lost()
+    context.gather_facts(hosts, [host for host in witnesses if host.name not in lost], lock=lock)
 
 
-def _complete(operation: Operation[P, R], context: Context) -> Context:
-    """Add what the hosts know to the inventory, provided that they are this cluster's."""
-    context = context.completed()
+def _resolve_cluster(operation: Operation[P, R], context: ClusterReader) -> ClusterReader:
+    """Complete the inventory with what the hosts report. Raises RefusedError if they belong to another cluster."""
+    context = context.with_resolved_cluster()  # calls `resolve_cluster` in inventory/resolve.py
     context.check_identity(may_shrink=operation.may_shrink)
     cache.refresh(context.cluster, context.facts)
+
+    # Once all hosts are set up, only `check` and `validate` repeat these notes.
     has_new_hosts = not all(facts.enabled for facts in context.facts.values())
-    if operation.shows_left_out and has_new_hosts:  # later, `check` and `validate` still say it
+    if operation.shows_left_out and has_new_hosts:
         for note in origins.notes(context.cluster.origins.left_out):
             context.events.warn(f"note: {note}")
     return context
 
 
-def _plan(operation: Operation[P, R], context: Context) -> P:
-    for precondition in operation.preconditions():
+def _make_plan(operation: Operation[P, R], context: ClusterReader, preconditions: Sequence[Precondition] = ()) -> P:
+    for precondition in (*preconditions, *operation.preconditions()):
         precondition(context)
     return operation.plan(context)
 
 
-def _check(operation: Operation[P, R], plan: P, context: Context) -> Dependents:
-    """Refuse a plan that would lose data, cannot work, or takes away what apps use. Returns those apps."""
+def _check_plan(operation: Operation[P, R], plan: P, context: ClusterReader) -> Dependents:
+    """Raise RefusedError if the plan would lose data, cannot work, or takes away something that apps use.
+
+    Returns the apps and jobs that depend on the cluster, so that they can be checked again afterwards.
+    """
     dependents = Dependents(context, operation.impact(plan, context), operation.lost())
-    if plan.pending:
-        if any(change.installs for change in plan.changes):
-            refuse(
-                membership.refusals(context, operation.lost(), configures=any(map(_configures, plan.changes))),
-                context.accepted,
-            )
-        operation.check(plan, context)
-        for change in plan.changes:
-            change.check()
-            if _configures(change):
-                refuse(agent_changes.refusals(change.context), context.accepted)
-        dependents.check()
-        if not operation.tries_proxy:
-            _try_proxy(plan)
+    if not plan.pending:
+        return dependents
+
+    # Does the inventory agree with the members in the cluster's record?
+    if any(change.installs for change in plan.changes):
+        refuse(membership.refusals(context, operation.lost(), configures=plan.configures), context.accepted)
+
+    # The dangers that only this operation has.
+    operation.check(plan, context)
+
+    # The safety checks of the planned stages, which hold for every operation: see `workflow.check_and_prepare`.
+    for change in plan.changes:
+        change.check()
+        if change.configures:
+            refuse(agent_changes.refusals(change.context), context.accepted)
+
+    dependents.check()
+    if not operation.tries_proxy:
+        _test_proxy(plan)
     return dependents
 
 
-def _try_proxy(plan: Plan) -> None:
-    """Once for the whole plan: each attempt with a wrong password brings the account closer to being locked."""
-    if change := next((change for change in plan.changes if change.sets_proxy), None):
-        proxy_gate.try_changed_settings(change.context)
+def _test_proxy(plan: Plan) -> None:
+    """Test new proxy settings, once for the whole plan: each attempt with a wrong password may lock the account."""
+    for change in plan.changes:
+        if change.sets_proxy:
+            proxy_gate.try_changed_settings(change.context)
+            return
 
 
-def _configures(change: PlannedRun) -> bool:
-    return change.installs and any(step.stage.name == hooks.CONFIGURE for step in change.steps)
-
-
-def _present(
-    operation: Operation[P, R], plan: P, context: Context, dependents: Dependents, show: Callable[[P], None]
+def _show_plan(
+    operation: Operation[P, R], plan: P, context: ClusterReader, dependents: Dependents, show: Callable[[P], None]
 ) -> P:
-    """Show the plan with its dry run, and everything that it gives up."""
+    """Add the dry run to the plan, and show it together with everything that it gives up. Returns that plan."""
     if plan.pending:
-        if any(map(_configures, plan.changes)):
-            membership.announce(context, operation.lost())
+        _announce_members(operation, plan, context)
         plan = operation.preview(plan, context)
+
     show(plan)
+
+    # The dry run may have found that there is nothing to do.
     if plan.pending:
-        for loss in dict.fromkeys([*map(str, context.accepted.problems), *dependents.losses]):
-            context.events.warn(f"warning: {loss}")
+        _warn_of_losses(context, dependents)
     return plan
 
 
-def _leave_unchanged(plan: P, context: Context, *, dry_run: bool) -> Performed[P, R]:
+def _finish_without_changes(plan: Plan, context: ClusterReader, change_log: ChangeLog, *, dry_run: bool) -> None:
     if not dry_run:
         cache.remember(context.cluster)
     if plan.report:
-        context.ledger.reports.append(plan.report)
-    _warn_of_unmatched(context)
-    return Performed(plan, None)
+        change_log.reports.append(plan.report)  # for the audit record
+    _warn_of_unmatched_ids(context)
 
 
-def _ask(plan: Plan, context: Context, dependents: Dependents, *, yes: bool) -> None:
-    asks = bool(plan.question) and not yes
-    if asks:
-        context.events.confirm(plan.question, plan.answer)
-        context.ledger.end_survey()  # the operator may have taken a long time
-    dependents.note_working(afresh=asks)
+def _ask_operator(plan: Plan, context: ClusterReader, *, yes: bool) -> bool:
+    """Raise MesosctlError unless the operator confirms the plan. Returns whether there was a question."""
+    if yes or not plan.question:
+        return False
+
+    context.events.confirm(plan.question, plan.answer)
+
+    # The operator may have taken a long time, so the next run gathers new facts.
+    context.survey.expire()
+    return True
 
 
-def _apply(operation: Operation[P, R], plan: P, context: Context) -> R:
-    """Carry out the plan. Each of its runs passes the gate again, with the facts that hold by then."""
+def _apply_plan(operation: Operation[P, R], plan: P, context: ClusterWriter) -> R:
+    """Carry out the plan. Each of its runs passes the safety checks again, with the facts that hold by then."""
+    # From here on, an id of --accept covers no other hosts or apps than those that the plan has shown for it.
     context = replace(context, accepted=context.accepted.as_announced())
-    context.ledger.writable = True
+
     try:
         return operation.apply(plan, context)
     except KeyboardInterrupt:
         context.events.warn(f"\n{operation.when_interrupted or CONTINUE}")
         raise
     except RefusedError as error:
-        if not context.ledger.has_changed:
+        if not context.change_log.has_changes:
             raise
-        # Exit code 4 promises that nothing was changed.
+
+        # The exit code of a refusal promises that nothing was changed, so this one becomes a failure.
         what = error.text("stopped before the next step") if isinstance(error, SafetyRefusal) else error.what
         raise MesosctlError(what, where=error.where, fix="\n  ".join(filter(None, (error.fix, CONTINUE)))) from None
     finally:
-        if context.ledger.has_changed:
-            _remember(context)
+        if context.change_log.has_changes:
+            _remember_cluster(context)
 
 
-def _note_certificates(plan: Plan, outcome: Outcome) -> None:
-    """Hosts that have been configured have the declared certificates now. Those of the survey are no longer news."""
-    if outcome.report and (outcome.report.failed or outcome.report.interrupted):
+def _remember_cluster(context: ClusterWriter) -> None:
+    """Store on this machine what later commands need. This comes last, so that a refused run leaves no trace."""
+    cluster = context.change_log.edited_cluster or context.cluster
+    try:
+        cache.remember(cluster)
+        name_note = naming.claim(cluster, is_new=context.cluster.origins.is_unnamed)
+        edition_note = edition_choice.write_to_inventory(cluster, context.facts)
+        for note in filter(None, (name_note, edition_note)):
+            context.events.warn(f"note: {note}")
+    except MesosctlError as error:
+        # This error must not hide the operation's own result.
+        context.events.warn(f"warning: {error}")
+
+
+def _confirm_outcome(plan: Plan, outcome: Outcome, context: ClusterWriter, dependents: Dependents) -> None:
+    """Raise MesosctlError unless the apps that worked before still do. Does nothing after a failure or Ctrl-C."""
+    report = outcome.report
+    if report and (report.failed or report.interrupted):
         return
-    for change in filter(_configures, plan.changes):
-        for host in change.context.limit.hosts:
-            certificate_ends.note(host.address, ())
-            certificate_ends.note(host.name, certificate_expiry.declared(change.context.cluster, host))
+
+    _note_new_certificates(plan)
+    _warn_of_unmatched_ids(context)
+    if context.change_log.has_changes:
+        dependents.await_working(context.change_log.edited_cluster)
 
 
-def _confirm(outcome: Outcome, context: Context, dependents: Dependents) -> None:
-    """Raise MesosctlError unless the apps that worked before still do."""
-    if outcome.report and (outcome.report.failed or outcome.report.interrupted):
+def _unlock_hosts(context: ClusterReader, lock: ClusterLock) -> None:
+    """Release the locks that no run has released, for example after a refusal or Ctrl-C.
+
+    A host whose program is still working keeps its lock, and releases it itself when that program ends.
+    """
+    if not lock.hosts:
         return
-    _warn_of_unmatched(context)
-    if context.ledger.has_changed:
-        dependents.await_working()
+
+    shared_transport = context.survey.open_transport
+    run = Run(
+        context.cluster,
+        shared_transport or context.connect(context.cluster),
+        action=context.action,
+        lock=lock,
+        release_locks=True,
+        hosts=list(lock.hosts.values()),
+        options=context.options,
+    )
+    if shared_transport:
+        context.survey.share_with(run)
+    run.close()
 
 
-def _warn_of_unmatched(context: Context) -> None:
-    """Name the useless ids. That is known only at the end, because a later run may be the first to need one."""
+# Messages for the operator
+
+
+def _announce_members(operation: Operation[P, R], plan: Plan, context: ClusterReader) -> None:
+    if plan.configures:
+        membership.announce(context, operation.lost())
+
+
+def _warn_of_losses(context: ClusterReader, dependents: Dependents) -> None:
+    """Print each accepted refusal, and each thing that apps will lose, once."""
+    losses = [*map(str, context.accepted.problems), *dependents.losses]
+    for loss in dict.fromkeys(losses):
+        context.events.warn(f"warning: {loss}")
+
+
+def _warn_of_unmatched_ids(context: ClusterReader) -> None:
+    """Print the useless ids of --accept. They are known only at the end: a later run may be the first to need one."""
     for id in context.accepted.unmatched:
         context.events.warn(f"warning: --accept {id} matched no refusal, and had no effect")
 
 
-def _context_of(operation: Operation[P, R], context: Context, *, preview: bool) -> Context:
-    return replace(
-        context,
-        action=operation.action,
-        accepted=Accepted(context.accepted.ids, waived=operation.accepts, command=operation.accepts_with),
-        works_without_vault=operation.works_without_vault,
-        preview=preview,
-        ledger=Ledger(sources=context.ledger.sources),
-    )
-
-
-def _remember(context: Context) -> None:
-    """Note on this machine what later commands need. That comes last, so that a refused run leaves no trace."""
-    cluster = context.ledger.declared or context.cluster
-    try:
-        cache.remember(cluster)
-        named = naming.claim(cluster, is_new=context.cluster.origins.is_unnamed)
-        for note in filter(None, (named, edition_choice.write_to_inventory(cluster, context.facts))):
-            context.events.warn(f"note: {note}")
-    except MesosctlError as error:  # it must not hide the operation's own result
-        context.events.warn(f"warning: {error}")
-
-
-@contextmanager
-def _locked_and_audited(context: Context, hosts: Sequence[Host]) -> Iterator[None]:
-    cluster, ledger, started = context.cluster, context.ledger, time.monotonic()
-    record = Report(run_id=new_run_id(), cluster=cluster.name, action=context.action)
-    record.hosts = {host.name: HostReport(host=host.name) for host in hosts}
-    seconds = int(context.options.host_timeout) + 60
-    lock = ledger.lock = ClusterLock(cluster, record.run_id, record.action, seconds, context.events.warn)
-    mask = Mask(cluster)
-    failure: BaseException | None = None
-    with ExitStack() as stack:
-        stack.callback(lock.release)
-        audit.begin(cluster, record, mask)
-        try:
-            yield
-        except BaseException as error:
-            failure = error
-            # a prompt turns Ctrl-C into an exception of its own
-            record.interrupted = any(isinstance(raised, KeyboardInterrupt) for raised in (error, error.__context__))
-            raise
-        finally:
-            for report in ledger.reports:
-                record.add(report)
-            record.seconds = time.monotonic() - started
-            stack.callback(_unlock_hosts, context, lock)
-            audit.end(cluster, record, mask, failure)
-
-
-def _unlock_hosts(context: Context, lock: ClusterLock) -> None:
-    if not lock.hosts:
-        return
-    survey = context.ledger.survey
-    if survey and survey.report.interrupted:
-        survey = None
-    transport = survey.transport if survey else context.connect(context.cluster)
-    hosts = list(lock.hosts.values())
-    run = Run(
-        context.cluster, transport, action=context.action, lock=lock, final=True, hosts=hosts, options=context.options
-    )
-    if survey:
-        run.follow(survey)
-    run.close()
+def _note_new_certificates(plan: Plan) -> None:
+    """Base the command's warning of expiring certificates on those that were installed, not those of the survey."""
+    for change in plan.changes:
+        if not change.configures:
+            continue
+        for host in change.context.limit.hosts:
+            certificate_ends.note(host.address, ())
+            certificate_ends.note(host.name, certificate_expiry.declared(change.context.cluster, host))

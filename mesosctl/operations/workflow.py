@@ -1,89 +1,228 @@
-"""Runs the stages on the hosts of a cluster, forwards (bootstrap) or backwards (reset)."""
+"""Takes hosts through a list of steps: the safety checks first, and then one stage after another.
+
+A *stage* is a group of components that must be in place on all hosts before the next stage begins. `tasks.STAGES` lists
+them, from SSH access through packages and configuration files to each service. A *step* is a stage together with a pure
+function that returns a host's *resources* for it: the files, packages and services that the host must have.
+
+`ClusterWriter.apply_steps` and `ClusterReader.dry_run_steps` both open a run (`engine/run.py`) and call `run_steps`.
+They differ only in `Mode.write`, so a dry run computes the same resources and passes the same checks as a real run.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import replace
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
 from functools import partial
+from typing import TYPE_CHECKING
 
 from mesosctl import tasks
+from mesosctl.engine.drift_check import DriftCheck
 from mesosctl.engine.limit import Limit
-from mesosctl.engine.look import Look
-from mesosctl.engine.run import Run
+from mesosctl.engine.run import ApplyingRun, Run
 from mesosctl.engine.stage import StageRun
 from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
-from mesosctl.operations import hooks
+from mesosctl.operations import gate, hooks, record
 from mesosctl.operations.parts import ensemble, package_removals
+from mesosctl.operations.preparation import prepare_cluster_for_run
+from mesosctl.operations.survey import Survey
+from mesosctl.problems.accepted import Accepted
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service
 from mesosctl.settings.mask import Mask
 from mesosctl.tasks.mesos.service import MASTER
 
+if TYPE_CHECKING:
+    from mesosctl.operations.bundles.offline import BundleSource
+
 PARTS = tasks.Stage("bundle", "Parts of the bundle", ())
+"""The first stage of a run that installs from an offline bundle."""
 IMAGES = tasks.Stage("images", "Docker images of the bundle", ())
-"""The first and last stage of a run that installs from a bundle."""
+"""The last stage of such a run."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Inputs:
+    """What a run of steps needs to know about its operation. `ClusterReader` has fields of the same meaning."""
+
+    survey: Survey
+    accepted: Accepted
+    """The refusals that the operator has overridden with `--accept`."""
+    bundle: BundleSource | None
+    """The offline bundle to install from, if there is one."""
+    defers_downloads: bool
+    makes_ssh_keys: bool
 
 
 def steps_for(limit: Limit) -> list[Step]:
-    """The stages of `bootstrap` that the limit leaves."""
-    return [
-        Step(stage, partial(tasks.resources_of, stage))
-        for stage in tasks.STAGES
-        if limit.stages is None or stage.name in limit.stages
-    ]
+    """Return the steps of `bootstrap`: one for each stage that `--limit` selects."""
+    selected = (stage for stage in tasks.STAGES if limit.stages is None or stage.name in limit.stages)
+    return [Step(stage, partial(tasks.resources_of, stage)) for stage in selected]
 
 
 def ensemble_steps() -> list[Step]:
-    """The steps that only concern ZooKeeper's servers."""
+    """Return the steps that concern only ZooKeeper's servers."""
     stages = (replace(tasks.stage("configure"), components=("zookeeper",)), tasks.stage(ensemble.STAGE))
     return [Step(stage, partial(tasks.resources_of, stage)) for stage in stages]
 
 
-def execute(run: Run, steps: Sequence[Step], mode: Mode, *, cluster: Cluster) -> None:
-    """Take the hosts of a run that has passed the gate through the steps, backwards with `mode.revert`.
+def run_steps(run: ApplyingRun, steps: Sequence[Step], mode: Mode, inputs: Inputs) -> None:
+    """Take the run's hosts through the steps. The results, and each host's failure, are in `run.report`.
 
-    A step visits the hosts on which the look finds work. It begins when all hosts have finished the one before, and the
-    components' hooks work in between. `cluster` is the run's, completed for these steps.
+    Raises RefusedError if a safety check objects, before this run has changed anything.
     """
+    try:
+        cluster, facts = check_and_prepare(run, steps, mode, inputs)
+
+        # The servers keep a record of the cluster's members and settings. Its next revision is stored before any other
+        # change, so that a colleague's control machine cannot undo this run with an older inventory.
+        cluster = record.store(run, cluster, facts, _list_installed_components(steps, mode), mode)
+
+        if inputs.bundle and not mode.revert:
+            steps = inputs.bundle.steps(steps)
+        run_stages(run, steps, mode, cluster=cluster)
+    except KeyboardInterrupt:
+        # Ctrl-C ends the run, but its caller still gets the report, so that the operator sees what was done.
+        run.report.interrupted = True
+
+
+def check_and_prepare(
+    run: Run, steps: Sequence[Step], mode: Mode, inputs: Inputs
+) -> tuple[Cluster, Mapping[str, Facts]]:
+    """Run the safety checks for these steps. Returns the cluster that the steps set up, and the current facts.
+
+    A safety check is a function of the cluster and the hosts' facts that returns a `Problem` for each danger. To add
+    one, add a `SafetyCheck` to the table `CHECKS` in `tasks/safety_checks/__init__.py`, with the stages that it
+    protects. It then guards every command and every Ansible role that applies one of those stages.
+
+    Raises RefusedError for the problems that the operator has not accepted.
+    """
+    survey = inputs.survey
+    components = _list_installed_components(steps, mode)
+
+    other_servers: list[Host] = []
+    if components:
+        _fetch_tarballs(run.cluster, inputs.bundle, download=mode.write or not inputs.defers_downloads)
+
+        # A change to one host can endanger ZooKeeper or the masters, so the checks also see servers outside --limit.
+        outside_run = survey.facts.keys() - run.report.hosts
+        other_servers = [host for host in run.cluster.hosts if host.is_server and host.name in outside_run]
+
+    # The gate gathers new facts if the survey has expired, and otherwise may reuse its earlier verdict. That verdict
+    # is of no use if it has not seen the tarballs that were downloaded just now.
+    has_new_tarballs = mode.write and inputs.defers_downloads
+    survey.verdict = gate.admit(
+        run,
+        steps,
+        revert=mode.revert,
+        servers=other_servers,
+        accepted=inputs.accepted,
+        source=inputs.bundle,
+        earlier=None if has_new_tarballs else survey.verdict,
+    )
+
+    # Add the SSH keys, secrets and software that the components need. A run that writes stores new keys and secrets on
+    # this machine before any host gets them.
+    checked = survey.verdict.survey
+    cluster = prepare_cluster_for_run(checked, components, store=mode.write, makes_ssh_keys=inputs.makes_ssh_keys)
+    return cluster, checked.all_facts
+
+
+def run_stages(run: ApplyingRun, steps: Sequence[Step], mode: Mode, *, cluster: Cluster) -> None:
+    """Apply one step after another, or undo them in reverse order with `mode.revert`. This makes no safety check.
+
+    A step begins when all hosts have finished the one before. A host that fails takes no further step, and the others
+    continue. `cluster` is the run's cluster, with the keys and software for these steps.
+    """
+    # New keys and passwords must be hidden in diffs and messages too.
     if (cluster.keys, cluster.vault) != (run.cluster.keys, run.cluster.vault):
         run.mask = Mask(cluster)
+
     if mode.revert:
         for step in reversed(steps):
-            _take(run, run.alive, cluster, step, mode, last=step is steps[0])
-        return
+            _apply_stage(run, run.alive, cluster, step, mode, is_last=step is steps[0])
+    else:
+        _run_stages_forwards(run, steps, mode, cluster)
+
+
+def _run_stages_forwards(run: ApplyingRun, steps: Sequence[Step], mode: Mode, cluster: Cluster) -> None:
     if not mode.write:
         package_removals.announce(run)
-    active = [hook(run, steps, mode) for hook in hooks.HOOKS]
-    # Decided before any change: a single master exits when ZooKeeper restarts for long, and later facts may miss it.
-    joins = any(MASTER in facts.running for facts in run.facts.values())
-    steps = [replace(step, resources=partial(_wanted, step, joins=joins)) for step in steps]
-    look = Look(run, steps, mode)
+
+    # Hooks make the changes that need several restarts in an order of their own, such as adding a ZooKeeper server.
+    active_hooks = [hook(run, steps, mode) for hook in hooks.HOOKS]
+
+    # In a running cluster, new services are started at once. Otherwise that is left to `start-cluster`. This is decided
+    # before any change: a single master exits when ZooKeeper restarts for long, so later facts may miss it.
+    is_running = any(MASTER in facts.running for facts in run.facts.values())
+    steps = [
+        replace(step, resources=partial(_resources_for_host, step, start_new_services=is_running)) for step in steps
+    ]
+
+    # One read-only program on each host compares the resources of all stages with what the host has. That is the whole
+    # of a dry run. A real run then applies each stage only to the hosts that differ in it.
+    drift = DriftCheck(run, steps, mode)
+
     for position, step in enumerate(steps):
-        for hook in active:
-            if not (prepared := hook.before(step.stage, cluster)):
+        for hook in active_hooks:
+            prepared = hook.before(step.stage, cluster)
+            if not prepared:
                 return
             cluster = prepared
-        last = step is steps[-1] and not any(hook.has_work_after for hook in active)
-        hosts = look.narrow(position, cluster) if len(steps) > 1 else run.alive  # a look would save no program
+
+        # With a single step, a drift check would save no program.
+        hosts = drift.hosts_needing(position, cluster) if len(steps) > 1 else run.alive
+        is_last = step is steps[-1] and not any(hook.has_work_after for hook in active_hooks)
         if hosts:
-            _take(run, hosts, cluster, step, mode, last=last)
-    for hook in active:
+            _apply_stage(run, hosts, cluster, step, mode, is_last=is_last)
+
+    for hook in active_hooks:
         if hook.has_work_after and not run.report.failed:
             hook.after(cluster)
 
 
-def _take(run: Run, hosts: Sequence[Host], cluster: Cluster, step: Step, mode: Mode, *, last: bool) -> None:
+def _apply_stage(
+    run: ApplyingRun, hosts: Sequence[Host], cluster: Cluster, step: Step, mode: Mode, *, is_last: bool
+) -> None:
+    """Compute each host's resources for a step, and apply them with `ApplyingRun.apply`.
+
+    `StageRun` only decides the order: all hosts at once, a canary before the others, or one restart at a time, so that
+    ZooKeeper and the masters keep their quorum.
+    """
+    stage = step.stage
     resources = {host.name: step.resources(cluster, cluster.host(host.name), run.facts[host.name]) for host in hosts}
-    stage = StageRun(run=run, name=step.stage.name, resources=resources, mode=mode, last=last)
-    stage.take(quorum_role=step.stage.quorum_role, rolling_role=step.stage.rolling_role, canary=step.stage.canary)
+
+    stage_run = StageRun(run=run, name=stage.name, resources=resources, mode=mode, is_last=is_last)
+    stage_run.apply(quorum_role=stage.quorum_role, rolling_role=stage.rolling_role, canary=stage.canary)
 
 
-def _wanted(step: Step, cluster: Cluster, host: Host, facts: Facts, *, joins: bool) -> list[Resource]:
-    """The resources of a step on a host. With `joins` the cluster runs, so new services are started."""
-    permitted = package_removals.permitted(step.resources(cluster, host, facts), facts)
-    return [
-        replace(item, start=True) if joins and isinstance(item, Service) and item.name not in facts.started else item
-        for item in permitted
-    ]
+def _resources_for_host(
+    step: Step, cluster: Cluster, host: Host, facts: Facts, *, start_new_services: bool
+) -> list[Resource]:
+    """Return a host's resources for a step, with the package removals that the safety checks have permitted."""
+    resources: list[Resource] = []
+    for resource in package_removals.permitted(step.resources(cluster, host, facts), facts):
+        if start_new_services and isinstance(resource, Service) and resource.name not in facts.started:
+            resources.append(replace(resource, start=True))
+        else:
+            resources.append(resource)
+    return resources
+
+
+def _list_installed_components(steps: Sequence[Step], mode: Mode) -> set[str]:
+    """Return the components that the steps bring to the inventory's state, as opposed to starting or removing them."""
+    if mode.revert:
+        return set()
+    return {name for step in steps if step.effect is tasks.Effect.INSTALL for name in step.stage.components}
+
+
+def _fetch_tarballs(cluster: Cluster, bundle: BundleSource | None, *, download: bool) -> None:
+    """Bring the inventory's tarballs to this machine. The safety checks look at which runtime they contain."""
+    if bundle:
+        bundle.provide_tarballs(cluster)
+
+    if download:
+        from mesosctl.distribution import tarball  # also imports everything that downloads
+
+        tarball.ensure(cluster)

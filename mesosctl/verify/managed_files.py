@@ -22,10 +22,9 @@ from mesosctl.model import Cluster, Host, Secret
 from mesosctl.model.report import Action, HostReport, Result, Status, Verb
 from mesosctl.operations import workflow
 from mesosctl.operations.bundles.offline import adds_repository
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.preparation import prepare_cluster_for_run
 from mesosctl.resources.file_command import FileCommand
-from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Block, Directory, File, FileReverted, Link, Resource, SettingLine
 from mesosctl.tasks.mesos.package import bundled_release
 from mesosctl.tasks.safety_checks import authority
@@ -57,17 +56,17 @@ def compare_managed_files(cluster: Cluster, hosts: Sequence[Host], *, parallel: 
         return {host.name: FileComparison(omission=omission) for host in hosts}
 
     limit = Limit(hosts=tuple(hosts), stages=None)
-    context = Context(cluster=cluster, limit=limit, action="verify", options=Options(parallel=parallel))
+    context = ClusterReader(cluster=cluster, limit=limit, action="verify", options=Options(parallel=parallel))
 
     try:
         # Like `plan`, this also asks the servers outside the limit: their record completes the inventory.
-        context.gather(hosts, [host for host in cluster.hosts if host.is_server])
-        return _compare_hosts(context.completed())
+        context.gather_facts(hosts, [host for host in cluster.hosts if host.is_server])
+        return _compare_hosts(context.with_resolved_cluster())
     except MesosctlError as error:
         # Further lines may quote files.
         return {host.name: FileComparison(error=error.what.partition("\n")[0]) for host in hosts}
     finally:
-        context.ledger.end_survey()
+        context.survey.expire()
 
 
 def _find_missing_references(cluster: Cluster) -> list[str]:
@@ -80,11 +79,11 @@ def _find_missing_references(cluster: Cluster) -> list[str]:
     return sorted({secret.reference for secret in copied_secrets if secret.value is None})
 
 
-def _compare_hosts(context: Context) -> dict[str, FileComparison]:
+def _compare_hosts(context: ClusterReader) -> dict[str, FileComparison]:
     comparisons: dict[str, FileComparison] = {}
     missing_secrets = _explain_missing_secrets(context.cluster, context.facts)
     for host in context.limit.hosts:
-        if failure := context.ledger.unreachable.get(host.name):
+        if failure := context.unreachable.get(host.name):
             comparisons[host.name] = FileComparison(error=failure.message)
         elif omission := _explain_other_release(context.cluster, host, context.facts) or missing_secrets:
             comparisons[host.name] = FileComparison(omission=omission)
@@ -130,7 +129,7 @@ def _find_runtime_version(cluster: Cluster, facts: Facts) -> str:
     return ""
 
 
-def _compare_by_dry_run(context: Context) -> dict[str, FileComparison]:
+def _compare_by_dry_run(context: ClusterReader) -> dict[str, FileComparison]:
     selected = {host.name: context.facts[host.name] for host in context.limit.hosts}
     servers = {name: facts for name, facts in context.facts.items() if name not in selected}
     survey = SurveyedRun(cluster=context.cluster, hosts=context.limit.hosts, facts=selected, servers=servers)
@@ -140,11 +139,8 @@ def _compare_by_dry_run(context: Context) -> dict[str, FileComparison]:
     selector = _FileSelector(cluster)
     file_steps = [replace(step, resources=partial(selector.select_files, step)) for step in steps]
 
-    with context.run() as run:
-        run.gather()
-        workflow.execute(run, file_steps, Mode(write=False), cluster=cluster)
-
-    return {name: selector.read_comparison(report) for name, report in run.report.hosts.items()}
+    report = context.compare_with_steps(file_steps, cluster)
+    return {name: selector.read_comparison(host_report) for name, host_report in report.hosts.items()}
 
 
 class _FileSelector:

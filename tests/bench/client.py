@@ -14,7 +14,7 @@ from mesosctl.cli import collect_less_garbage
 def main(inventory: str) -> int:
     from mesosctl.engine import audit
     from mesosctl.engine.lock import ClusterLock
-    from mesosctl.engine.run import Run
+    from mesosctl.engine.run import ApplyingRun
     from mesosctl.engine.stage import StageRun
     from mesosctl.inventory.load import load_inventory
     from mesosctl.model.report import Status, new_run_id
@@ -30,11 +30,11 @@ def main(inventory: str) -> int:
 
     cluster = load_inventory(Path(inventory))
     lock = ClusterLock(cluster, new_run_id(), "bootstrap", 600)
-    with Run(cluster, SshTransport(cluster), action="bootstrap", lock=lock, final=True) as run:
+    with ApplyingRun(cluster, SshTransport(cluster), action="bootstrap", lock=lock, release_locks=True) as run:
         audit.begin(cluster, run.report, run.mask)
         run.gather()
         wanted = {host.name: resources() for host in run.alive}
-        StageRun(run=run, name="bench", resources=wanted, mode=APPLY, last=True).take()
+        StageRun(run=run, name="bench", resources=wanted, mode=APPLY, is_last=True).apply()
     audit.end(cluster, run.report, run.mask, None)
     lock.release()
     failed = {name: host.failure.message for name, host in run.report.hosts.items() if host.failure}

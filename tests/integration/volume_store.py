@@ -18,7 +18,7 @@ from mesosctl.clients.trash import StoredVolume
 from mesosctl.engine.limit import Limit
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
-from mesosctl.operations.context import Context, Ledger
+from mesosctl.operations.context import ClusterWriter
 from tests.integration.marathon import Marathon, alone, site
 from tests.integration.resident_app import DATABASE, FLAGS
 from tests.integration.sshd import Sshd, make_key
@@ -28,7 +28,7 @@ from tests.integration.sshd import Sshd, make_key
 class Store:
     marathon: Marathon
     inventory: Path
-    context: Context
+    context: ClusterWriter
 
     def volumes(self, app: str) -> list[StoredVolume]:
         with self.context.apis() as apis:
@@ -76,7 +76,7 @@ def store_in(folder: Path) -> Iterator[Store]:
             inventory.write_text(yaml.safe_dump(document))
             cluster = load_inventory(inventory)
             limit = Limit(hosts=cluster.hosts, stages=None)
-            yield Store(marathon, inventory, Context(cluster=cluster, limit=limit, ledger=Ledger(writable=True)))
+            yield Store(marathon, inventory, ClusterWriter(cluster=cluster, limit=limit))
     finally:
         sshd.stop()
 

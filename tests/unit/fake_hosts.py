@@ -50,7 +50,7 @@ class FakeHosts(dict):
             monkeypatch.setattr(ssh, name, lambda *_: Mock(connect=self._connect))
         monkeypatch.setattr(run, "gather", self._gather)
         monkeypatch.setattr(run, "HostProgram", self._program)
-        monkeypatch.setattr(run.Run, "_upload", lambda *_: None)
+        monkeypatch.setattr(run.ApplyingRun, "_upload", lambda *_: None)
         monkeypatch.setattr("mesosctl.distribution.bundled.ensure", lambda cluster, facts: cluster)
         monkeypatch.setattr("mesosctl.operations.parts.package_removals.with_packages", self._adding("packages"))
         monkeypatch.setattr("mesosctl.operations.gate.with_occupants", self._adding("occupants"))

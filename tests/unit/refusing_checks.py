@@ -33,15 +33,15 @@ def assert_each_check_stops(line, mesosctl, hosts):
 
 def _written_by(line, mesosctl):
     """The components that a command really writes, each with its effect, whatever its plan declares."""
-    written, execute = set(), workflow.execute
+    written, run_stages = set(), workflow.run_stages
 
     def watch(run, steps, mode, **options):
         for step in steps if mode.write else ():
             written.update((name, Effect.REMOVE if mode.revert else step.effect) for name in step.stage.components)
-        execute(run, steps, mode, **options)
+        run_stages(run, steps, mode, **options)
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(workflow, "execute", watch)
+        patch.setattr(workflow, "run_stages", watch)
         mesosctl(line)
     return written
 

@@ -8,7 +8,7 @@ from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.vault import agent_principal
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.resources.types import Resource
 from mesosctl.tasks import Stage
 from mesosctl.tasks.common import agent_hostname
@@ -27,7 +27,7 @@ def step(cluster: Cluster) -> Step:
     return Step(STAGE, resources)
 
 
-def masters_to_tell(context: Context) -> list[Host]:
+def masters_to_tell(context: ClusterReader) -> list[Host]:
     """The masters outside `--limit` that would refuse an agent which this run gives its first credential."""
     cluster, facts, selected = context.cluster, context.facts, {host.name for host in context.limit.hosts}
     agents = [host for host in cluster.with_role(Role.AGENT) if host.name in selected and host.name in facts]
@@ -42,7 +42,7 @@ def _has_credential(cluster: Cluster, host: Host, facts: Facts) -> bool:
     return facts.mesos.logins.uses_own and facts.mesos.agent_hostname in (None, agent_hostname(cluster, host))
 
 
-def ending_shared(context: Context) -> list[Step]:
+def ending_shared(context: ClusterReader) -> list[Step]:
     """The step with which a finalized upgrade ends the agents' shared credential, unless an agent may still need it."""
     cluster, facts = context.cluster, context.facts
     is_accepted = any(host_facts.mesos.logins.accepts_shared for host_facts in facts.values())

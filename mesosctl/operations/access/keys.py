@@ -15,11 +15,10 @@ from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.report import Report
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.access import revocation
-from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition, planned
-from mesosctl.operations.context import Context
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition, plan_steps
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.parts import key_files
 from mesosctl.operations.preconditions import all_hosts_selected
-from mesosctl.resources.program import APPLY
 from mesosctl.resources.types import Resource
 from mesosctl.support.text import host_list, plural
 from mesosctl.tasks.ssh import accounts
@@ -64,22 +63,22 @@ REMOVAL_STEPS = [Step(ACCESS, _only_removals)]
 class PushKeys(Operation[Plan, Outcome]):
     action = "keys push"
 
-    def plan(self, context: Context) -> Plan:
+    def plan(self, context: ClusterReader) -> Plan:
         keys = context.cluster.keys
         if _replaces_key(context):
             keys = replace(keys, operator_public=key_files.TO_BE_MADE.operator_public)
         return _preview(context, keys if keys.operator_public else key_files.TO_BE_MADE, PUSH_STEPS)
 
-    def apply(self, plan: Plan, context: Context) -> Outcome:
+    def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
         if not _replaces_key(context):
-            return Outcome(report=_install(context, key_files.ensure(context.cluster), PUSH_STEPS, final=True))
+            return Outcome(report=_install(context, key_files.ensure(context.cluster), PUSH_STEPS, release_locks=True))
         report = _install_and_try(context, key_files.stage_own(context.cluster))
         if not report.failed:
             key_files.adopt_own(context.cluster)
         return Outcome(report=report)
 
 
-def _replaces_key(context: Context) -> bool:
+def _replaces_key(context: ClusterReader) -> bool:
     """A borrowed or revoked key is only given up once all hosts have its successor."""
     return context.is_whole and key_files.needs_own_key(context.cluster)
 
@@ -98,7 +97,7 @@ class RotateKeys(Operation[Plan, RotatedKeys]):
     def preconditions(self) -> Sequence[Precondition]:
         return [all_hosts_selected("keys are rotated on all hosts at once")]
 
-    def plan(self, context: Context) -> Plan:
+    def plan(self, context: ClusterReader) -> Plan:
         if key_files.is_borrowed(context.cluster):
             context.events.warn(
                 "warning: the operator's key came with an import, so the machine that exported it will lose it too"
@@ -107,10 +106,10 @@ class RotateKeys(Operation[Plan, RotatedKeys]):
         replaced = "\n".join(filter(None, (old.replaced, old.operator_public, old.node_public)))
         return _preview(context, replace(key_files.TO_BE_MADE, replaced=replaced), REPLACEMENT_STEPS)
 
-    def impact(self, plan: Plan, context: Context) -> Impact:
+    def impact(self, plan: Plan, context: ClusterReader) -> Impact:
         return Impact(is_watched=False)
 
-    def apply(self, plan: Plan, context: Context) -> RotatedKeys:
+    def apply(self, plan: Plan, context: ClusterWriter) -> RotatedKeys:
         cluster = context.cluster
         report = _install_and_try(context, key_files.stage(cluster))
         if report.failed:
@@ -125,7 +124,7 @@ class RevokeOperator(Operation[Plan, Outcome]):
     key: str
     action = "keys revoke"
 
-    def plan(self, context: Context) -> Plan:
+    def plan(self, context: ClusterReader) -> Plan:
         line = key_files.public_key(self.key)
         if key_files.is_node_key(context.cluster, context.facts, line):
             raise UsageError("that is the nodes' key, which the masters need", fix="replace it: mesosctl keys rotate")
@@ -135,14 +134,14 @@ class RevokeOperator(Operation[Plan, Outcome]):
         _warn_of_other_access(context)
         return _preview(context, keys, REMOVAL_STEPS)
 
-    def impact(self, plan: Plan, context: Context) -> Impact:
+    def impact(self, plan: Plan, context: ClusterReader) -> Impact:
         return Impact(is_watched=False)
 
-    def apply(self, plan: Plan, context: Context) -> Outcome:
+    def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
         return Outcome(report=_revoke(context, key_files.revoke_operator(context.cluster, self.key), REMOVAL_STEPS))
 
 
-def _show_places(context: Context, keys: Keys, key: str) -> None:
+def _show_places(context: ClusterReader, keys: Keys, key: str) -> None:
     """Say where the key is. One that is nowhere, and was not revoked before, may be the wrong one."""
     hosts_by_place: dict[str, list[str]] = {}
     reached = [host for host in context.limit.hosts if host.name in context.facts]
@@ -159,7 +158,7 @@ def _show_places(context: Context, keys: Keys, key: str) -> None:
         context.events.warn("warning: none of the hosts that answered has this key; `mesosctl keys show` lists theirs")
 
 
-def _warn_of_other_access(context: Context) -> None:
+def _warn_of_other_access(context: ClusterReader) -> None:
     context.events.warn(
         "warning: other keys outside mesosctl's block of authorized_keys stay, such as the personal one that its owner "
         "first logged in with. To lock them out, close their account or take that off the hosts too, and run "
@@ -178,7 +177,7 @@ class RevokeKeys(Operation[Plan, Outcome]):
 
     action = "keys revoke"
 
-    def plan(self, context: Context) -> Plan:
+    def plan(self, context: ClusterReader) -> Plan:
         if hosts := locked_out(context):
             raise RefusedError(
                 f"without the cluster's key, no one could log in to {host_list(sorted(hosts), 60)}; nothing was "
@@ -189,17 +188,17 @@ class RevokeKeys(Operation[Plan, Outcome]):
         plan = _preview(context, key_files.revoked(context.cluster), REPLACEMENT_STEPS)
         return replace(plan, question=question)
 
-    def impact(self, plan: Plan, context: Context) -> Impact:
+    def impact(self, plan: Plan, context: ClusterReader) -> Impact:
         return Impact(is_watched=False)
 
-    def apply(self, plan: Plan, context: Context) -> Outcome:
+    def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
         report = _revoke(context, key_files.revoked(context.cluster), REPLACEMENT_STEPS)
         if not report.failed and context.is_whole:
             key_files.remove(context.cluster)
         return Outcome(report=report)
 
 
-def locked_out(context: Context) -> frozenset[str]:
+def locked_out(context: ClusterReader) -> frozenset[str]:
     """The selected hosts to which nobody could log in without the operator's key."""
     if not ClusterState(context.cluster.state_dir).operator_key.exists():
         return frozenset()
@@ -209,12 +208,12 @@ def locked_out(context: Context) -> frozenset[str]:
     return frozenset(name for name, failure in failures.items() if failure.cause in NO_WAY_IN)
 
 
-def _preview(context: Context, keys: Keys, steps: Sequence[Step]) -> Plan:
+def _preview(context: ClusterReader, keys: Keys, steps: Sequence[Step]) -> Plan:
     """The keys on this machine may have to change although no host has anything to change."""
-    return replace(planned(replace(context.with_keys(keys), diff=True), steps, ""), changes_this_machine=True)
+    return replace(plan_steps(replace(context.with_keys(keys), diff=True), steps, ""), changes_this_machine=True)
 
 
-def _install_and_try(context: Context, keys: Keys) -> Report:
+def _install_and_try(context: ClusterWriter, keys: Keys) -> Report:
     """Install keys, and log in to every host with the operator's staged one."""
     from mesosctl.transport.ssh import OnlyKey
 
@@ -226,12 +225,12 @@ def _install_and_try(context: Context, keys: Keys) -> Report:
     return report
 
 
-def _revoke(context: Context, keys: Keys, steps: Sequence[Step]) -> Report:
+def _revoke(context: ClusterWriter, keys: Keys, steps: Sequence[Step]) -> Report:
     """Take the steps, and fail the hosts that still accept a replaced key."""
-    report = _install(context, keys, steps, final=True)
+    report = _install(context, keys, steps, release_locks=True)
     revocation.confirm(context, keys, report)
     return report
 
 
-def _install(context: Context, keys: Keys, steps: Sequence[Step], *, final: bool = False) -> Report:
-    return context.with_keys(keys).execute(steps, APPLY, final=final)
+def _install(context: ClusterWriter, keys: Keys, steps: Sequence[Step], *, release_locks: bool = False) -> Report:
+    return context.with_keys(keys).apply_steps(steps, release_locks=release_locks)

@@ -8,7 +8,7 @@ from dataclasses import replace
 from mesosctl.inspection.ssh_keys import KeyPlace, KeySearch, search
 from mesosctl.model import Keys
 from mesosctl.model.report import HostFailure, HostReport, Report
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.support.text import host_list, some
 from mesosctl.tasks.record import members
 from mesosctl.tasks.ssh.keys import key_of, revoked_lines
@@ -17,13 +17,13 @@ KEY_ACCEPTED = "key-accepted"
 KEY_UNCHECKED = "key-unchecked"
 
 
-def search_hosts(context: Context, keys: Keys) -> KeySearch:
+def search_hosts(context: ClusterReader, keys: Keys) -> KeySearch:
     """Search the selected hosts for the keys that are revoked once the cluster has these."""
-    with context.run() as run:
+    with context.open_run() as run:
         return search(run, _revoked(context, keys))
 
 
-def confirm(context: Context, keys: Keys, report: Report) -> None:
+def confirm(context: ClusterReader, keys: Keys, report: Report) -> None:
     """Add a failure to the report for each host that may still accept a revoked key."""
     if report.interrupted:
         return
@@ -49,7 +49,7 @@ def confirm(context: Context, keys: Keys, report: Report) -> None:
     _add_other_hosts(context, report)
 
 
-def _revoked(context: Context, keys: Keys) -> str:
+def _revoked(context: ClusterReader, keys: Keys) -> str:
     return revoked_lines(replace(context.cluster, keys=keys))
 
 
@@ -70,7 +70,7 @@ def _unsearched(accounts: Sequence[str]) -> HostFailure:
     )
 
 
-def _add_other_hosts(context: Context, report: Report) -> None:
+def _add_other_hosts(context: ClusterReader, report: Report) -> None:
     """Hosts that --limit leaves out are the operator's choice. Those that an old inventory lacks are not."""
     if not context.is_whole:
         left_out = [host.name for host in context.cluster.hosts if host.name not in report.hosts]

@@ -19,13 +19,12 @@ from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR, Vault
 from mesosctl.operations import record, workflow
 from mesosctl.operations.backup import znodes
-from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun, Precondition, planned, with_dry_run
-from mesosctl.operations.context import Context, expect
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun, Precondition, add_dry_run, plan_steps
+from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
 from mesosctl.operations.dependents.before import LOST_AUTHORITY
 from mesosctl.operations.events import Events
 from mesosctl.operations.preconditions import all_hosts_selected, reachable
 from mesosctl.operations.refusals import refuse
-from mesosctl.resources.program import APPLY
 from mesosctl.security import vault
 from mesosctl.tasks.common import has_made_login, zookeeper_logins
 from mesosctl.tasks.mesos.logins import is_generated
@@ -74,10 +73,10 @@ class Secure(Operation[SecurePlan, Rotated]):
         whole = all_hosts_selected("a cluster is secured on all hosts at once")
         return [whole] if self.change is SecureChange.BOOTSTRAP else [whole, reachable()]
 
-    def plan(self, context: Context) -> SecurePlan:
+    def plan(self, context: ClusterReader) -> SecurePlan:
         steps, cluster = workflow.steps_for(context.limit), context.cluster
         if self.change is SecureChange.BOOTSTRAP:
-            plan = planned(context.accepting(FRAMEWORKS), steps, "Make these changes?")
+            plan = plan_steps(context.accepting(FRAMEWORKS), steps, "Make these changes?")
             return SecurePlan(**plan.fields())
         if self.change is SecureChange.ROTATE:
             refuse(authority.rotation_without_key(cluster))
@@ -90,26 +89,26 @@ class Secure(Operation[SecurePlan, Rotated]):
                 "turn on only passwords, with mesos.authentication",
             )
         secured = context.with_inventory(edit.with_secure(cluster.path, MOVING if is_running else True))
-        plan = planned(secured, steps, f"Secure the cluster {cluster.name}?")
+        plan = plan_steps(secured, steps, f"Secure the cluster {cluster.name}?")
         return SecurePlan(**replace(plan, changes_this_machine=True).fields(), is_running=is_running)
 
-    def preview(self, plan: SecurePlan, context: Context) -> SecurePlan:
+    def preview(self, plan: SecurePlan, context: ClusterReader) -> SecurePlan:
         if self.change is SecureChange.BOOTSTRAP:
             return super().preview(plan, context)
         # Also with --yes: a host that fails would hold up all others between two sets of passwords.
-        tried = with_dry_run(plan)
+        tried = add_dry_run(plan)
         assert tried.report
-        expect(tried.report, AGAIN)
+        raise_if_failed(tried.report, AGAIN)
         return tried if self.change is SecureChange.TURN_ON else plan
 
-    def impact(self, plan: SecurePlan, context: Context) -> Impact:
+    def impact(self, plan: SecurePlan, context: ClusterReader) -> Impact:
         replaces_authority = self.change is SecureChange.ROTATE and uses_old_authority(context.cluster.vault)
         return Impact(applies=context.cluster, replaces_authority=replaces_authority)
 
-    def apply(self, plan: SecurePlan, context: Context) -> Rotated:
+    def apply(self, plan: SecurePlan, context: ClusterWriter) -> Rotated:
         context = context.accepting(FRAMEWORKS)
         if self.change is SecureChange.BOOTSTRAP:
-            return Rotated(report=context.execute(plan.steps, APPLY, final=True))
+            return Rotated(report=context.apply_steps(plan.steps, release_locks=True))
         if self.change is SecureChange.ROTATE:
             return rotate(context, pause=self._pause)
         if plan.is_running:
@@ -141,12 +140,12 @@ def uses_old_authority(stored: Vault | None) -> bool:
     return stored is not None and (not stored.rotating or stored.generations[0] is not stored.newest)
 
 
-def rotate(context: Context, *, pause: bool) -> Rotated:
+def rotate(context: ClusterWriter, *, pause: bool) -> Rotated:
     """Go through the steps of a rotation, from where an earlier one stopped. With `pause`, only through the first."""
     stored = vault.read(ClusterState(context.cluster.state_dir))
     if not (stored and stored.rotating):
         stored = vault.advance(context.cluster)
-        context.changing("certificate authority and passwords")
+        context.record_change("certificate authority and passwords")
     while True:
         context = context.with_inventory(edit.read(context.cluster.path))
         _bootstrap(context)
@@ -158,19 +157,19 @@ def rotate(context: Context, *, pause: bool) -> Rotated:
         stored = vault.advance(context.cluster)
     vault.finish(context.cluster)
     quietly = replace(context, events=Events()).with_inventory(edit.read(context.cluster.path))
-    expect(quietly.execute([record.STEP], APPLY), AGAIN)
+    raise_if_failed(quietly.apply_steps([record.STEP]), AGAIN)
     return Rotated()
 
 
-def _declare(context: Context, secure: bool | str) -> Context:
+def _declare(context: ClusterWriter, secure: bool | str) -> ClusterWriter:
     """Write this value of `secure` into the inventory, and bring all hosts to it."""
     context = context.write_inventory(edit.with_secure(context.cluster.path, secure))
     _bootstrap(context)
     return context
 
 
-def _bootstrap(context: Context) -> None:
-    expect(context.execute(workflow.steps_for(context.limit), APPLY), AGAIN)
+def _bootstrap(context: ClusterWriter) -> None:
+    raise_if_failed(context.apply_steps(workflow.steps_for(context.limit)), AGAIN)
 
 
 def _give_data(cluster: Cluster) -> None:
@@ -180,7 +179,7 @@ def _give_data(cluster: Cluster) -> None:
             zookeeper.give((cluster.mesos.zk_path, cluster.marathon.zk_path), zookeeper_logins(cluster))
 
 
-def _require_credentials(context: Context) -> None:
+def _require_credentials(context: ClusterReader) -> None:
     """Raise MesosctlError if a framework could not come back to masters that ask for a credential."""
     with context.apis() as apis:
         names = apis.master().strangers()

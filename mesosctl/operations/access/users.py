@@ -15,8 +15,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.model.users import NAME, Level, UserRecord, merge_users
 from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun
-from mesosctl.operations.context import Context
-from mesosctl.resources.program import APPLY
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.resources.types import Resource
 from mesosctl.security import users, vault
 from mesosctl.shared.logins import hash_password
@@ -52,7 +51,7 @@ class _ChangeUser(Operation[UserPlan, Outcome]):
     @abstractmethod
     def _revise(self, cluster: Cluster, previous: UserRecord | None) -> UserPlan: ...
 
-    def plan(self, context: Context) -> UserPlan:
+    def plan(self, context: ClusterReader) -> UserPlan:
         _require_enforcement(context.cluster)
         servers = [host.name for host in context.cluster.hosts if host.is_server]
         if context.facts.keys().isdisjoint(servers):  # only they know what other control machines have changed
@@ -63,10 +62,10 @@ class _ChangeUser(Operation[UserPlan, Outcome]):
         previous = next((user for user in context.cluster.users if user.name == self.name), None)
         return replace(self._revise(context.cluster, previous), changes=[PlannedRun(context, [STEP])])
 
-    def apply(self, plan: UserPlan, context: Context) -> Outcome:
+    def apply(self, plan: UserPlan, context: ClusterWriter) -> Outcome:
         cluster = replace(context.cluster, users=merge_users(context.cluster.users, [plan.user]))
-        context.changing(f"user {self.name}")
-        report = context.with_cluster(cluster).execute([STEP], APPLY, final=True)
+        context.record_change(f"user {self.name}")
+        report = context.with_cluster(cluster).apply_steps([STEP], release_locks=True)
         if not report.interrupted:  # otherwise the servers say whether it has happened
             users.keep(cluster)
         return Outcome(report=report)
@@ -147,7 +146,7 @@ def _require_enforcement(cluster: Cluster) -> None:
         raise RefusedError("the inventory sets the flag `logins` itself", fix="remove it, or add the user to that file")
 
 
-def _require_logins(context: Context) -> None:
+def _require_logins(context: ClusterReader) -> None:
     programs = {
         name: [program for program in (facts.mesos.master, facts.mesos.agent, facts.mesos.marathon) if program]
         for name, facts in context.facts.items()

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.problems import Problem, merged
 from mesosctl.tasks.mesos import agent_identity, offered
 from mesosctl.tasks.mesos.agent_identity import DETECTED, Changes, Fate, Reconfiguration
@@ -36,7 +36,7 @@ class ChangedAgent(NamedTuple):
         return self.reconfiguration.fate in (Fate.DRAINED, Fate.RENEWED)
 
 
-def refusals(context: Context) -> list[Problem]:
+def refusals(context: ClusterReader) -> list[Problem]:
     surveyed = (host for host in context.limit.hosts if host.has(Role.AGENT) and host.name in context.facts)
     changed = [change for host in surveyed if (change := change_of(context.cluster, host, context.facts[host.name]))]
     if not changed:
@@ -49,7 +49,7 @@ def refusals(context: Context) -> list[Problem]:
     return merged(problem for change in changed for problem in objections(context.cluster, change, agents))
 
 
-def refusals_before_upgrade(context: Context) -> Iterator[Problem]:
+def refusals_before_upgrade(context: ClusterReader) -> Iterator[Problem]:
     """For a run that configures agents but leaves them another release, which may not take the change."""
     for host in context.limit.hosts:
         if (facts := context.facts.get(host.name)) and differences(context.cluster, host, facts).all:

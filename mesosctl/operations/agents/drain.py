@@ -12,7 +12,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 
 TIMEOUT = 600.0
 """Seconds that each app may take to start its replacements."""
@@ -29,19 +29,19 @@ class DrainAgent(Operation[DrainPlan, Outcome]):
     timeout: float = TIMEOUT
     action = "drain"
 
-    def hosts(self, context: Context) -> Sequence[Host]:
+    def hosts(self, context: ClusterReader) -> Sequence[Host]:
         return [self.host]
 
-    def plan(self, context: Context) -> DrainPlan:
+    def plan(self, context: ClusterReader) -> DrainPlan:
         with draining(context, self.host) as drain:
             moves = drain.plan()
         pending = moves.agent.state != "DRAINED" or bool(moves.moves)
         return DrainPlan(pending=pending, question=f"Drain {self.host.name}?", moves=moves)
 
-    def impact(self, plan: DrainPlan, context: Context) -> Impact:
+    def impact(self, plan: DrainPlan, context: ClusterReader) -> Impact:
         return Impact(interrupted=plan.moves.killed)
 
-    def apply(self, plan: DrainPlan, context: Context) -> Outcome:
+    def apply(self, plan: DrainPlan, context: ClusterWriter) -> Outcome:
         move_tasks(context, self.host, plan.moves, self.timeout)
         return Outcome()
 
@@ -51,18 +51,18 @@ class UndrainAgent(Operation[Plan, Outcome]):
     host: Host
     action = "undrain"
 
-    def hosts(self, context: Context) -> Sequence[Host]:
+    def hosts(self, context: ClusterReader) -> Sequence[Host]:
         return [self.host]
 
-    def plan(self, context: Context) -> Plan:
+    def plan(self, context: ClusterReader) -> Plan:
         with draining(context, self.host) as drain, context.apis() as apis:
             is_drained = drain.is_unfinished or apis.master().agent(self.host).deactivated
         return Plan(pending=is_drained)
 
-    def apply(self, plan: Plan, context: Context) -> Outcome:
+    def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
         with draining(context, self.host) as drain:
             drain.undo()
-        context.changing("agent reactivated", self.host.name)
+        context.record_change("agent reactivated", self.host.name)
         return Outcome()
 
 
@@ -74,7 +74,7 @@ def agent_named(cluster: Cluster, name: str) -> Host:
     return cluster.host(name)
 
 
-def drained_hosts(context: Context) -> dict[str, str]:
+def drained_hosts(context: ClusterReader) -> dict[str, str]:
     """The names of the hosts whose agents are offered to no framework, by the agents' hostnames."""
     with context.apis() as apis:
         drained = [agent for agent in apis.master().agents() if agent.deactivated]
@@ -82,19 +82,21 @@ def drained_hosts(context: Context) -> dict[str, str]:
 
 
 @contextmanager
-def draining(context: Context, host: Host, timeout: float = TIMEOUT, *, waits_for_room: bool = True) -> Iterator[Drain]:
+def draining(
+    context: ClusterReader, host: Host, timeout: float = TIMEOUT, *, waits_for_room: bool = True
+) -> Iterator[Drain]:
     with context.apis() as apis:
         marathon = apis.marathon if context.cluster.with_role(Role.MARATHON) else None
         yield Drain(apis.master(), marathon, context.cluster, host, timeout, waits_for_room=waits_for_room)
 
 
 def move_tasks(
-    context: Context, host: Host, confirmed: drain_plan.Moves, timeout: float, *, waits_for_room: bool = True
+    context: ClusterWriter, host: Host, confirmed: drain_plan.Moves, timeout: float, *, waits_for_room: bool = True
 ) -> None:
     def tell(change: str) -> None:
-        context.changing(change, host.name)
+        context.record_change(change, host.name)
         context.events.say(change)
 
     with draining(context, host, timeout, waits_for_room=waits_for_room) as drain:
         drain.run(confirmed, tell)
-    context.changing("agent drained", host.name)
+    context.record_change("agent drained", host.name)

@@ -11,11 +11,11 @@ from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.model import Role
 from mesosctl.model.distribution import Capability
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.tasks.mesos.service import AGENT, work_dir
 
 
-def at_stake(context: Context) -> list[Holdings]:
+def at_stake(context: ClusterReader) -> list[Holdings]:
     """What the selected agents hold. For one that is stopped or silent, its work directory tells."""
     facts = {host.name: context.facts[host.name] for host in context.limit.hosts if host.name in context.facts}
     agents = (host for host in context.limit.hosts if host.has(Role.AGENT) and host.name in facts)

@@ -10,9 +10,8 @@ from mesosctl.facts import Facts
 from mesosctl.inspection import disasters
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.base import PlannedRun
-from mesosctl.operations.context import Context, expect
+from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
 from mesosctl.operations.parts import services
-from mesosctl.resources.program import APPLY
 from mesosctl.resources.types import Directory, File, Resource
 from mesosctl.support.text import some
 from mesosctl.tasks import Stage
@@ -34,19 +33,21 @@ def stop_clients() -> list[Step]:
     return stop("marathon", "mesos-agent", "mesos-master")
 
 
-def start(context: Context) -> PlannedRun:
+def start(context: ClusterReader) -> PlannedRun:
     """Return the start of all services, in a context that accepts it if ZooKeeper has lost all its data."""
-    if disasters.lost_data(context.cluster, context.facts):
-        context = context.accepting(disasters.LOST_DATA)
-    return PlannedRun(context, services.start_steps())
+    return PlannedRun(context.accepting(*_list_losses_to_accept(context)), services.start_steps())
 
 
-def start_zookeeper(context: Context, otherwise: str) -> Context:
+def _list_losses_to_accept(context: ClusterReader) -> list[str]:
+    return [disasters.LOST_DATA] if disasters.lost_data(context.cluster, context.facts) else []
+
+
+def start_zookeeper(context: ClusterWriter, otherwise: str) -> ClusterWriter:
     """Start ZooKeeper, also without any data. Returns the context in which that loss is accepted."""
-    change = start(context)
+    context = context.accepting(*_list_losses_to_accept(context))
     directories = Step(Stage("directories", "ZooKeeper's directories", ()), _lost_with_data)
-    run_steps(change.context, [directories, change.steps[0]], otherwise)
-    return change.context
+    run_steps(context, [directories, services.start_steps()[0]], otherwise)
+    return context
 
 
 def _lost_with_data(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -56,12 +57,12 @@ def _lost_with_data(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
     return [*(item for item in declared if isinstance(item, Directory)), *myid]
 
 
-def run_steps(context: Context, steps: Sequence[Step], otherwise: str) -> None:
+def run_steps(context: ClusterWriter, steps: Sequence[Step], otherwise: str) -> None:
     """Raises MesosctlError that ends with `otherwise`, unless only agents failed."""
-    report = context.execute(steps, APPLY)
+    report = context.apply_steps(steps)
     if report.interrupted:
         context.events.warn(f"\n{otherwise}")
     decisive = {name: host for name, host in report.hosts.items() if context.cluster.host(name).roles & DECISIVE}
-    expect(replace(report, hosts=decisive), otherwise)
+    raise_if_failed(replace(report, hosts=decisive), otherwise)
     if report.failures:
         context.events.warn(f"Continuing without {some(list(report.failures), 'hosts')}, where only agents run")

@@ -14,7 +14,7 @@ from mesosctl.model import Cluster, Secret
 from mesosctl.operations.backup import control_machine, instances, previous, sealed, secret_keys, trees, znodes
 from mesosctl.operations.backup.contents import Contents, Data
 from mesosctl.operations.base import Outcome, Plan
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.known_users import current_users
 from mesosctl.operations.local import LocalOperation
 from mesosctl.operations.refusals import refuse
@@ -86,7 +86,7 @@ def check_target(file: Path) -> bool:
     return True
 
 
-def cluster_data(context: Context, *, dry_run: bool) -> Data:
+def cluster_data(context: ClusterReader, *, dry_run: bool) -> Data:
     """Read ZooKeeper, and bring this machine's files up to date with the cluster."""
     require_vault(context.cluster)
     with znodes.connected(context.cluster) as zookeeper:
@@ -94,7 +94,7 @@ def cluster_data(context: Context, *, dry_run: bool) -> Data:
     if trees.interrupted(data) is not None or instances.unfilled(data):
         raise RefusedError("a restore of this cluster was interrupted", fix="finish it first: mesosctl restore FILE")
     if not trees.apps(data):
-        with replace(context, action="backup").run() as run:
+        with replace(context, action="backup").open_run() as run:
             run.gather()
         if loss := lost_data(context.cluster, run.facts):
             refuse([loss])

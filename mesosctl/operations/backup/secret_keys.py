@@ -10,7 +10,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.contents import Contents, Data
 from mesosctl.operations.backup.recovery_steps import run_steps
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.parts import secret_key_file
 from mesosctl.tasks import Stage
 from mesosctl.tasks.marathon.secret_keys import are_used, resources
@@ -18,12 +18,12 @@ from mesosctl.tasks.marathon.secret_keys import are_used, resources
 _STEP = Step(Stage("secret-keys", "Keys of the apps' secrets", ()), resources)
 
 
-def fetch(context: Context, data: Data) -> None:
+def fetch(context: ClusterReader, data: Data) -> None:
     """Before a backup: store the keys that only Marathon's hosts have. Raises MesosctlError."""
     marathons = context.cluster.with_role(Role.MARATHON)
     if not (marathons and trees.secrets(data)):
         return
-    with context.on(*marathons).run() as run:
+    with context.on(*marathons).open_run() as run:
         run.gather()
     if not secret_key_file.add_secret_keys(context.cluster, run.facts, store=True).secret_keys:
         context.events.warn(
@@ -45,7 +45,7 @@ def check(cluster: Cluster, data: Data) -> None:
         )
 
 
-def install(context: Context, keys: SecretKeys) -> None:
+def install(context: ClusterWriter, keys: SecretKeys) -> None:
     """Before a restore: add the backup's keys to those of this machine and of Marathon's hosts."""
     if keys and are_used(context.cluster):
         secret_key_file.keep(ClusterState(context.cluster.state_dir), keys)

@@ -23,7 +23,7 @@ from mesosctl.operations.backup.partial import Gap
 from mesosctl.operations.backup.saving import BackupWritten, SavePlan, record_written
 from mesosctl.operations.backup.sealed import Streams, Writer
 from mesosctl.operations.base import Operation
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.storage.volume_data import (
     Meter,
     await_volume,
@@ -114,10 +114,10 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
     action = "backup"
     when_interrupted = READING_INTERRUPTED
 
-    def hosts(self, context: Context) -> Sequence[Host]:
+    def hosts(self, context: ClusterReader) -> Sequence[Host]:
         return ()  # Marathon lets only one client hold an instance
 
-    def plan(self, context: Context) -> BackupPlan:
+    def plan(self, context: ClusterReader) -> BackupPlan:
         assert self.contents.data
         if trees.apps(self.contents.data) and trees.REGISTRY not in self.contents.data.marathon:
             raise RefusedError(
@@ -194,7 +194,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
             return InstanceToSave(volumes, users.instance_to_stop(volumes[0], otherwise=NO_STOP), is_live=False)
         return InstanceToSave(volumes, None, is_live=any(map(users.is_in_use, volumes)))
 
-    def apply(self, plan: BackupPlan, context: Context) -> BackupWritten:
+    def apply(self, plan: BackupPlan, context: ClusterWriter) -> BackupWritten:
         reader, passphrase = VolumeReader(context, copies_locally=plan.copies_locally), self.ask_passphrase()
         contents = plan.contents
         not_back: InstanceNotBack | None = None
@@ -233,7 +233,9 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
             raise partial.build_error(self.file, self.written, not_back)
         return self.written
 
-    def _add_instance(self, instance: InstanceToSave, reader: VolumeReader, writer: Writer, context: Context) -> None:
+    def _add_instance(
+        self, instance: InstanceToSave, reader: VolumeReader, writer: Writer, context: ClusterReader
+    ) -> None:
         with reader.streams(instance.stopped, instance.volumes, is_live=instance.is_live) as streams:
             for volume, chunks in zip(instance.volumes, streams, strict=True):
                 context.events.say(f"Saving {volume.app}: volume {volume.container_path} on {volume.host}")
@@ -256,7 +258,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         return _CutShort(contents, previous.write_over(self.file, contents, passphrase, copy_volumes))
 
 
-def _require_reachable(instance_ids: Collection[str], context: Context) -> None:
+def _require_reachable(instance_ids: Collection[str], context: ClusterReader) -> None:
     """Raise InstanceNotBack if the host of one of these instances has failed since the plan was made."""
     with context.apis() as apis:
         unreachable = Residents(apis.marathon).list_unreachable()
@@ -303,7 +305,7 @@ class SavedData:
         """The bytes that it will take on a disk. Not every agent measures its volumes."""
         return self.streams.size(self.volumes.index(volume)) if volume.used_bytes is None else volume.used_bytes
 
-    def fill(self, context: Context) -> None:
+    def fill(self, context: ClusterWriter) -> None:
         """Fill and release the instances that are held for this backup, each as soon as it has volumes."""
         progressed = time.monotonic()
         with context.apis() as apis:
@@ -324,7 +326,7 @@ class SavedData:
         listed = retry(residents.list, on=(TransportError, Unavailable), timeout=PLACING_SECONDS, interval=1)
         return [instance for instance in listed if instance.held_for == self.hold_reason]
 
-    def _fill(self, instance: Resident, context: Context) -> None:
+    def _fill(self, instance: Resident, context: ClusterWriter) -> None:
         assert instance.site
         ids = {volume.path: volume.id for volume in instance.site.volumes}
         for number, saved in enumerate(self.volumes):

@@ -165,7 +165,7 @@ class BundleSource:
 
         hosts = [host for host in run.alive if installs or wanted[host.name]]
         if self._indices:
-            run.on_hosts(FACTS_STAGE, hosts, work, told=False)
+            run.on_hosts(FACTS_STAGE, hosts, work, shown=False)
         self._verify(member for needs in self.needs.values() for member in _members(needs))
         if installs:
             self._provide_runtimes(run)

@@ -14,7 +14,7 @@ from mesosctl.clients.specs import definition_of, is_pod
 from mesosctl.clients.state import AppState, states
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Host, Role
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.dependents import listing
 from mesosctl.operations.dependents.listing import Listing
 from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus
@@ -44,7 +44,9 @@ class Shortfall(NamedTuple):
     is_certain: bool = True
 
 
-def working(context: Context, before: Listing, *, named: Collection[str], lost: Collection[str]) -> dict[str, AppState]:
+def working(
+    context: ClusterReader, before: Listing, *, named: Collection[str], lost: Collection[str]
+) -> dict[str, AppState]:
     """The apps and pods that must work afterwards. The plan has `named` others, and does not contact `lost` hosts."""
     accepted = context.accepted.problems
     if any(problem.id in GIVE_UP_APPS for problem in accepted):
@@ -55,7 +57,7 @@ def working(context: Context, before: Listing, *, named: Collection[str], lost: 
     return {app.id: app for app in apps if doomed.isdisjoint(instance.host for instance in app.placed)}
 
 
-def _doomed_agents(context: Context, lost: Collection[str]) -> set[str]:
+def _doomed_agents(context: ClusterReader, lost: Collection[str]) -> set[str]:
     """The host names of agents whose tasks will end, or are gone although Marathon has not noticed yet."""
     facts, agents = context.facts, context.cluster.with_role(Role.AGENT)
 
@@ -64,14 +66,14 @@ def _doomed_agents(context: Context, lost: Collection[str]) -> set[str]:
         names = {agent.flags.get("hostname", "") for agent in configured if agent}
         return names.union(*(host.aliases for host in hosts))
 
-    silent = [host for host in context.cluster.hosts if host.name in lost or host.name in context.ledger.unreachable]
+    silent = [host for host in context.cluster.hosts if host.name in lost or host.name in context.unreachable]
     stopped = [host for host in agents if host.name in facts and not listing.may_run(facts[host.name], AGENT)]
     ending = (problem for problem in context.accepted.problems if problem.id in END_TASKS and not problem.apps)
     listed = {name for problem in ending for name in problem.hosts}
     return listed | hostnames([*silent, *stopped, *(host for host in context.cluster.hosts if host.name in listed)])
 
 
-def await_working(context: Context, expected: Mapping[str, AppState], *, without: Collection[str]) -> None:
+def await_working(context: ClusterReader, expected: Mapping[str, AppState], *, without: Collection[str]) -> None:
     """Return as soon as each app has been seen working. Raises MesosctlError if some do not in time."""
     hosts = listing.marathon_hosts(context, without=without)
     if not (hosts and expected):
@@ -100,7 +102,7 @@ def await_working(context: Context, expected: Mapping[str, AppState], *, without
 
 
 def _shortfalls(
-    context: Context, expected: Mapping[str, AppState], current: Mapping[str, AppState]
+    context: ClusterReader, expected: Mapping[str, AppState], current: Mapping[str, AppState]
 ) -> dict[str, Shortfall]:
     if destroyed := [id for id in expected if id not in current]:
         context.events.warn(f"note: Marathon no longer has {some(destroyed, 'apps')}")
@@ -159,7 +161,7 @@ def _lines(pending: Mapping[str, Shortfall]) -> Iterator[str]:
         yield f"  - and {len(pending) - SHOWN} more"
 
 
-def _failure(context: Context, broken: Mapping[str, Shortfall]) -> MesosctlError:
+def _failure(context: ClusterReader, broken: Mapping[str, Shortfall]) -> MesosctlError:
     headline = f"{context.action} has made all its changes, but these apps worked before and do not now:"
     return MesosctlError(
         "\n".join([headline, *_lines(broken)]),

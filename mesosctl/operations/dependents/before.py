@@ -17,7 +17,7 @@ import msgspec
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.base import Impact
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.dependents.listing import Json, Listing
 from mesosctl.operations.hooks import CONFIGURE
 from mesosctl.problems import Problem
@@ -109,7 +109,7 @@ _NO_INGRESS = Withdrawal(
 )
 
 
-def withdrawals(context: Context, impact: Impact) -> list[Withdrawal]:
+def withdrawals(context: ClusterReader, impact: Impact) -> list[Withdrawal]:
     """What the plan takes away, as far as the survey shows."""
     selected = [context.facts[host.name] for host in context.limit.hosts if host.name in context.facts]
     taken = [
@@ -206,13 +206,13 @@ def _leaving_agents(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
         yield replace(_without_agents(impact.applies or cluster, leaving), is_announced=True)
 
 
-def _former_agents(context: Context, cluster: Cluster) -> Iterator[Withdrawal]:
+def _former_agents(context: ClusterReader, cluster: Cluster) -> Iterator[Withdrawal]:
     surveyed = (host for host in context.limit.hosts if host.name in context.facts)
     if former := [host for host in surveyed if AGENT in context.facts[host.name].enabled and not host.has(Role.AGENT)]:
         yield _without_agents(cluster, former)
 
 
-def _relabelled_agents(context: Context, cluster: Cluster) -> Iterator[Withdrawal]:
+def _relabelled_agents(context: ClusterReader, cluster: Cluster) -> Iterator[Withdrawal]:
     changed: dict[str, tuple[Json, Json]] = {}
     for host in context.limit.hosts:
         present = context.facts[host.name].mesos.agent if host.name in context.facts else None

@@ -15,7 +15,7 @@ from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.tasks.common.local_http import document_in, packed
 from mesosctl.tasks.marathon import service
 from mesosctl.tasks.marathon.configuration import NAME as MARATHON
@@ -38,7 +38,7 @@ class Listing:
     jobs: Sequence[Json] = ()
 
 
-def has_run(context: Context) -> bool:
+def has_run(context: ClusterReader) -> bool:
     """Whether the surveyed hosts show that the cluster's Marathon was ever started."""
     hosts, facts = context.cluster.with_role(Role.MARATHON), context.facts
     if any(host.name in facts for host in hosts):
@@ -51,16 +51,16 @@ def may_run(facts: Facts, name: str) -> bool:
     return name in (facts.running if facts.init == "systemd" else facts.started)
 
 
-def marathon_hosts(context: Context, *, without: Collection[str]) -> list[Host]:
+def marathon_hosts(context: ClusterReader, *, without: Collection[str]) -> list[Host]:
     """The hosts worth asking; first those where the survey found Marathon running."""
-    excluded = {*without, *context.ledger.unreachable}
+    excluded = {*without, *context.unreachable}
     hosts = [host for host in context.cluster.with_role(Role.MARATHON) if host.name not in excluded]
     return sorted(
         hosts, key=lambda host: not (host.name in context.facts and may_run(context.facts[host.name], MARATHON))
     )
 
 
-def as_surveyed(context: Context, *, without: Collection[str], with_jobs: bool = False) -> Listing | None:
+def as_surveyed(context: ClusterReader, *, without: Collection[str], with_jobs: bool = False) -> Listing | None:
     """Like `ask`, but does not try Marathons that the survey found stopped."""
     facts = context.facts
     hosts = marathon_hosts(context, without=without) if has_run(context) else []
@@ -68,11 +68,11 @@ def as_surveyed(context: Context, *, without: Collection[str], with_jobs: bool =
     return ask(context, candidates, with_jobs=with_jobs)
 
 
-def ask(context: Context, hosts: Sequence[Host], *, with_jobs: bool = False) -> Listing | None:
+def ask(context: ClusterReader, hosts: Sequence[Host], *, with_jobs: bool = False) -> Listing | None:
     """The first answer of these hosts' Marathons; None if none has a leader."""
     if not hosts:
         return None
-    with context.on(*hosts).run() as run:
+    with context.on(*hosts).open_run() as run:
         return ask_in(run, hosts, with_jobs=with_jobs)
 
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 
-from mesosctl.engine.run import Run
-from mesosctl.model import Host
+from mesosctl.engine.run import AppWatch, Run
+from mesosctl.model import Cluster, Host
 from mesosctl.model.report import HostFailure
 from mesosctl.operations.base import Impact
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.dependents import before, listing
 from mesosctl.operations.dependents.listing import Listing
 from mesosctl.operations.refusals import refuse
@@ -19,7 +19,7 @@ from mesosctl.operations.refusals import refuse
 class Dependents:
     """The apps and jobs of a cluster, during one operation."""
 
-    context: Context
+    context: ClusterReader
     impact: Impact
     lost: Collection[str]
     """The hosts that must not be contacted."""
@@ -46,28 +46,35 @@ class Dependents:
         self._named = {dependent.id for loss in losses for dependent in loss.dependents}
         self.losses = list(map(str, losses))
 
-    def note_working(self, *, afresh: bool) -> None:
-        """Look at the apps right before the first change; `afresh` if time has passed since `check`."""
+    def note_working(self, *, afresh: bool) -> AppWatch | None:
+        """Note which apps work, right before the first change. Pass `afresh` if time has passed since `check`.
+
+        Returns the function that waits for the apps after a restart that ends tasks, or None if none is needed.
+        """
         if not self.impact.is_watched:
-            return
+            return None
         if afresh or not self._is_asked:
             self._ask(with_jobs=False)
         is_silent = self._listing is None and listing.has_run(self.context)
         if is_silent:
             self.context.events.warn("note: Marathon does not answer, so its apps will not be checked afterwards")
-        if is_silent or (self._listing and self._listing.apps):
-            self.context.ledger.watch_apps = self._watch_restart
 
-    def await_working(self) -> None:
-        """Raises MesosctlError if an app has stopped working that the plan did not name."""
+        may_have_apps = is_silent or (self._listing and self._listing.apps)
+        return self._watch_restart if may_have_apps else None
+
+    def await_working(self, edited_cluster: Cluster | None) -> None:
+        """Wait for the apps that worked before. Raises MesosctlError for one that fails, unless the plan named it.
+
+        `edited_cluster` is the cluster that the inventory declares now, if the operation has rewritten it.
+        """
         context, earlier = self.context, self._listing
         if not (self.impact.is_watched and earlier and (earlier.apps or earlier.pods)):
             return
         from mesosctl.operations.dependents import after  # a run without changes does not import Marathon's model
 
         expected = after.working(context, earlier, named={*self._named, *self.impact.interrupted}, lost=self.lost)
-        if declared := context.ledger.declared:
-            context = context.with_cluster(declared)
+        if edited_cluster:
+            context = context.with_cluster(edited_cluster)
         after.await_working(context, expected, without={*self.lost, *self.impact.leaving})
 
     def _watch_restart(self, run: Run, host: Host, restart: Callable[[], None]) -> HostFailure | None:

@@ -25,8 +25,8 @@ from mesosctl.operations.agents.drain import TIMEOUT, draining, move_tasks
 from mesosctl.operations.agents.workloads_at_risk import at_stake
 from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.apps.volume_plan import VolumePlan
-from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun, Precondition, planned
-from mesosctl.operations.context import Context, expect
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun, Precondition, plan_steps
+from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
 from mesosctl.operations.preconditions import quorum_without
 from mesosctl.operations.setup import reset
 from mesosctl.operations.storage import kept_volumes, volume_moves
@@ -34,7 +34,6 @@ from mesosctl.operations.storage.kept_volumes import KeptVolume
 from mesosctl.operations.storage.volume_data import Meter, unmetered
 from mesosctl.operations.upgrade import implicit
 from mesosctl.operations.upgrade.implicit import ImplicitUpgrade
-from mesosctl.resources.program import APPLY, PLAN, Mode
 from mesosctl.support.addresses import is_address
 
 AGAIN = "then run this again"
@@ -99,7 +98,7 @@ class Remove(Operation[Departure, Outcome]):
     """The text of the inventory with the host, if the file no longer lists it."""
     action = "remove"
 
-    def hosts(self, context: Context) -> Sequence[Host]:
+    def hosts(self, context: ClusterReader) -> Sequence[Host]:
         return [host for host in context.cluster.hosts if not (self.force and host.name == self.host.name)]
 
     def lost(self) -> Sequence[str]:
@@ -108,15 +107,15 @@ class Remove(Operation[Departure, Outcome]):
     def preconditions(self) -> Sequence[Precondition]:
         return [quorum_without(self.host.name)]
 
-    def plan(self, context: Context) -> Departure:
+    def plan(self, context: ClusterReader) -> Departure:
         return departure(
             context, self.host, force=self.force, delete_volumes=self.delete_volumes, inventory=self.inventory
         )
 
-    def impact(self, plan: Departure, context: Context) -> Impact:
+    def impact(self, plan: Departure, context: ClusterReader) -> Impact:
         return Impact(applies=context.cluster, leaving=[plan.host.name], interrupted=plan.interrupted)
 
-    def apply(self, plan: Departure, context: Context) -> Outcome:
+    def apply(self, plan: Departure, context: ClusterWriter) -> Outcome:
         depart(context, plan, self.timeout, self.meter)
         return Outcome()
 
@@ -129,23 +128,23 @@ class FinishDeparture(Operation[Update, Outcome]):
     name: str
     may_shrink = True
 
-    def plan(self, context: Context) -> Update:
-        return Update(**planned(context, workflow.steps_for(context.limit), "Make these changes?").fields())
+    def plan(self, context: ClusterReader) -> Update:
+        return Update(**plan_steps(context, workflow.steps_for(context.limit), "Make these changes?").fields())
 
-    def preview(self, plan: Update, context: Context) -> Update:
+    def preview(self, plan: Update, context: ClusterReader) -> Update:
         plan = super().preview(plan, context)
         if plan.report:
-            expect(plan.report, AGAIN)
+            raise_if_failed(plan.report, AGAIN)
         plan = replace(plan, pending=True, question=plan.question if plan.pending else "")  # the marker has to go
         return replace(plan, upgrade=upgrade_of(context, plan.report))
 
-    def apply(self, plan: Update, context: Context) -> Outcome:
+    def apply(self, plan: Update, context: ClusterWriter) -> Outcome:
         update_other_hosts(context, self.name)
         return Outcome()
 
 
 def departure(
-    context: Context,
+    context: ClusterReader,
     host: Host,
     *,
     force: bool = False,
@@ -173,8 +172,8 @@ def departure(
     if not force:
         alone = context.on(host).accepting("zookeeper-members")  # it will have left the ensemble by then
         steps = reset.steps(alone.limit, data=True, keep_access=frozenset())
-        report = alone.execute(steps, Mode(write=False, revert=True))
-        expect(report, f"if {host.name} is permanently lost, add --force")
+        report = alone.dry_run_steps(steps, revert=True)
+        raise_if_failed(report, f"if {host.name} is permanently lost, add --force")
         plan = replace(plan, changes=[*plan.changes, PlannedRun(alone, steps, revert=True)], dry_runs=[report])
         if host.has(Role.AGENT):
             plan = _with_agent(plan, alone, successor)
@@ -187,15 +186,15 @@ def departure(
     return replace(plan, upgrade=upgrade_of(after, of_others), dry_runs=[*plan.dry_runs, of_others])
 
 
-def dry_run_of(context: Context) -> Report:
+def dry_run_of(context: ClusterReader) -> Report:
     """What applying the inventory would change. A host that does not answer is left to the real run."""
-    report = context.execute(workflow.steps_for(context.limit), PLAN)
+    report = context.dry_run_steps(workflow.steps_for(context.limit), diff=True)
     if report.interrupted:
         raise KeyboardInterrupt
     return report
 
 
-def upgrade_of(context: Context, dry_run: Report | None) -> ImplicitUpgrade | None:
+def upgrade_of(context: ClusterReader, dry_run: Report | None) -> ImplicitUpgrade | None:
     """The change of version that applying the inventory brings along.
 
     It is announced and not refused, because `upgrade` may itself be refused until a lost server has been replaced.
@@ -205,10 +204,10 @@ def upgrade_of(context: Context, dry_run: Report | None) -> ImplicitUpgrade | No
     return implicit.planned(context, dry_run or dry_run_of(context), use_canary=False)
 
 
-def _with_agent(plan: Departure, context: Context, successor: str) -> Departure:
-    with context.run() as run:
+def _with_agent(plan: Departure, context: ClusterReader, successor: str) -> Departure:
+    with context.open_run() as run:
         run.gather()
-    expect(run.report, AGAIN)
+    raise_if_failed(run.report, AGAIN)
     agent = run.facts[plan.host.name].mesos
     plan = replace(plan, holdings=at_stake(context))
     try:
@@ -224,7 +223,7 @@ def _with_agent(plan: Departure, context: Context, successor: str) -> Departure:
         return replace(plan, moves=drain.plan(successor))
 
 
-def depart(context: Context, plan: Departure, timeout: float, meter: Meter) -> None:
+def depart(context: ClusterWriter, plan: Departure, timeout: float, meter: Meter) -> None:
     """Empty the host's agent, undo everything on it, and remove it from the inventory and the other hosts' files."""
     host = plan.host
     if plan.force:
@@ -237,7 +236,7 @@ def depart(context: Context, plan: Departure, timeout: float, meter: Meter) -> N
     update_other_hosts(write_inventory(context, host.name, plan.inventory), host.name)
 
 
-def abandon(context: Context, plan: Departure) -> None:
+def abandon(context: ClusterWriter, plan: Departure) -> None:
     """Continue without a lost host."""
     host = plan.host
     names = volume_moves.hostnames(context.cluster, host)
@@ -253,7 +252,7 @@ def abandon(context: Context, plan: Departure) -> None:
         give_up_or_warn(after, host, names)
 
 
-def _empty_agent(context: Context, plan: Departure, timeout: float, meter: Meter) -> None:
+def _empty_agent(context: ClusterWriter, plan: Departure, timeout: float, meter: Meter) -> None:
     """Volumes move before the drain, so that an app whose move fails can start again where it was."""
     host = plan.host
     can_move = plan.moves_volumes and plan.volumes.is_known
@@ -274,7 +273,7 @@ def _empty_agent(context: Context, plan: Departure, timeout: float, meter: Meter
         give_up_or_warn(context, host, names)
 
 
-def give_up_or_warn(context: Context, host: Host, names: Collection[str]) -> None:
+def give_up_or_warn(context: ClusterWriter, host: Host, names: Collection[str]) -> None:
     """A cluster whose Marathon is down must still be able to lose a host."""
     try:
         volume_moves.give_up_volumes(context, host, names)
@@ -285,21 +284,22 @@ def give_up_or_warn(context: Context, host: Host, names: Collection[str]) -> Non
         )
 
 
-def _leave_ensemble(context: Context, leaving: Host) -> None:
+def _leave_ensemble(context: ClusterWriter, leaving: Host) -> None:
     if not leaving.has(Role.ZOOKEEPER):
         return
     idle = replace(leaving, roles=leaving.roles - {Role.ZOOKEEPER}, zookeeper_id=None)
     hosts = tuple(idle if host.name == idle.name else host for host in context.cluster.hosts)
-    expect(context.with_cluster(replace(context.cluster, hosts=hosts)).execute(workflow.ensemble_steps(), APPLY), AGAIN)
+    without_server = context.with_cluster(replace(context.cluster, hosts=hosts))
+    raise_if_failed(without_server.apply_steps(workflow.ensemble_steps()), AGAIN)
 
 
-def _undo(context: Context, host: Host, kept: Sequence[KeptVolume]) -> None:
+def _undo(context: ClusterWriter, host: Host, kept: Sequence[KeptVolume]) -> None:
     without_other_login = locked_out(context)
     steps = reset.steps(context.limit, data=True, keep_access=without_other_login)
     if kept:
         # Steps are undone from last to first, so this one runs when the agent has stopped, just before the deletion.
         steps.insert([step.stage for step in steps].index(reset.DATA) + 1, kept_volumes.build_step(kept))
-    expect(context.execute(steps, Mode(write=True, revert=True), final=True), AGAIN)
+    raise_if_failed(context.apply_steps(steps, revert=True, release_locks=True), AGAIN)
 
     if without_other_login:
         context.events.warn(
@@ -308,30 +308,30 @@ def _undo(context: Context, host: Host, kept: Sequence[KeptVolume]) -> None:
         )
 
 
-def update_other_hosts(context: Context, name: str) -> None:
+def update_other_hosts(context: ClusterWriter, name: str) -> None:
     """Apply an inventory that no longer has this host."""
-    expect(context.execute(workflow.steps_for(context.limit), APPLY, final=True), AGAIN)
+    raise_if_failed(context.apply_steps(workflow.steps_for(context.limit), release_locks=True), AGAIN)
     departure_marker(context.cluster, name).unlink(missing_ok=True)
 
 
-def mark_gone(context: Context, host: Host) -> None:
+def mark_gone(context: ClusterWriter, host: Host) -> None:
     """Give up the agent of a lost host, and the drain that it was in."""
     mark_agent_gone(context, host)
     cancel_drain(context, host)
 
 
-def mark_agent_gone(context: Context, host: Host) -> None:
+def mark_agent_gone(context: ClusterWriter, host: Host) -> None:
     """Let the masters refuse the agent of a lost host, and the frameworks replace its tasks."""
     if not host.has(Role.AGENT):
         return
     with context.apis() as apis:
         was_known = apis.master().mark_gone(host)
     if was_known:
-        context.changing("agent marked as gone", host.name)
+        context.record_change("agent marked as gone", host.name)
     context.events.say(f"{host.name}: {'its tasks are being replaced' if was_known else 'no master knows its agent'}")
 
 
-def cancel_drain(context: Context, host: Host) -> None:
+def cancel_drain(context: ClusterReader, host: Host) -> None:
     """Scale apps back if the agent was lost during a drain."""
     if not host.has(Role.AGENT):
         return
@@ -344,7 +344,7 @@ def departure_marker(cluster: Cluster, name: str) -> Path:
     return ClusterState(cluster.state_dir).departure_marker(name)
 
 
-def write_inventory(context: Context, leaving: str, text: bytes) -> Context:
+def write_inventory(context: ClusterWriter, leaving: str, text: bytes) -> ClusterWriter:
     """Write the inventory, after a marker that lets the same command resume although the hosts have changed."""
     with state_folder(ClusterState(context.cluster.state_dir)):
         departure_marker(context.cluster, leaving).touch(mode=0o600)

@@ -15,11 +15,10 @@ from mesosctl.model import Cluster, Host, Role, Ssh, learned
 from mesosctl.model.known_hosts import known_name
 from mesosctl.operations import workflow
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun, Precondition
-from mesosctl.operations.context import Context, expect
+from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
 from mesosctl.operations.hosts import remove
 from mesosctl.operations.preconditions import quorum_without
 from mesosctl.operations.storage import volume_moves
-from mesosctl.resources.program import APPLY
 from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.transport.endpoint import destination
 from mesosctl.transport.host_key_scan import HostKeyScan, State, scan, store
@@ -45,7 +44,7 @@ class Replace(Operation[Succession, Outcome]):
         self._removal = removal
         self._new = _new_host(new, cluster, removal.host.name, was_swapped=bool(removal.inventory))
 
-    def hosts(self, context: Context) -> Sequence[Host]:
+    def hosts(self, context: ClusterReader) -> Sequence[Host]:
         return self._removal.hosts(context)
 
     def lost(self) -> Sequence[str]:
@@ -54,15 +53,15 @@ class Replace(Operation[Succession, Outcome]):
     def preconditions(self) -> Sequence[Precondition]:
         return [quorum_without(self._removal.host.name)]
 
-    def plan(self, context: Context) -> Succession:
+    def plan(self, context: ClusterReader) -> Succession:
         old, force = self._removal.host, self._removal.force
         text = self._inventory(context.cluster)
         joined = context.with_inventory(text)
         new = joined.cluster.host(self._new.name)
         host_keys = _unknown_keys(joined.cluster, new)
         if not host_keys:
-            joined.survey([], [new, *self._witnesses(joined)])
-            joined = joined.completed()
+            joined.survey_hosts([new, *self._witnesses(joined)])
+            joined = joined.with_resolved_cluster()
         joining = remove.dry_run_of(joined)
         upgrade = remove.upgrade_of(joined, joining)
         if force:
@@ -80,23 +79,23 @@ class Replace(Operation[Succession, Outcome]):
             question=question, changes=changes, new=new, host_keys=host_keys, inventory=text, departure=departure
         )
 
-    def impact(self, plan: Succession, context: Context) -> Impact:
+    def impact(self, plan: Succession, context: ClusterReader) -> Impact:
         joined, departure = context.with_inventory(plan.inventory).cluster, plan.departure
         return Impact(applies=joined, leaving=[departure.host.name], interrupted=departure.interrupted)
 
-    def apply(self, plan: Succession, context: Context) -> Outcome:
+    def apply(self, plan: Succession, context: ClusterWriter) -> Outcome:
         old, joined = plan.departure.host, context.with_inventory(plan.inventory)
         store(joined.cluster, plan.host_keys)
         # Only a trusted host can be asked, so this is the first time that the safety checks see the new one.
-        joined.survey([plan.new], self._witnesses(joined))
-        joined = joined.completed()
+        joined.lock_hosts([plan.new], self._witnesses(joined))
+        joined = joined.with_resolved_cluster()
         if plan.host_keys:
-            joined.check(workflow.steps_for(joined.limit))
+            joined.check_steps(workflow.steps_for(joined.limit))
         if plan.departure.force:
             remove.abandon(context, plan.departure)
             return Outcome()
         joined = remove.write_inventory(context, old.name, plan.inventory)
-        expect(joined.execute(workflow.steps_for(joined.limit), APPLY), remove.AGAIN)
+        raise_if_failed(joined.apply_steps(workflow.steps_for(joined.limit)), remove.AGAIN)
         departure, fix = self._departure(joined, plan.new), f"see the new plan: mesosctl remove {old.name}"
         if departure.moves and plan.departure.moves:
             departure.moves.check_against(plan.departure.moves, old.name, fix)
@@ -107,13 +106,13 @@ class Replace(Operation[Succession, Outcome]):
         remove.depart(joined, departure, self._removal.timeout, self._removal.meter)
         return Outcome()
 
-    def _witnesses(self, joined: Context) -> list[Host]:
+    def _witnesses(self, joined: ClusterReader) -> list[Host]:
         """The servers have not looked up the new host's name yet."""
         if is_address(self._new.address):
             return []
         return [host for host in joined.cluster.hosts if host.is_server and host.name in joined.facts]
 
-    def _departure(self, context: Context, new: Host, inventory: bytes | None = None) -> remove.Departure:
+    def _departure(self, context: ClusterReader, new: Host, inventory: bytes | None = None) -> remove.Departure:
         old, delete_volumes = context.cluster.host(self._removal.host.name), self._removal.delete_volumes
         return remove.departure(context, old, delete_volumes=delete_volumes, inventory=inventory, successor=new.name)
 

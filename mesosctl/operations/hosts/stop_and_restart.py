@@ -8,11 +8,10 @@ from dataclasses import dataclass
 
 from mesosctl.errors import UsageError
 from mesosctl.model import Host
-from mesosctl.operations.base import Impact, Operation, Outcome, Plan, StepsOperation, planned
-from mesosctl.operations.context import Context
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, StepsOperation, plan_steps
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.hosts import while_stopped
 from mesosctl.operations.parts import services
-from mesosctl.resources.program import Mode
 from mesosctl.support.text import host_list
 from mesosctl.tasks.component import Component
 
@@ -28,18 +27,18 @@ class StopPlan(Plan):
 class StopCluster(Operation[StopPlan, Outcome]):
     action = "stop-cluster"
 
-    def plan(self, context: Context) -> StopPlan:
+    def plan(self, context: ClusterReader) -> StopPlan:
         cluster, hosts = context.cluster, context.limit.hosts
         deadlines = while_stopped.deadlines(cluster, hosts, context.facts)
         tasks = "Tasks will end unless they are back in time." if deadlines else "Tasks will keep running."
-        plan = planned(context, services.stop_steps(), f"Stop these services of {cluster.name}? {tasks}")
+        plan = plan_steps(context, services.stop_steps(), f"Stop these services of {cluster.name}? {tasks}")
         return StopPlan(**plan.fields(), outages=list(while_stopped.outages(cluster, hosts)), deadlines=deadlines)
 
-    def impact(self, plan: StopPlan, context: Context) -> Impact:
+    def impact(self, plan: StopPlan, context: ClusterReader) -> Impact:
         return Impact(is_watched=False)
 
-    def apply(self, plan: StopPlan, context: Context) -> Outcome:
-        return Outcome(report=context.execute(plan.steps, Mode(write=True, diff=context.diff), final=True))
+    def apply(self, plan: StopPlan, context: ClusterWriter) -> Outcome:
+        return Outcome(report=context.apply_steps(plan.steps, diff=context.diff, release_locks=True))
 
 
 def restarting(component: Component, selected: Sequence[Host]) -> StepsOperation:

@@ -13,7 +13,7 @@ from mesosctl.errors import RefusedError
 from mesosctl.model import Host
 from mesosctl.model.report import HostFailure, HostReport, Report
 from mesosctl.operations.base import Operation, Outcome, Plan
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.tasks.safety_checks import authority
 
 QUESTION = "If that run is still in progress, it will stop at its next step. Release the locks?"
@@ -38,11 +38,11 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
     # The machine that left the locks may have been the only one with the current secrets and inventory.
     accepts = (authority.CLUSTER_SECRETS, authority.CLUSTER_SECURED)
 
-    def hosts(self, context: Context) -> Sequence[Host]:
+    def hosts(self, context: ClusterReader) -> Sequence[Host]:
         return ()
 
-    def plan(self, context: Context) -> UnlockPlan:
-        with context.run() as run:
+    def plan(self, context: ClusterReader) -> UnlockPlan:
+        with context.open_run() as run:
             answers = probe.ask(run, "lock", lambda host: "! read_lock || say_holder held_by\n")
         texts = {host.name: answers[host.name].first("held_by") for host in run.alive}
         holders = {name: Holder.parse(text) for name, text in texts.items() if text}
@@ -56,17 +56,17 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
             raise RefusedError(locks_text(holders), fix=FINISHING)
         return UnlockPlan(pending=bool(holders), question=QUESTION, holders=holders, report=run.report)
 
-    def apply(self, plan: UnlockPlan, context: Context) -> Unlocked:
+    def apply(self, plan: UnlockPlan, context: ClusterWriter) -> Unlocked:
         hosts = [host for host in context.limit.hosts if host.name in plan.holders]
-        with context.on(*hosts).run() as run:
+        with context.on(*hosts).open_run() as run:
             _release(run, plan.holders)
         for host in run.alive:
             holder = plan.holders[host.name]
-            context.changing(f"lock of {holder.owner} (run {holder.run})", host.name)
+            context.record_change(f"lock of {holder.owner} (run {holder.run})", host.name)
         failures = {**(plan.report.failures if plan.report else {}), **run.report.failures}
         report = Report(run_id=run.report.run_id, cluster=context.cluster.name, action=self.action)
         report.hosts = {name: HostReport(host=name, failure=failure) for name, failure in failures.items()}
-        context.ledger.reports.append(report)
+        context.change_log.reports.append(report)
         return Unlocked(report=report, released=[host.name for host in run.alive])
 
 

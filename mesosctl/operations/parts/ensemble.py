@@ -26,7 +26,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 
-from mesosctl.engine.run import Run
+from mesosctl.engine.run import ApplyingRun
 from mesosctl.engine.stage import StageRun
 from mesosctl.model import Cluster, Role, TlsPhase
 from mesosctl.model.report import Result, Status
@@ -45,17 +45,17 @@ RESTARTS = {
 }
 
 
-def announce(run: Run, changes: Sequence[MemberChange]) -> None:
+def announce(run: ApplyingRun, changes: Sequence[MemberChange]) -> None:
     """Report in a dry run who joins and who leaves."""
     for number, change in enumerate(changes, 1):
         names = ", ".join(_members(change.after))
         text = f"{'joins' if change.joins else 'leaves'}, step {number} of {len(changes)}; the members will be {names}"
         if change.host in run.report.hosts:
             result = Result(resource="ZooKeeper ensemble", status=Status.PENDING, message=text)
-            run.at(run.cluster.host(change.host), STAGE).results.append(result)
+            run.stage_report(run.cluster.host(change.host), STAGE).results.append(result)
 
 
-def change_members(run: Run, cluster: Cluster, changes: Sequence[MemberChange], mode: Mode) -> Cluster:
+def change_members(run: ApplyingRun, cluster: Cluster, changes: Sequence[MemberChange], mode: Mode) -> Cluster:
     """Make the changes, and return the cluster with its members after them.
 
     These are the declared ones. If a server fails, the changes stop there, and the next run continues.
@@ -70,14 +70,14 @@ def change_members(run: Run, cluster: Cluster, changes: Sequence[MemberChange], 
     return cluster
 
 
-def change_tls(run: Run, cluster: Cluster, phases: Sequence[TlsPhase], mode: Mode) -> bool:
+def change_tls(run: ApplyingRun, cluster: Cluster, phases: Sequence[TlsPhase], mode: Mode) -> bool:
     """Restart all servers once for each phase; a dry run only reports that. Returns False if one of them failed."""
     names = _members(cluster)
     for phase in phases:
         if not mode.write:
             result = Result(resource="ZooKeeper ensemble", status=Status.PENDING, message=f"restarts {RESTARTS[phase]}")
             for name in names:
-                run.at(cluster.host(name), STAGE).results.append(result)
+                run.stage_report(cluster.host(name), STAGE).results.append(result)
         elif not _Servers(run, f"TLS {phase.name.lower()}", mode).bring_about(tls.in_phase(cluster, phase), names):
             for host in run.alive:
                 run.report.hosts[host.name].notes.append(
@@ -87,7 +87,7 @@ def change_tls(run: Run, cluster: Cluster, phases: Sequence[TlsPhase], mode: Mod
     return True
 
 
-def _tell(run: Run, host: str, reached: Cluster) -> None:
+def _tell(run: ApplyingRun, host: str, reached: Cluster) -> None:
     if host in run.report.hosts:
         names = ", ".join(_members(reached))
         run.report.hosts[host].notes.append(
@@ -98,7 +98,7 @@ def _tell(run: Run, host: str, reached: Cluster) -> None:
 class _Servers:
     """Reconfigures servers in a stage of their own, which has this title."""
 
-    def __init__(self, run: Run, title: str, mode: Mode) -> None:
+    def __init__(self, run: ApplyingRun, title: str, mode: Mode) -> None:
         self._run = run
         self._title = title
         self._mode = mode
@@ -126,9 +126,11 @@ class _Servers:
         return bool(here) and all(map(self._run.is_alive, here))
 
     def _stage(self, cluster: Cluster, resources: Mapping[str, Sequence[Resource]]) -> None:
-        stage = StageRun(run=self._run, name=f"{STAGE} {self._title}", resources=resources, mode=self._mode, last=False)
+        stage = StageRun(
+            run=self._run, name=f"{STAGE} {self._title}", resources=resources, mode=self._mode, is_last=False
+        )
         with self._running_on(cluster):
-            stage.take(quorum_role=Role.ZOOKEEPER)
+            stage.apply(quorum_role=Role.ZOOKEEPER)
 
     def _look_again(self, cluster: Cluster, names: Collection[str]) -> None:
         hosts = [cluster.host(name) for name in names if self._run.is_alive(name)]
@@ -148,7 +150,7 @@ class _Servers:
 class _Turn(_Servers):
     """A change of members, from quorum to quorum. Its steps return whether all servers take part afterwards."""
 
-    def __init__(self, run: Run, change: MemberChange, mode: Mode) -> None:
+    def __init__(self, run: ApplyingRun, change: MemberChange, mode: Mode) -> None:
         super().__init__(run, str(change), mode)
         self._change = change
 

@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from mesosctl import tasks
-from mesosctl.engine.run import Run
+from mesosctl.engine.run import ApplyingRun
 from mesosctl.engine.stage import StageRun
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.report import HostFailure, Result, Status
@@ -30,7 +30,7 @@ ABSENCE = 300
 AWAY = "/run/mesosctl-agent-away"
 
 
-def is_due(run: Run, cluster: Cluster) -> bool:
+def is_due(run: ApplyingRun, cluster: Cluster) -> bool:
     """Whether Marathon has run with another principal than the declared one, or the leading master still has that."""
     runs = any(MASTER.service in facts.running for facts in run.facts.values())
     if runs and principal.former(cluster, run.facts) is not None:
@@ -41,11 +41,11 @@ def is_due(run: Run, cluster: Cluster) -> bool:
         known = principal.forgotten(cluster, host, run.facts[host.name])
         results.extend(run.dry_run(host, [known]).results.values())
 
-    run.on_hosts(STAGE, [host for host in run.alive if host.has(Role.MASTER)], look, told=False)
+    run.on_hosts(STAGE, [host for host in run.alive if host.has(Role.MASTER)], look, shown=False)
     return any(result.status is Status.PENDING for result in results)
 
 
-def announce(run: Run, cluster: Cluster) -> None:
+def announce(run: ApplyingRun, cluster: Cluster) -> None:
     """Report in a dry run what will happen."""
     text = (
         f"becomes {principal.declared(cluster) or 'none'}: Marathons and agents will stop, the leading master will "
@@ -54,10 +54,10 @@ def announce(run: Run, cluster: Cluster) -> None:
     for host in run.alive:
         if host.has(Role.MARATHON):
             result = Result(resource="Marathon's principal", status=Status.PENDING, message=text)
-            run.at(host, STAGE).results.append(result)
+            run.stage_report(host, STAGE).results.append(result)
 
 
-def change(run: Run, cluster: Cluster) -> None:
+def change(run: ApplyingRun, cluster: Cluster) -> None:
     """Let Marathon register again.
 
     The Marathons stay as they are if a host is missing: its agent would tell the masters of the former principal.
@@ -99,15 +99,15 @@ def _held_back(missing: Sequence[str]) -> HostFailure:
     )
 
 
-def _take(run: Run, resources: Mapping[str, Sequence[Resource]]) -> None:
-    StageRun(run=run, name=STAGE, resources=resources, mode=APPLY, last=False).take()
+def _take(run: ApplyingRun, resources: Mapping[str, Sequence[Resource]]) -> None:
+    StageRun(run=run, name=STAGE, resources=resources, mode=APPLY, is_last=False).apply()
 
 
-def _stopped(run: Run, cluster: Cluster, host: Host) -> Sequence[Resource]:
+def _stopped(run: ApplyingRun, cluster: Cluster, host: Host) -> Sequence[Resource]:
     return services.stop_step(MARATHON).resources(cluster, host, run.facts[host.name])
 
 
-def _away(run: Run, cluster: Cluster, host: Host) -> list[Resource]:
+def _away(run: ApplyingRun, cluster: Cluster, host: Host) -> list[Resource]:
     """The agent stops, and comes back in time whatever becomes of this run."""
     facts = run.facts[host.name]
     start = f"systemctl start {AGENT.service}" if facts.init == "systemd" else f"/etc/init.d/{AGENT.service} start"

@@ -11,7 +11,7 @@ from mesosctl.inspection import status
 from mesosctl.model import Host, Role
 from mesosctl.operations.agents.drain import TIMEOUT
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan
-from mesosctl.operations.context import Context, expect
+from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
 from mesosctl.operations.patch import batches, needs, planning, turn
 from mesosctl.operations.patch.batches import Occupancy
 from mesosctl.operations.patch.planning import Turn
@@ -44,7 +44,7 @@ class Patch(Operation[PatchPlan, Patched]):
     def __post_init__(self) -> None:
         self.action = "patch" if self.with_updates else "reboot"
 
-    def plan(self, context: Context) -> PatchPlan:
+    def plan(self, context: ClusterReader) -> PatchPlan:
         by_host = self._gather_needs(context)
         is_resumed = any(need.is_requested or need.drained_by == self.action for need in by_host.values())
         if not self.with_updates:
@@ -64,12 +64,12 @@ class Patch(Operation[PatchPlan, Patched]):
         size = batches.largest(context.cluster.hosts, context.options.parallel)
         return PatchPlan(pending=bool(turns), question=question, turns=turns, is_resumed=is_resumed, batch_size=size)
 
-    def impact(self, plan: PatchPlan, context: Context) -> Impact:
+    def impact(self, plan: PatchPlan, context: ClusterReader) -> Impact:
         """Apps return with their host, unless its agent was drained before and stays so."""
         planned = (turn.moves for turn in plan.turns if turn.moves and turn.moves.agent.deactivated)
         return Impact(interrupted={app for moves in planned for app in moves.killed})
 
-    def apply(self, plan: PatchPlan, context: Context) -> Patched:
+    def apply(self, plan: PatchPlan, context: ClusterWriter) -> Patched:
         if not self.with_updates and not plan.is_resumed:
             turn.quietly(context.on(*(planned.host for planned in plan.turns)), turn.REQUEST)
         rebooted: list[str] = []
@@ -80,17 +80,17 @@ class Patch(Operation[PatchPlan, Patched]):
             context.events.say(f"{names} {'are' if len(batch.hosts) > 1 else 'is'} back in service")
         return Patched(rebooted=rebooted)
 
-    def _gather_needs(self, context: Context) -> dict[str, needs.Needs]:
-        with context.run() as run:
+    def _gather_needs(self, context: ClusterReader) -> dict[str, needs.Needs]:
+        with context.open_run() as run:
             run.gather()
             by_host = needs.gather(run, run.facts, with_updates=self.with_updates)
-        expect(run.report, "nothing was changed. To skip that host, select the others with --limit")
+        raise_if_failed(run.report, "nothing was changed. To skip that host, select the others with --limit")
         return by_host
 
-    def _refuse_unsafe(self, turns: Sequence[Turn], context: Context) -> None:
+    def _refuse_unsafe(self, turns: Sequence[Turn], context: ClusterReader) -> None:
         refuse((refusal for planned in turns for refusal in planned.refusals()), context.accepted, command=self.action)
 
-    def _batches(self, plan: PatchPlan, context: Context) -> Iterator[tuple[turn.Batch, int]]:
+    def _batches(self, plan: PatchPlan, context: ClusterWriter) -> Iterator[tuple[turn.Batch, int]]:
         """Each batch, and how many hosts came before it. It is chosen only once all servers work again."""
         pending = list(plan.turns)
         while pending:
@@ -105,11 +105,11 @@ class Patch(Operation[PatchPlan, Patched]):
             pending = [waiting for waiting in pending if waiting.host.name not in chosen]
             yield batch, done
 
-    def _take(self, batch: turn.Batch, context: Context) -> list[str]:
+    def _take(self, batch: turn.Batch, context: ClusterWriter) -> list[str]:
         """Returns the names of the hosts that were rebooted."""
         servers = _servers(context)
         # Other runs must find the servers locked, however long this one takes.
-        context.survey([*batch.hosts, *(host for host in servers if host in context.limit.hosts)])
+        context.lock_hosts([*batch.hosts, *(host for host in servers if host in context.limit.hosts)])
         self._refuse_unsafe(batch.turns, context)
         return batch.take(servers)
 
@@ -119,8 +119,8 @@ def _places(done: int, count: int) -> str:
     return f"{done + 1} to {done + count}" if count > 1 else str(done + 1)
 
 
-def _server_statuses(context: Context) -> dict[str, HostStatus]:
-    with context.on(*_servers(context)).run() as run:
+def _server_statuses(context: ClusterReader) -> dict[str, HostStatus]:
+    with context.on(*_servers(context)).open_run() as run:
         return {host.host: host for host in status.gather(run).hosts}
 
 
@@ -131,7 +131,7 @@ def _refuse_broken_servers(statuses: Mapping[str, HostStatus]) -> None:
         refuse([Problem(id="server-down", hosts=tuple(broken), text=what, fix=fix)])
 
 
-def _servers(context: Context) -> list[Host]:
+def _servers(context: ClusterReader) -> list[Host]:
     return [host for host in context.cluster.hosts if planning.is_server(host)]
 
 
@@ -140,7 +140,7 @@ def _for_reboot(current: needs.Needs, is_resumed: bool) -> needs.Needs:
     return replace(current, reboot=needs.ON_REQUEST if current.is_requested or not is_resumed else "")
 
 
-def _occupancy(context: Context, hosts: Sequence[Host]) -> Occupancy:
+def _occupancy(context: ClusterReader, hosts: Sequence[Host]) -> Occupancy:
     """Empty if none of these hosts has an agent."""
     if not any(host.has(Role.AGENT) for host in hosts):
         return Occupancy()

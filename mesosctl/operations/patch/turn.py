@@ -15,7 +15,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.inspection import status
 from mesosctl.model import Host, Role
 from mesosctl.operations.agents import drain
-from mesosctl.operations.context import Context, expect
+from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
 from mesosctl.operations.patch import needs
 from mesosctl.operations.patch.planning import Turn
 from mesosctl.resources.program import APPLY, STATE_DIR
@@ -31,21 +31,21 @@ _UPDATES = Step(tasks.Stage("updates", "OS updates", ()), lambda *given: [needs.
 _FORGET_DRAIN = Command(name="end of the drain", check=f"[ ! -e {needs.DRAINED} ]", apply=f"rm {needs.DRAINED}")
 
 
-def quietly(context: Context, command: Command) -> None:
+def quietly(context: ClusterWriter, command: Command) -> None:
     """Apply a command to the selected hosts, without a line on the screen. The audit log has it."""
-    with context.run(writes=True) as run:
+    with context.open_writing_run() as run:
         run.on_hosts(
             context.action, run.hosts, lambda host: run.apply(host, context.action, [command], APPLY, unlock=False)
         )
-    expect(run.report, STOPPED)
+    raise_if_failed(run.report, STOPPED)
 
 
-def wait_until_working(context: Context, hosts: Sequence[Host], timeout: float) -> status.ClusterStatus:
+def wait_until_working(context: ClusterReader, hosts: Sequence[Host], timeout: float) -> status.ClusterStatus:
     """Return once every service of these hosts does its work. Raises MesosctlError."""
     broken: list[str] = []
 
     def status_if_working() -> status.ClusterStatus | None:
-        with context.on(*hosts).run() as run:
+        with context.on(*hosts).open_run() as run:
             current = status.gather(run)
         broken[:] = [host.host for host in current.hosts if not status.works(host)]
         return None if broken or current.trouble else current
@@ -61,7 +61,7 @@ def wait_until_working(context: Context, hosts: Sequence[Host], timeout: float) 
 class Batch:
     """Hosts that take their turns together."""
 
-    context: Context
+    context: ClusterWriter
     turns: Sequence[Turn]
     timeout: float
 
@@ -77,7 +77,7 @@ class Batch:
         if is_drained:
             self._drain(self.turns)
         if outdated := [host for host in self.hosts if current[host.name].updates]:
-            expect(self.context.on(*outdated).execute([_UPDATES], APPLY), STOPPED)
+            raise_if_failed(self.context.on(*outdated).apply_steps([_UPDATES]), STOPPED)
             current |= self._needs(outdated)
         rebooting = [turn for turn in self.turns if current[turn.host.name].reboot]
         if not is_drained:
@@ -96,10 +96,10 @@ class Batch:
 
     def _needs(self, hosts: Sequence[Host], *, of_all: bool = True) -> dict[str, needs.Needs]:
         """Unless the answers `of_all` are needed, hosts that cannot be reached are left out."""
-        with self.context.on(*hosts).run() as run:
+        with self.context.on(*hosts).open_run() as run:
             answers = needs.gather(run, self.context.facts, with_updates=False)
         if of_all:
-            expect(run.report, STOPPED)
+            raise_if_failed(run.report, STOPPED)
         return answers
 
     def _drain(self, turns: Sequence[Turn]) -> None:
@@ -116,7 +116,7 @@ class Batch:
         for host, _ in plans[1:]:  # so that no task moves within the batch
             with drain.draining(self.context, host) as draining:
                 draining.deactivate()
-            self.context.changing("agent deactivated", host.name)
+            self.context.record_change("agent deactivated", host.name)
         for host, moves in plans:
             drain.move_tasks(self.context, host, moves, self.timeout, waits_for_room=False)
 
@@ -124,7 +124,7 @@ class Batch:
         for host in hosts:
             with drain.draining(self.context, host) as draining:
                 draining.undo()
-            self.context.changing("agent reactivated", host.name)
+            self.context.record_change("agent reactivated", host.name)
         quietly(self.context.on(*hosts), _FORGET_DRAIN)
 
     def _reboot(self, hosts: Sequence[Host]) -> None:
@@ -138,7 +138,7 @@ class Batch:
         check = f"grep -qsx {attempt} {needs.REQUESTED}"
         command = Command(name="reboot", check=check, apply=f"echo {attempt} >{needs.REQUESTED} && {start}")
         quietly(self.context.on(*hosts), command)
-        if lock := self.context.ledger.lock:
+        if lock := self.context.lock:
             lock.held.difference_update(host.name for host in hosts)
         away = list(hosts)
 

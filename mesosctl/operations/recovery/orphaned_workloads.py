@@ -20,7 +20,7 @@ from mesosctl.operations.agents.drain import drained_hosts
 from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.contents import Data
 from mesosctl.operations.backup.recovery_steps import run_steps
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.parts import services
 from mesosctl.problems import Problem
 from mesosctl.shared.disk_space import TOO_FULL
@@ -100,7 +100,7 @@ class Losses:
             yield Problem(LOST_VOLUMES, hosts, text, COPY_FIRST, apps=apps, may_be_accepted=True)
 
 
-def ask(context: Context) -> Workloads:
+def ask(context: ClusterReader) -> Workloads:
     """What the agents of the context's cluster have, whether or not they run or are registered."""
     cluster, facts = context.cluster, context.facts
     agents = cluster.with_role(Role.AGENT)
@@ -138,7 +138,7 @@ def ask(context: Context) -> Workloads:
     )
 
 
-def of(context: Context, workloads: Workloads, state: Data, framework_id: str, *, former: str = "") -> Losses:
+def of(context: ClusterReader, workloads: Workloads, state: Data, framework_id: str, *, former: str = "") -> Losses:
     """What it costs if Marathon runs with this `state` and `framework_id` ("" if that is unknown, as Apache's is).
 
     `former` is the id that it has until then.
@@ -169,15 +169,15 @@ def of(context: Context, workloads: Workloads, state: Data, framework_id: str, *
     )
 
 
-def end_former_marathons(context: Context, framework_ids: Sequence[str]) -> None:
+def end_former_marathons(context: ClusterWriter, framework_ids: Sequence[str]) -> None:
     """End the tasks of Marathons that will never subscribe again. Their volumes stay."""
     for framework_id in framework_ids:
-        context.changing(f"teardown of the previous Marathon {framework_id}")
+        context.record_change(f"teardown of the previous Marathon {framework_id}")
         with context.apis() as apis:
             apis.master().tear_down(framework_id)
 
 
-def await_release(context: Context, losses: Losses) -> None:
+def await_release(context: ClusterWriter, losses: Losses) -> None:
     """Return once Marathon has released the volumes, so that this happens while the operator watches.
 
     Marathon releases a volume when it is offered. Apache's and that of 0.2 ask for no offers while they are idle, but
@@ -199,7 +199,7 @@ def await_release(context: Context, losses: Losses) -> None:
         )
 
 
-def _unreleased(context: Context, volumes: Collection[Volume], ending: Collection[Task]) -> set[Volume]:
+def _unreleased(context: ClusterReader, volumes: Collection[Volume], ending: Collection[Task]) -> set[Volume]:
     """The volumes that are still there a while after the `ending` tasks of their hosts have ended."""
     left, ending_ids = set(volumes), {task.id for task in ending}
     began = last_task_seen = time.monotonic()

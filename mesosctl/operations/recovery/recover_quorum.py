@@ -27,7 +27,7 @@ from mesosctl.operations.backup import server_files, trees
 from mesosctl.operations.backup.recovery_steps import BEFORE_MARATHON, DECISIVE, run_steps, stop
 from mesosctl.operations.backup.server_files import ServerState
 from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun
-from mesosctl.operations.context import Context, expect
+from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
 from mesosctl.operations.hosts import remove
 from mesosctl.operations.parts import services
 from mesosctl.operations.recovery import orphaned_workloads
@@ -110,10 +110,10 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
     def lost(self) -> Sequence[str]:
         return [host.name for host in self._lost]
 
-    def hosts(self, context: Context) -> Sequence[Host]:
+    def hosts(self, context: ClusterReader) -> Sequence[Host]:
         return [host for host in context.cluster.hosts if host.name not in self.lost()]
 
-    def plan(self, context: Context) -> Rebuild:
+    def plan(self, context: ClusterReader) -> Rebuild:
         inventory = self._inventory(context.cluster)
         after = context.with_inventory(inventory)
         servers = after.cluster.with_role(Role.ZOOKEEPER)
@@ -141,12 +141,12 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             losses=orphaned_workloads.of(after, orphaned_workloads.ask(after), state, trees.framework_id(state)),
         )
 
-    def check(self, plan: Rebuild, context: Context) -> None:
+    def check(self, plan: Rebuild, context: ClusterReader) -> None:
         losses = plan.losses.refusals(f"the data of {plan.newest} may lack the last changes")
         if refused := [loss for loss in losses if not context.accepted.covers(loss)]:
             raise RebuildRefusal(plan, refused)
 
-    def apply(self, plan: Rebuild, context: Context) -> Outcome:
+    def apply(self, plan: Rebuild, context: ClusterWriter) -> Outcome:
         after = context.with_inventory(plan.inventory).accepting(*OVERRIDDEN)
         # One run each: a host that fails drops out of a run, and the others must not continue without it.
         run_steps(after, [Step(tasks.stage("prepare"), _prepared), *_software(after)], AGAIN)
@@ -178,7 +178,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             text = edit.with_lost_host(cluster.path, text, remove.address_of(host))
         return text
 
-    def _check_survivors(self, after: Context) -> None:
+    def _check_survivors(self, after: ClusterReader) -> None:
         """A server that is neither lost nor asked might have the newest data, and would keep the old ensemble."""
         silent = [host.name for host in after.cluster.hosts if host.roles & DECISIVE and host.name not in after.facts]
         if silent:
@@ -187,7 +187,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
                 fix=f"bring it back, or list it too: mesosctl recover quorum {' '.join([*self.lost(), *silent])}",
             )
 
-    def _signs_of_life(self, context: Context) -> list[Problem]:
+    def _signs_of_life(self, context: ClusterReader) -> list[Problem]:
         """A refusal for each lost host that this machine or another host still reaches."""
         witnesses: dict[str, list[str]] = {host.name: [] for host in self._lost}
         logins = context.on(*self._lost).log_in(context.connect(context.cluster))
@@ -197,9 +197,9 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             is_forwarded = failure is not None and failure.cause == "refused" and _may_be_forwarded(host)
             if not failure or not (failure.cause in NO_ANSWER or is_forwarded):
                 witnesses[host.name].append("this machine")
-        with context.on(*(host for host in self.hosts(context) if host.name in context.facts)).run() as run:
+        with context.on(*(host for host in self.hosts(context) if host.name in context.facts)).open_run() as run:
             answers = probe.ask(run, "lost hosts", lambda host: _knocks(context.cluster, self._lost))
-        expect(run.report, "then run this again")
+        raise_if_failed(run.report, "then run this again")
         for name in sorted(answers):
             for reached in set(answers[name].all("reached")):
                 witnesses[reached].append(name)
@@ -228,10 +228,10 @@ def _knocks(cluster: Cluster, lost: Sequence[Host]) -> str:
     return script("operations/recovery/recover_quorum.sh", {"knocks": "\n".join(lines)})
 
 
-def server_states(servers: Context) -> dict[str, ServerState]:
+def server_states(servers: ClusterReader) -> dict[str, ServerState]:
     """The data of the servers that have any, the newest first. Raises MesosctlError."""
     states = {}
-    with servers.run() as run:
+    with servers.open_run() as run:
         for host in run.hosts:
             facts = servers.facts[host.name]
             try:
@@ -265,7 +265,7 @@ def _prepared(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     ]
 
 
-def _software(after: Context) -> list[Step]:
+def _software(after: ClusterReader) -> list[Step]:
     """Only for hosts that take over a role of the lost ones: a recovery must not upgrade the others."""
     new = {
         host.name

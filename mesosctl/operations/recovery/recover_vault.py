@@ -22,7 +22,7 @@ from mesosctl.model.vault import AGENT, SEED, Certified, Generation, Identity, V
 from mesosctl.operations import workflow
 from mesosctl.operations.access import secure
 from mesosctl.operations.base import Impact, Operation, Plan, PlannedRun, Precondition
-from mesosctl.operations.context import Context, expect
+from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
 from mesosctl.operations.dependents.before import LOST_AUTHORITY
 from mesosctl.operations.preconditions import LOST, all_hosts_selected
 from mesosctl.security import certificates, held, vault
@@ -67,9 +67,9 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
     def preconditions(self) -> Sequence[Precondition]:
         return [all_hosts_selected("secrets are recovered from all hosts at once")]
 
-    def plan(self, context: Context) -> RecoveryPlan:
+    def plan(self, context: ClusterReader) -> RecoveryPlan:
         cluster, trusted = context.cluster, {name: facts.identity.authorities for name, facts in context.facts.items()}
-        unreachable = list(context.ledger.unreachable)
+        unreachable = list(context.unreachable)
         if not any(trusted.values()):
             if unreachable:
                 raise _no_master(context)
@@ -78,7 +78,7 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
         current = None if authority.out_of_date(cluster, trusted) else stored
         if current and not current.newest.authority.key:
             current = vault.with_successor(replace(current, hosts={}), cluster)
-            context = context.with_cluster(secured(cluster, current)).completed()
+            context = context.with_cluster(secured(cluster, current)).with_resolved_cluster()
         if current and not current.rotating:
             return RecoveryPlan(pending=False, behind=authority.behind(cluster, context.facts))
         plan = RecoveryPlan(question=f"Recover the secrets of {cluster.name}?", unreachable=unreachable)
@@ -93,16 +93,16 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
             raise _no_master(context)
         return replace(plan, recovered=with_certificates(recovered, files), replaces=bool(stored and not current))
 
-    def impact(self, plan: RecoveryPlan, context: Context) -> Impact:
+    def impact(self, plan: RecoveryPlan, context: ClusterReader) -> Impact:
         if plan.unreachable:
             return Impact()
         replaces_authority = secure.uses_old_authority(plan.recovered or context.cluster.vault)
         return Impact(applies=context.cluster, replaces_authority=replaces_authority)
 
-    def apply(self, plan: RecoveryPlan, context: Context) -> secure.Rotated:
+    def apply(self, plan: RecoveryPlan, context: ClusterWriter) -> secure.Rotated:
         if plan.recovered:
             state = ClusterState(context.cluster.state_dir)
-            context.changing("certificates and passwords")
+            context.record_change("certificates and passwords")
             with state_folder(state):
                 if plan.replaces:
                     keep_copy(state.secrets, KEPT)
@@ -169,21 +169,21 @@ def _certified(files: HostFiles, recovered: Vault) -> Certified | None:
     return certificates.adopted(held.identity_in(pem), recovered.trusted)
 
 
-def _read_hosts(context: Context) -> dict[str, HostFiles]:
+def _read_hosts(context: ClusterReader) -> dict[str, HostFiles]:
     paths = {name: f"{configuration_directory(context.cluster)}/{name}" for name in FILES} | {KEYSTORE: KEYSTORE}
     program = "".join(f'tell {name} "$(base64 -w 0 {sh(path)} 2>/dev/null)"\n' for name, path in paths.items())
-    with context.on(*(host for host in context.cluster.hosts if host.name in context.facts)).run() as run:
+    with context.on(*(host for host in context.cluster.hosts if host.name in context.facts)).open_run() as run:
         answers = ask(run, "secrets", lambda host: program)
-    expect(run.report, secure.AGAIN)
+    raise_if_failed(run.report, secure.AGAIN)
     return {
         host: {name: base64.b64decode(answer.first(name)).decode(errors="replace") for name in paths}
         for host, answer in answers.items()
     }
 
 
-def _no_master(context: Context) -> MesosctlError:
+def _no_master(context: ClusterReader) -> MesosctlError:
     masters = [host.name for host in context.cluster.with_role(Role.MASTER)]
-    for name, failure in context.ledger.unreachable.items():
+    for name, failure in context.unreachable.items():
         if name in masters:
             what = f"{failure.cause}: {failure.message}\n  The passwords are on the masters; nothing was changed"
             return MesosctlError(what, where=name, fix=failure.fix)

@@ -19,7 +19,7 @@ from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.recovery_steps import run_steps, stop
 from mesosctl.operations.backup.server_files import ServerState
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader, ClusterWriter, Reader
 from mesosctl.operations.parts import services
 from mesosctl.operations.recovery import orphaned_workloads
 from mesosctl.operations.recovery.orphaned_workloads import Losses
@@ -58,7 +58,7 @@ class RefillServers(Operation[Refill, Outcome]):
     action = "recover quorum"
     accepts_with = ""
 
-    def plan(self, context: Context) -> Refill:
+    def plan(self, context: ClusterReader) -> Refill:
         cluster = context.cluster
         servers = _diagnosed(context)
         _require_same_members(context, servers)
@@ -77,15 +77,15 @@ class RefillServers(Operation[Refill, Outcome]):
             losses=orphaned_workloads.of(context, workloads, state, trees.framework_id(state)),
         )
 
-    def check(self, plan: Refill, context: Context) -> None:
+    def check(self, plan: Refill, context: ClusterReader) -> None:
         losses = plan.losses.refusals(f"the data of {plan.newest} may lack the last changes")
         if refused := [loss for loss in losses if not context.accepted.covers(loss)]:
             raise RefillRefusal(plan, refused)
 
-    def impact(self, plan: Refill, context: Context) -> Impact:
+    def impact(self, plan: Refill, context: ClusterReader) -> Impact:
         return Impact(is_watched=False)  # Marathon cannot answer, and no task is touched
 
-    def apply(self, plan: Refill, context: Context) -> Outcome:
+    def apply(self, plan: Refill, context: ClusterWriter) -> Outcome:
         servers = plan.servers
         run_steps(_on(context, servers.empty), stop("zookeeper"), AGAIN)  # those that only lost a disk may be running
         run_steps(_on(context, servers.needed), _installation(), AGAIN)
@@ -93,20 +93,20 @@ class RefillServers(Operation[Refill, Outcome]):
         return Outcome()
 
 
-def _diagnosed(context: Context) -> Minority:
+def _diagnosed(context: ClusterReader) -> Minority:
     """Raises RefusedError if the ensemble's trouble is another one."""
     cluster, facts = context.cluster, context.facts
     if servers := minority.find(cluster, facts):
         return servers
 
-    refuse(disasters.diagnose(cluster, facts, context.ledger.unreachable))
+    refuse(disasters.diagnose(cluster, facts, context.unreachable))
     raise RefusedError(
         "ZooKeeper does not need empty servers to regain its quorum; nothing was changed",
         fix="`mesosctl bootstrap` sets up a reinstalled server, and `mesosctl start-cluster` starts stopped ones",
     )
 
 
-def _require_same_members(context: Context, servers: Minority) -> None:
+def _require_same_members(context: ClusterReader, servers: Minority) -> None:
     declared = {host.zookeeper_id for host in context.cluster.with_role(Role.ZOOKEEPER)}
     for name in servers.survivors:
         peers = context.facts[name].zookeeper.peers
@@ -119,7 +119,7 @@ def _require_same_members(context: Context, servers: Minority) -> None:
             )
 
 
-def _on(context: Context, names: tuple[str, ...]) -> Context:
+def _on(context: Reader, names: tuple[str, ...]) -> Reader:
     return context.on(*map(context.cluster.host, names)).accepting(*OVERRIDDEN)
 
 

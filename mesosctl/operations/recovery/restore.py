@@ -28,7 +28,7 @@ from mesosctl.operations.backup.recovery_steps import (
 )
 from mesosctl.operations.backup.volumes import SavedData, is_selected, require_matches
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.parts import services
 from mesosctl.operations.preconditions import reachable
 from mesosctl.operations.recovery import orphaned_workloads, outgrowing
@@ -139,16 +139,16 @@ class Restore(Operation[RestorePlan, Restored]):
             lambda context: check_login(context.cluster, context.facts),
         ]
 
-    def plan(self, context: Context) -> RestorePlan:
+    def plan(self, context: ClusterReader) -> RestorePlan:
         plan = self._plan(context, zookeeper_serves=bool(disasters.serving(context.cluster, context.facts)))
         has_trash = context.cluster.can(Capability.TRASH)
         cost = fill_cost.estimate(plan.fills, measured_holdings(context)) if has_trash and plan.fills else FillCost()
         return replace(plan, changes=[recovery_steps.start(context)], has_trash=has_trash, cost=cost)
 
-    def check(self, plan: RestorePlan, context: Context) -> None:
+    def check(self, plan: RestorePlan, context: ClusterReader) -> None:
         check_lost(plan, context.accepted, self.made)
 
-    def _plan(self, context: Context, *, zookeeper_serves: bool) -> RestorePlan:
+    def _plan(self, context: ClusterReader, *, zookeeper_serves: bool) -> RestorePlan:
         present = Data({}, {})
         if zookeeper_serves:
             with znodes.connected(context.cluster) as zookeeper:
@@ -197,7 +197,7 @@ class Restore(Operation[RestorePlan, Restored]):
             arrival=arrival,
         )
 
-    def _arrival(self, context: Context) -> outgrowing.Arrival | None:
+    def _arrival(self, context: ClusterReader) -> outgrowing.Arrival | None:
         if not outgrowing.applies(context.cluster, context.facts, self.data):
             return None
         return outgrowing.arrival(context.cluster, self.data, self.saved.volumes if self.saved else (), self.logins)
@@ -246,13 +246,13 @@ class Restore(Operation[RestorePlan, Restored]):
             for volume in filled
         ]
 
-    def impact(self, plan: RestorePlan, context: Context) -> Impact:
+    def impact(self, plan: RestorePlan, context: ClusterReader) -> Impact:
         return Impact(interrupted=plan.lost.apps)
 
-    def apply(self, plan: RestorePlan, context: Context) -> Restored:
+    def apply(self, plan: RestorePlan, context: ClusterWriter) -> Restored:
         if plan.starts_zookeeper:
             context = start_zookeeper(context, "Nothing was restored. Run this again once ZooKeeper can start.")
-        if plan.starts_zookeeper or context.preview:
+        if plan.starts_zookeeper or context.shows_preview:
             # ZooKeeper could not be read before, or apps may have changed while the operator was asked.
             plan = self._plan(context, zookeeper_serves=True)
             check_lost(plan, context.accepted, self.made, "nothing was restored")
@@ -268,7 +268,7 @@ class Restore(Operation[RestorePlan, Restored]):
             await_tasks(apis.marathon, trees.tasks(self._backup(plan.arrival)), context.events.say, drained=waiting)
         return Restored(empty_volumes=empty, filled=plan.filled)
 
-    def _restore_state(self, plan: RestorePlan, context: Context) -> list[str]:
+    def _restore_state(self, plan: RestorePlan, context: ClusterWriter) -> list[str]:
         """Returns the apps that start with an empty volume.
 
         Masters come first, because only they know the agents, and so the tasks of the backup that may still run.
@@ -292,7 +292,7 @@ class Restore(Operation[RestorePlan, Restored]):
         orphaned_workloads.await_release(context, plan.losses)
         return empty
 
-    def _fill(self, context: Context) -> None:
+    def _fill(self, context: ClusterWriter) -> None:
         if not self.saved:
             return
         try:
@@ -301,7 +301,7 @@ class Restore(Operation[RestorePlan, Restored]):
             context.events.warn(f"\n{NOT_FILLED}")
             raise
 
-    def _can_fill(self, context: Context) -> None:
+    def _can_fill(self, context: ClusterReader) -> None:
         """An earlier release would ignore the holds, and start the apps on empty volumes."""
         require_matches(
             [volume.app for volume in self.saved.volumes] if self.saved else [], self.replaced, "the backup"
@@ -315,7 +315,7 @@ class Restore(Operation[RestorePlan, Restored]):
             except ResidentsUnsupported as error:
                 raise RefusedError(f"the backup has volumes, and {error.what}", fix=error.fix) from None
 
-    def _valid_backup(self, context: Context) -> None:
+    def _valid_backup(self, context: ClusterReader) -> None:
         if damage := trees.damage(self.data):
             raise RefusedError(f"the backup is damaged: {damage}; nothing was changed", fix="restore another one")
 
@@ -334,9 +334,9 @@ def check_programs(cluster: Cluster, facts: Mapping[str, Facts], data: Data) -> 
 
 
 @contextmanager
-def _writing(context: Context, what: str) -> Iterator[znodes.ZooKeeper]:
+def _writing(context: ClusterWriter, what: str) -> Iterator[znodes.ZooKeeper]:
     context.events.say(f"Writing {what}")
-    context.changing(what, context.cluster.with_role(Role.ZOOKEEPER)[0].name)
+    context.record_change(what, context.cluster.with_role(Role.ZOOKEEPER)[0].name)
     try:
         with znodes.connected(context.cluster) as zookeeper:
             yield zookeeper

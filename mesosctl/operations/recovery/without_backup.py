@@ -14,7 +14,7 @@ from mesosctl.inspection import disasters
 from mesosctl.operations.backup import recovery_steps, znodes
 from mesosctl.operations.backup.recovery_steps import DECISIVE, run_steps, start_zookeeper, stop_clients
 from mesosctl.operations.base import Operation, Outcome, Plan, Precondition
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.parts import services
 from mesosctl.operations.preconditions import reachable
 from mesosctl.operations.recovery import orphaned_workloads
@@ -43,12 +43,12 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
     def preconditions(self) -> Sequence[Precondition]:
         return [reachable(*DECISIVE), lambda context: check_login(context.cluster, context.facts)]
 
-    def plan(self, context: Context) -> FreshStart:
+    def plan(self, context: ClusterReader) -> FreshStart:
         cluster = context.cluster
         is_lost, servers = disasters.lost_data(cluster, context.facts), disasters.serving(cluster, context.facts)
         current, abandoned = disasters.stored_frameworks(cluster, servers) if servers else ("", set())
         if not is_lost and not abandoned:
-            refuse(disasters.diagnose(cluster, context.facts, context.ledger.unreachable))
+            refuse(disasters.diagnose(cluster, context.facts, context.unreachable))
             raise RefusedError(
                 "there is no sign that ZooKeeper has lost its data; nothing was changed",
                 fix="mesosctl start-cluster starts what is stopped, and mesosctl doctor says what else is wrong",
@@ -71,13 +71,13 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
             abandoned=sorted({*abandoned, *(task.framework_id for task in tasks)}),
         )
 
-    def apply(self, plan: FreshStart, context: Context) -> Outcome:
+    def apply(self, plan: FreshStart, context: ClusterWriter) -> Outcome:
         if plan.restarts:
             run_steps(context, stop_clients(), AGAIN)
             context = start_zookeeper(context, AGAIN)
             run_steps(context, services.start_steps(), AGAIN)
             # Last, because it ends the diagnosis, which lets an interrupted run resume.
-            context.changing("the previous Marathon is abandoned")
+            context.record_change("the previous Marathon is abandoned")
             with znodes.connected(context.cluster) as zookeeper:
                 node = context.cluster.marathon.zk_path + disasters.ABANDONED_NODE
                 zookeeper.put(node, " ".join(plan.abandoned).encode())

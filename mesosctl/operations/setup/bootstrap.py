@@ -1,4 +1,11 @@
-"""`bootstrap`: takes the selected hosts through all stages of the install guide."""
+"""`mesosctl bootstrap`: brings the selected hosts to the state that the inventory declares.
+
+The command (`cli/setup/bootstrap.py`) reads the inventory, and passes a `Bootstrap` to `runner.perform`. The runner
+locks the hosts, gathers their facts and resolves the cluster. It then calls `plan`, `check` and `preview`, asks the
+operator, and calls `apply`. `mesosctl plan` is the same operation as a dry run, which ends before the question.
+
+Read on in `operations/runner.py`, `inventory/resolve.py`, `operations/workflow.py` and `engine/run.py`.
+"""
 
 from __future__ import annotations
 
@@ -10,8 +17,8 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations import hooks, workflow
 from mesosctl.operations.access import agent_logins
 from mesosctl.operations.agents import agent_changes
-from mesosctl.operations.base import Operation, Plan, planned, with_dry_run
-from mesosctl.operations.context import Context, expect
+from mesosctl.operations.base import Operation, Plan, add_dry_run, plan_steps
+from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
 from mesosctl.operations.parts import key_files
 from mesosctl.operations.parts.package_removals import SOFTWARE
 from mesosctl.operations.preconditions import data_intact
@@ -20,7 +27,6 @@ from mesosctl.operations.setup import proxy
 from mesosctl.operations.upgrade import canary, implicit
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.problems import Problem
-from mesosctl.resources.program import APPLY, Mode
 from mesosctl.support.text import host_list
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.firewall import open_cluster
@@ -31,136 +37,207 @@ from mesosctl.tasks.safety_checks import authority, edition, state_folder
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BootstrapPlan(Plan):
     upgrade: implicit.ImplicitUpgrade | None = None
-    """None if the hosts keep their versions."""
+    """The change of version that applying the inventory brings along, or None if the hosts keep their versions."""
     exposure: str = ""
-    """Who will be able to run commands as root, if new hosts are set up without passwords."""
+    """The warning of who will be able to run commands as root, if new hosts are set up without passwords."""
     lost_data: Problem | None = None
-    """What is left to repair afterwards, if the servers were reinstalled."""
+    """What is left to repair afterwards, if ZooKeeper's servers were reinstalled."""
 
 
 @dataclass
 class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
+    """Applies all stages to all hosts, or those that `--limit` selects. Only what differs is changed."""
+
     action: str = "bootstrap"
     use_canary: bool = True
+    """Whether a new version of Mesos or ZooKeeper is tried on a canary before the other hosts get it."""
     preflight: bool = False
-    """Whether new hosts must pass the preflight checks."""
+    """Whether new hosts must pass the preflight checks, those of `mesosctl check`."""
     may_shrink = True
     shows_left_out = True
 
-    def plan(self, context: Context) -> BootstrapPlan:
-        plan = planned(context, workflow.steps_for(context.limit), "Make these changes?")
-        return BootstrapPlan(**plan.fields(), lost_data=_unmentioned_loss(context))
+    def plan(self, context: ClusterReader) -> BootstrapPlan:
+        """Return a plan with one step for each stage. Only its dry run will show what those steps change."""
+        plan = plan_steps(context, workflow.steps_for(context.limit), "Make these changes?")
+        return BootstrapPlan(**plan.fields(), lost_data=_find_loss_to_announce(context))
 
-    def check(self, plan: BootstrapPlan, context: Context) -> None:
+    def check(self, plan: BootstrapPlan, context: ClusterReader) -> None:
+        """Raise RefusedError for the dangers that only `bootstrap` has.
+
+        A check that protects a stage, whichever command applies it, belongs in `tasks/safety_checks` instead. The
+        runner makes those checks next.
+        """
         data_intact(context)
+
         if self.preflight:
-            from mesosctl.operations.setup.preflight import (
-                new_hosts_are_fit,  # slow to import
-            )
+            from mesosctl.operations.setup.preflight import new_hosts_are_fit  # slow to import
 
             new_hosts_are_fit(context)
-        only_configures = hooks.CONFIGURE in (context.limit.stages or ()) and not _installs(context)
-        if only_configures and implicit.is_possible(context):
-            refuse(agent_changes.refusals_before_upgrade(context), context.accepted)
-        _refuse_edition_ahead_of_upgrade(context)
-        if any("proxy" in step.stage.components for step in plan.steps):
-            proxy.review(context, overrides=context.preview)
 
-    def preview(self, plan: BootstrapPlan, context: Context) -> BootstrapPlan:
-        plan = replace(plan, exposure=exposure(context))
-        if masters := _masters_to_tell(context):
-            names = host_list([host.name for host in masters], 60)
-            context.events.say(
-                f"The masters outside --limit ({names}) will get the new agents' logins, without a restart."
-            )
-        _warn_of_unknown_names(context)
-        if loss := plan.lost_data:
-            context.events.warn(f"warning: {loss.text}. bootstrap will not bring back the apps' definitions")
-        if key_files.is_borrowed(context.cluster):
-            context.events.warn("note: this machine's SSH key came with an import. To get its own: mesosctl keys push")
-        for problem in (*authority.postponed(context.cluster, context.facts), *state_folder.twins(context.cluster)):
-            context.events.warn(f"warning: {problem}; {problem.fix}")
-        if not (_installs(context) and implicit.is_possible(context)):
+        _refuse_configuration_ahead_of_upgrade(context)
+        _refuse_edition_ahead_of_upgrade(context)
+
+        if any("proxy" in step.stage.components for step in plan.steps):
+            proxy.review(context, overrides=context.shows_preview)
+
+    def preview(self, plan: BootstrapPlan, context: ClusterReader) -> BootstrapPlan:
+        """Print the warnings, and return the plan with its dry run and with the upgrade that this reveals.
+
+        With `--yes` nobody reads a dry run, so one is made only if it is needed to detect an upgrade.
+        """
+        plan = replace(plan, exposure=describe_exposure(context))
+        _announce_side_effects(plan, context)
+
+        may_upgrade = _installs_software(context) and implicit.is_possible(context)
+        if not may_upgrade:
             return super().preview(plan, context)
-        tried = with_dry_run(plan)
+
+        tried = add_dry_run(plan)
         assert tried.report
         if tried.pending and (new_version := implicit.planned(context, tried.report, use_canary=self.use_canary)):
             refuse(edition.with_upgrade(context.cluster, context.facts), context.accepted)
             return replace(tried, upgrade=new_version)
-        # A dry run that nobody asked for is not shown, and does not stand in for the run.
-        return tried if context.preview or tried.report.interrupted else plan
 
-    def apply(self, plan: BootstrapPlan, context: Context) -> canary.Upgraded:
-        if masters := _masters_to_tell(context):
-            told = context.on(*masters).execute([agent_logins.step(context.cluster)], APPLY, final=True)
-            expect(told, "then run this again")
-        selected = (context.facts.get(host.name) for host in context.limit.hosts)
-        resumes = context.limit.stages is None and any(facts and facts.upgrading for facts in selected)
-        if not (plan.upgrade or resumes):
-            report = context.execute(plan.steps, Mode(write=True, diff=context.diff), final=True)
+        # A dry run that nobody asked for is not shown, and does not replace the real run.
+        return tried if context.shows_preview or tried.report.interrupted else plan
+
+    def apply(self, plan: BootstrapPlan, context: ClusterWriter) -> canary.Upgraded:
+        """Apply the plan's steps. The outcome's report has each host's results, also after a failure or Ctrl-C."""
+        # A new agent can register only once the masters know its credentials, even if --limit leaves them out.
+        if masters := _find_masters_lacking_logins(context):
+            report = context.on(*masters).apply_steps([agent_logins.step(context.cluster)], release_locks=True)
+            raise_if_failed(report, "then run this again")
+
+        if plan.upgrade or _has_unfinished_upgrade(context):
+            outcome = _apply_as_upgrade(plan, context)
+        else:
+            # The usual case, which continues in `workflow.run_steps`.
+            report = context.apply_steps(plan.steps, diff=context.diff, release_locks=True)
             proxy.explain_failures(context, report)
-            proxy.name_outdated_apps(context)
-            return canary.Upgraded(report=report)
-        steps = [upgrade.keep_step({}), *plan.steps] if plan.upgrade else plan.steps
-        before, canaries = (plan.upgrade.before, plan.upgrade.canaries) if plan.upgrade else ({}, ())
-        if plan.upgrade and plan.upgrade.finalizes_earlier:
-            canary.finalize_earlier(context)
-        upgraded = canary.roll_out(context, before, canaries, steps, implicit=True)
+            outcome = canary.Upgraded(report=report)
+
         proxy.name_outdated_apps(context)
-        return upgraded
+        return outcome
 
 
-def _refuse_edition_ahead_of_upgrade(context: Context) -> None:
-    """A run with --limit would record the edition, and leave the upgrade of the other hosts for later."""
+def _apply_as_upgrade(plan: BootstrapPlan, context: ClusterWriter) -> canary.Upgraded:
+    """Apply the steps to the canaries first, and keep the previous version for `mesosctl rollback`."""
+    if not plan.upgrade:
+        # An interrupted run has begun this upgrade, and has already kept the previous version.
+        return canary.roll_out(context, {}, (), plan.steps, implicit=True)
+
+    if plan.upgrade.finalizes_earlier:
+        canary.finalize_earlier(context)
+
+    steps = [upgrade.keep_step({}), *plan.steps]
+    return canary.roll_out(context, plan.upgrade.before, plan.upgrade.canaries, steps, implicit=True)
+
+
+def _has_unfinished_upgrade(context: ClusterReader) -> bool:
+    """Return whether this run completes an interrupted upgrade. Only a run through all stages can."""
+    if context.limit.stages is not None:
+        return False
+    return any(context.facts[host.name].upgrading for host in context.limit.hosts if host.name in context.facts)
+
+
+def _installs_software(context: ClusterReader) -> bool:
+    return context.limit.stages is None or SOFTWARE.name in context.limit.stages
+
+
+def _find_masters_lacking_logins(context: ClusterReader) -> list[Host]:
+    """Return the masters outside `--limit` that need the credentials of the agents that this run configures."""
+    configures = context.limit.stages is None or hooks.CONFIGURE in context.limit.stages
+    return agent_logins.masters_to_tell(context) if configures else []
+
+
+# Refusals
+
+
+def _refuse_configuration_ahead_of_upgrade(context: ClusterReader) -> None:
+    """Refuse a `--limit` that configures agents without upgrading them, if their release may not start like that."""
+    only_configures = hooks.CONFIGURE in (context.limit.stages or ()) and not _installs_software(context)
+    if only_configures and implicit.is_possible(context):
+        refuse(agent_changes.refusals_before_upgrade(context), context.accepted)
+
+
+def _refuse_edition_ahead_of_upgrade(context: ClusterReader) -> None:
+    """Refuse a run with `--limit` that would adopt a new edition of the inventory's defaults before an upgrade.
+
+    It would record the edition, and leave the upgrade of the other hosts for later.
+    """
     is_limited = not context.is_whole or context.limit.stages is not None
     refusals = edition.with_upgrade(context.cluster, context.facts)
-    # With a bundle, only a dry run knows whether the hosts have its runtime.
-    if refusals and is_limited and not context.source and implicit.is_possible(context.on(*context.cluster.hosts)):
+    if not (refusals and is_limited):
+        return
+
+    # With an offline bundle, only a dry run knows whether the hosts have its runtime.
+    if not context.source and implicit.is_possible(context.on(*context.cluster.hosts)):
         refuse(refusals, context.accepted)
 
 
-def exposure(context: Context) -> str:
-    """The warning for new hosts without passwords; "" if there are none."""
+# Warnings
+
+
+def describe_exposure(context: ClusterReader) -> str:
+    """Return the warning for new hosts that are set up without passwords, or "" if there are none."""
     facts = context.facts
     selected = [host.name for host in context.limit.hosts if host.roles and host.name in facts]
+
+    # `enabled` lists the cluster's services on a host, so it is empty on a new one.
     if all(facts[name].enabled for name in selected):
         return ""
 
     is_taken_over = any(problem.id == "mesos-foreign" for problem in context.accepted.problems)
-    is_new = not is_taken_over and not any(of_host.enabled for of_host in facts.values())
+    is_new = not is_taken_over and not any(host_facts.enabled for host_facts in facts.values())
     return open_cluster.warning(context.cluster, is_new=is_new)
 
 
-def _unmentioned_loss(context: Context) -> Problem | None:
-    """A loss of ZooKeeper's data other than those that `check` refuses until the operator accepts them."""
+def _find_loss_to_announce(context: ClusterReader) -> Problem | None:
+    """Return a loss of ZooKeeper's data, unless it is one that `check` refuses until the operator accepts it."""
     loss = disasters.lost_with_servers(context.cluster, context.facts)
     return loss if loss and not disasters.lost_data(context.cluster, context.facts) else None
 
 
-def _masters_to_tell(context: Context) -> list[Host]:
-    stages = context.limit.stages
-    return agent_logins.masters_to_tell(context) if stages is None or hooks.CONFIGURE in stages else []
+def _announce_side_effects(plan: BootstrapPlan, context: ClusterReader) -> None:
+    """Print what the operator should know before the question, and what no dry run shows."""
+    cluster, events = context.cluster, context.events
+
+    if masters := _find_masters_lacking_logins(context):
+        names = host_list([host.name for host in masters], 60)
+        events.say(f"The masters outside --limit ({names}) will get the new agents' logins, without a restart.")
+
+    _warn_of_unknown_names(context)
+
+    if plan.lost_data:
+        events.warn(f"warning: {plan.lost_data.text}. bootstrap will not bring back the apps' definitions")
+
+    if key_files.is_borrowed(cluster):
+        events.warn("note: this machine's SSH key came with an import. To get its own: mesosctl keys push")
+
+    for problem in (*authority.postponed(cluster, context.facts), *state_folder.twins(cluster)):
+        events.warn(f"warning: {problem}; {problem.fix}")
 
 
-def _warn_of_unknown_names(context: Context) -> None:
-    """An agent registers under its name, which only the hosts of this run get in /etc/hosts."""
+def _warn_of_unknown_names(context: ClusterReader) -> None:
+    """Warn if the hosts outside `--limit` will not be able to resolve the name of a new agent.
+
+    An agent registers under its name, and only the hosts of this run get that name in /etc/hosts.
+    """
     cluster, facts = context.cluster, context.facts
     selected = facts.keys() & {host.name for host in context.limit.hosts}
-    is_joining = any(facts[name].enabled for name in facts.keys() - selected)
+    joins_other_hosts = any(facts[name].enabled for name in facts.keys() - selected)
+    if not (cluster.hosts_file and joins_other_hosts):
+        return
+
     agents = (host for host in cluster.with_role(Role.AGENT) if host.name in selected)
-    new = [host.name for host in agents if _registers_under_a_new_name(cluster, host, facts[host.name])]
-    if cluster.hosts_file and is_joining and new:
+    if new_names := [host.name for host in agents if _registers_under_a_new_name(cluster, host, facts[host.name])]:
         context.events.warn(
-            f"warning: the hosts outside --limit do not get {host_list(new, 60)} in /etc/hosts. Health checks, the "
-            "ingress and VIPs may not reach tasks there until you run: mesosctl bootstrap --limit prepare"
+            f"warning: the hosts outside --limit do not get {host_list(new_names, 60)} in /etc/hosts. Health checks, "
+            "the ingress and VIPs may not reach tasks there until you run: mesosctl bootstrap --limit prepare"
         )
 
 
 def _registers_under_a_new_name(cluster: Cluster, host: Host, facts: Facts) -> bool:
-    """Whether its agent is new, or a copy of another that is still configured with that one's name."""
+    """Return whether a host's agent is new, or is a copy of another that is still configured with that one's name."""
     needs_resolving = agent_hostname(cluster, host) == host.name and has_line(host)
     return needs_resolving and facts.mesos.agent_hostname != host.name
-
-
-def _installs(context: Context) -> bool:
-    return context.limit.stages is None or SOFTWARE.name in context.limit.stages

@@ -18,7 +18,7 @@ from mesosctl.distribution.offline.create import BundleMaker, make
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster
 from mesosctl.operations.base import Outcome, Plan
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.local import LocalOperation
 
 
@@ -82,9 +82,9 @@ class CreateBundle(LocalOperation[BundlePlan, BundleCreated]):
             return BundleCreated(bundle=bundle, sha256=hashlib.file_digest(content, "sha256").hexdigest())
 
 
-def systems_of_hosts(context: Context) -> list[TargetSystem]:
+def systems_of_hosts(context: ClusterReader) -> list[TargetSystem]:
     """Ask the hosts for their operating systems. Raises MesosctlError if one does not answer."""
-    with replace(context, action="bundle create").run() as run:
+    with replace(context, action="bundle create").open_run() as run:
         run.gather()
     for host in run.report.hosts.values():
         if host.failure:

@@ -11,7 +11,7 @@ from mesosctl.inspection.check import CHECKS, SAFETY, check_of, proxy
 from mesosctl.inspection.check.all_checks import findings
 from mesosctl.inspection.deep_survey import gather_deeply
 from mesosctl.inspection.proxy import proxy_trial
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.parts import package_removals
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.workflow import steps_for
@@ -31,10 +31,10 @@ class Preflight:
     facts: Mapping[str, Facts]
 
 
-def check_hosts(context: Context) -> Preflight:
+def check_hosts(context: ClusterReader) -> Preflight:
     """Check the selected hosts, and change nothing. Raises KeyboardInterrupt."""
     source = context.source
-    with context.run() as run:
+    with context.open_run() as run:
         gather_deeply(run)
         proxy.gather(run)
         unchecked = run.facts_of([host for host in servers(context.cluster) if host.name not in run.report.hosts])
@@ -51,7 +51,7 @@ def have_passed(results: Sequence[Problem]) -> bool:
     return all(result.severity is not Severity.ERROR for result in results)
 
 
-def new_hosts_are_fit(context: Context) -> None:
+def new_hosts_are_fit(context: ClusterReader) -> None:
     """The hosts that have no services yet must pass, unless the operator accepts a check's id.
 
     Installed hosts are not judged, because `bootstrap` is also the cure for many of their errors, such as an expired
@@ -78,12 +78,12 @@ def new_hosts_are_fit(context: Context) -> None:
     context.events.say(f"Preflight checks of {plural(len(new_hosts), 'new host')} {verdict}.")
 
 
-def _try_proxy_login(context: Context) -> None:
+def _try_proxy_login(context: ClusterReader) -> None:
     """From one host, before all of them try their package sources: that many wrong passwords would lock the account."""
     reached = [host for host in context.limit.hosts if host.name in context.facts]
     if not (reached and context.cluster.proxy.configured):
         return
-    with context.on(reached[0]).run() as run:
+    with context.on(reached[0]).open_run() as run:
         trials = proxy_trial.gather(run)
     for name, of_host in trials.items():
         if trial := proxy_trial.refused(of_host):
@@ -91,7 +91,7 @@ def _try_proxy_login(context: Context) -> None:
             refuse([refusal], context.accepted)
 
 
-def _new_hosts(context: Context) -> list[str]:
+def _new_hosts(context: ClusterReader) -> list[str]:
     """A host that does not answer counts as new only if the whole cluster is: a running one works without it."""
     selected = [host.name for host in context.limit.hosts]
     installed = {name for name, facts in context.facts.items() if facts.enabled}

@@ -14,7 +14,7 @@ from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.report import Report, Status
 from mesosctl.operations import proxy_gate
 from mesosctl.operations.base import Outcome, Plan, StepsOperation
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader, ClusterWriter, Reader
 from mesosctl.settings.formats import PROXY_ADDRESS
 from mesosctl.settings.kinds import Wrong
 from mesosctl.tasks import Effect, Stage
@@ -40,7 +40,7 @@ class SetProxy(StepsOperation):
         super().__init__(action="proxy set", steps=STEPS, question="Write these proxy settings?")
         self._url = _address(url) if url else None
 
-    def plan(self, context: Context) -> Plan:
+    def plan(self, context: ClusterReader) -> Plan:
         text = self._inventory(context)
         if text is None:
             return super().plan(context)
@@ -48,19 +48,19 @@ class SetProxy(StepsOperation):
         plan = super().plan(_selected(context, context.with_inventory(text)))
         return replace(plan, changes_this_machine=True)
 
-    def check(self, plan: Plan, context: Context) -> None:
+    def check(self, plan: Plan, context: ClusterReader) -> None:
         edited = plan.changes[0].context
         proxy_gate.try_changed_settings(edited, command=self.action, always=True)
         review(edited, overrides=True)
 
-    def apply(self, plan: Plan, context: Context) -> Outcome:
+    def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
         text = self._inventory(context)
         edited = context if text is None else _selected(context, context.write_inventory(text))
         outcome = super().apply(plan, edited)
         name_outdated_apps(edited)
         return outcome
 
-    def _inventory(self, context: Context) -> bytes | None:
+    def _inventory(self, context: ClusterReader) -> bytes | None:
         """Its new text; None if it stays as it is."""
         path = context.cluster.path
         text = edit.with_proxy(path, self._url) if self._url else None
@@ -79,7 +79,7 @@ def _address(url: str) -> ProxyUrl:
     return address.url
 
 
-def _selected(context: Context, edited: Context) -> Context:
+def _selected(context: ClusterReader, edited: Reader) -> Reader:
     """The edited cluster with the hosts that --limit has selected."""
     return edited.on(*(edited.cluster.host(host.name) for host in context.limit.hosts))
 
@@ -91,7 +91,7 @@ class UnsetProxy(StepsOperation):
         steps = [_unsetting(step) for step in STEPS]
         super().__init__(action="proxy unset", steps=steps, question="Restore the previous proxy settings?")
 
-    def apply(self, plan: Plan, context: Context) -> Outcome:
+    def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
         outcome = super().apply(plan, context)
         name_outdated_apps(context)
         if context.cluster.proxy.configured:
@@ -114,7 +114,7 @@ def _without_proxy(cluster: Cluster) -> Cluster:
     return replace(cluster, proxy=Proxy(tools=cluster.proxy.tools, users=cluster.proxy.users))
 
 
-def review(context: Context, *, overrides: bool) -> None:
+def review(context: ClusterReader, *, overrides: bool) -> None:
     """Warn about what concerns this run. With `overrides` the hosts are searched for settings that take precedence."""
     if not context.cluster.proxy.configured:
         return
@@ -126,7 +126,7 @@ def review(context: Context, *, overrides: bool) -> None:
         _warn_of_overrides(context)
 
 
-def _warnings(context: Context, hosts: Sequence[Host], *, is_new: bool) -> Iterator[str]:
+def _warnings(context: ClusterReader, hosts: Sequence[Host], *, is_new: bool) -> Iterator[str]:
     """Likely mistakes, and advice about what this run introduces. `check` has the advice at any time."""
     yield from proxy_advice.warnings(context.cluster)
     if is_new:
@@ -137,8 +137,8 @@ def _warnings(context: Context, hosts: Sequence[Host], *, is_new: bool) -> Itera
             yield note
 
 
-def _warn_of_overrides(context: Context) -> None:
-    with context.run() as run:
+def _warn_of_overrides(context: ClusterReader) -> None:
+    with context.open_run() as run:
         run.gather()
         by_host = proxy_overrides.gather(run)
     for hosts, override in proxy_gate.grouped(by_host):
@@ -146,9 +146,9 @@ def _warn_of_overrides(context: Context) -> None:
             proxy_gate.warn(context, hosts, override)
 
 
-def name_outdated_apps(context: Context) -> None:
+def name_outdated_apps(context: ClusterWriter) -> None:
     """After an operation that has changed the proxy of new tasks, say which apps still have the previous one."""
-    reports = context.ledger.reports
+    reports = context.change_log.reports
     if any(report.interrupted for report in reports):
         return
     changed = {
@@ -165,7 +165,7 @@ def name_outdated_apps(context: Context) -> None:
         return
     from mesosctl.inspection.proxy import proxy_processes  # most runs need no client of Marathon
 
-    with context.on(*agents).run() as run:
+    with context.on(*agents).open_run() as run:
         running = proxy_processes.gather(run, with_tasks=True)
     with context.apis() as apis:
         apps = proxy_processes.outdated_apps(running.values(), apis)
@@ -173,7 +173,7 @@ def name_outdated_apps(context: Context) -> None:
         context.events.warn(f"warning: {proxy_processes.restart_advice(apps)}")
 
 
-def explain_failures(context: Context, report: Report) -> None:
+def explain_failures(context: ClusterReader, report: Report) -> None:
     """If downloads failed because the proxy refuses the login, say so in the report. Package managers only print a
     status, which could be the mirror's as well."""
     proxy = context.cluster.proxy
@@ -182,7 +182,7 @@ def explain_failures(context: Context, report: Report) -> None:
     }
     if not (failures and proxy.configured and proxy.tools.packages) or report.interrupted:
         return
-    with context.on(context.cluster.host(next(iter(failures)))).run() as run:
+    with context.on(context.cluster.host(next(iter(failures)))).open_run() as run:
         trials = [trial for of_host in proxy_trial.gather(run).values() for trial in of_host]
     if trial := proxy_trial.refused(trials):
         for name, failure in failures.items():

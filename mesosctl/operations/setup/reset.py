@@ -29,10 +29,10 @@ from mesosctl.model.report import Report
 from mesosctl.operations import refusals, workflow
 from mesosctl.operations.access.keys import locked_out
 from mesosctl.operations.agents.workloads_at_risk import at_stake
-from mesosctl.operations.base import Impact, Operation, Outcome, Plan, planned
-from mesosctl.operations.context import Context
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, plan_steps
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.problems import Problem
-from mesosctl.resources.program import STATE_DIR, Mode, entry_words
+from mesosctl.resources.program import STATE_DIR, entry_words
 from mesosctl.resources.types import Block, Command, Directory, Packages, Resource, ServiceRemoved
 from mesosctl.support.text import host_list
 from mesosctl.tasks import Stage, identity, selinux
@@ -69,50 +69,50 @@ class Reset(Operation[ResetPlan, Outcome]):
     action = "reset"
     works_without_vault = True
 
-    def plan(self, context: Context) -> ResetPlan:
+    def plan(self, context: ClusterReader) -> ResetPlan:
         refuse(context.cluster, context.limit)
         kept = locked_out(context)
         also = ", and delete the data" if self.data else ""
         question = f"To undo all this{also}, type the name of the cluster"
         keep_secrets = not self.data and _leaves_state_behind(context)
         undone = steps(context.limit, data=self.data, keep_access=kept, keep_secrets=keep_secrets)
-        plan = planned(context, undone, question, revert=True)
+        plan = plan_steps(context, undone, question, revert=True)
         holdings = at_stake(context) if context.limit.stages is None else ()
         return ResetPlan(**replace(plan, answer=context.cluster.name).fields(), keep_access=kept, holdings=holdings)
 
-    def check(self, plan: ResetPlan, context: Context) -> None:
+    def check(self, plan: ResetPlan, context: ClusterReader) -> None:
         if self.data:
             refusals.refuse(_orphaned_tasks(context), context.accepted, command="reset --data")
 
-    def preview(self, plan: ResetPlan, context: Context) -> ResetPlan:
+    def preview(self, plan: ResetPlan, context: ClusterReader) -> ResetPlan:
         plan = super().preview(plan, context)
         if plan.report:
             _note_kept_keys(plan.report, plan.keep_access)
         return plan
 
-    def impact(self, plan: ResetPlan, context: Context) -> Impact:
+    def impact(self, plan: ResetPlan, context: ClusterReader) -> Impact:
         hosts = context.limit.hosts
         if context.limit.stages is not None or any(host.is_server for host in hosts):
             return Impact(is_watched=False)
         ending = {task.app for agent in plan.holdings for task in agent.tasks}
         return Impact(leaving=[host.name for host in hosts], interrupted=ending)
 
-    def apply(self, plan: ResetPlan, context: Context) -> Outcome:
-        report = context.execute(plan.steps[::-1], Mode(write=True, revert=True, diff=context.diff), final=True)
+    def apply(self, plan: ResetPlan, context: ClusterWriter) -> Outcome:
+        report = context.apply_steps(plan.steps[::-1], revert=True, diff=context.diff, release_locks=True)
         _note_kept_keys(report, plan.keep_access)
         if context.is_whole and context.limit.stages is None and not report.failed:
             cache.forget(context.cluster)
         return Outcome(report=report)
 
 
-def _orphaned_tasks(context: Context) -> list[Problem]:
+def _orphaned_tasks(context: ClusterReader) -> list[Problem]:
     """The data of all ZooKeeper servers are the whole cluster's, also that of the hosts which --limit leaves out."""
     cluster, selected = context.cluster, {host.name for host in context.limit.hosts}
     servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
     agents = [host for host in cluster.with_role(Role.AGENT) if host.name not in selected]
     if not (servers and agents and selected.issuperset(servers)):
         return []
-    with context.on(*agents).run() as run:
+    with context.on(*agents).open_run() as run:
         run.gather()
     in_use = [
         host.name
@@ -126,7 +126,7 @@ def _orphaned_tasks(context: Context) -> list[Problem]:
     return [Problem("last-server", tuple(servers), what, fix, may_be_accepted=True)]
 
 
-def _leaves_state_behind(context: Context) -> bool:
+def _leaves_state_behind(context: ClusterReader) -> bool:
     """Whether a whole ensemble with data is reset. A server that leaves a living cluster must not keep its secrets."""
     cluster = context.cluster
     servers = cluster.with_role(Role.ZOOKEEPER)

@@ -9,11 +9,10 @@ from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.model.report import HostFailure
-from mesosctl.operations.base import Operation, Outcome, Plan, planned
-from mesosctl.operations.context import Context
+from mesosctl.operations.base import Operation, Outcome, Plan, plan_steps
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.parts.services import not_installed, outline, start_steps
 from mesosctl.operations.preconditions import no_disaster
-from mesosctl.resources.program import APPLY
 from mesosctl.resources.types import Resource
 from mesosctl.tasks.safety_checks import authority
 
@@ -23,17 +22,17 @@ class StartCluster(Operation[Plan, Outcome]):
 
     action = "start-cluster"
 
-    def plan(self, context: Context) -> Plan:
+    def plan(self, context: ClusterReader) -> Plan:
         # The services of these hosts would only be waited for in vain.
         reverted = authority.behind(context.cluster, context.facts)
-        return planned(context, [_without(step, reverted) for step in start_steps()], "")
+        return plan_steps(context, [_without(step, reverted) for step in start_steps()], "")
 
-    def check(self, plan: Plan, context: Context) -> None:
+    def check(self, plan: Plan, context: ClusterReader) -> None:
         if context.is_whole:
             no_disaster(context)
 
-    def apply(self, plan: Plan, context: Context) -> Outcome:
-        report = context.execute(plan.steps, APPLY, final=True)
+    def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
+        report = context.apply_steps(plan.steps, release_locks=True)
         reverted = authority.behind(context.cluster, context.facts)
 
         for host in context.limit.hosts:

@@ -19,7 +19,7 @@ from mesosctl.clients.trash import StoredVolume
 from mesosctl.engine.scripts import script
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.disks import agent_headroom
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.storage.volume_data import PACK, PRELUDE, connected
 from mesosctl.operations.storage.volume_swap import ON_WHOLE_DISK, is_whole_disk
 from mesosctl.shared.disk_space import COPY_PREFIX, DEFAULT_HEADROOM, MARGIN
@@ -64,7 +64,7 @@ class LocalCopy:
 
     @classmethod
     @contextmanager
-    def of(cls, context: Context, volume: StoredVolume) -> Iterator[LocalCopy]:
+    def of(cls, context: ClusterReader, volume: StoredVolume) -> Iterator[LocalCopy]:
         """The copy exists no longer than the block."""
         headroom = agent_headroom(context.cluster, context.cluster.host(volume.host))
         ended = threading.Event()

@@ -18,7 +18,7 @@ from mesosctl.engine.command import PATH
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster
 from mesosctl.model.distribution import Capability
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.storage.volume_swap import ON_WHOLE_DISK, SET_ASIDE, Swap, host_accounts, place_of_previous
 from mesosctl.support.polling import wait_until
 from mesosctl.support.text import printable
@@ -76,7 +76,7 @@ def unmetered(title: str, expected: int | None) -> AbstractContextManager[Callab
     return nullcontext(lambda size: None)
 
 
-def await_volume(context: Context, persistence_id: str, host: str = "") -> StoredVolume:
+def await_volume(context: ClusterReader, persistence_id: str, host: str = "") -> StoredVolume:
     """Wait until the agent of `host`, or any, has this volume and no executor holds it. Marathon knows that earlier."""
     hosts = [context.cluster.host(host)] if host else None
     listed: StoredVolume | None = None
@@ -104,7 +104,7 @@ def counted(chunks: Iterable[bytes], on_progress: Callable[[int], None]) -> Iter
         yield chunk
 
 
-def read_volume(context: Context, volume: Volume, *, is_live: bool = False) -> Generator[bytes, None, None]:
+def read_volume(context: ClusterReader, volume: Volume, *, is_live: bool = False) -> Generator[bytes, None, None]:
     """Yield a volume as a tar stream. Its agent need not run.
 
     Raises MesosctlError instead of ending if the stream is incomplete, or if files changed and it is not `is_live`.
@@ -123,7 +123,7 @@ def previous_place(cluster: Cluster, volume: Volume) -> str:
 
 
 def fill_volume(
-    context: Context, volume: Volume, chunks: Iterable[bytes], *, is_trusted: bool = False, size: int = 0
+    context: ClusterWriter, volume: Volume, chunks: Iterable[bytes], *, is_trusted: bool = False, size: int = 0
 ) -> Filled:
     """Replace the data of a volume that no task uses with a tar stream. What it held goes to `previous_place`.
 
@@ -142,12 +142,12 @@ def fill_volume(
             )
         if ended.exit_status != 0:
             raise _failure(volume, "cannot be filled", ended, "the volume is unchanged")
-    context.changing(f"{volume.id} filled", volume.host)
+    context.record_change(f"{volume.id} filled", volume.host)
     return Filled() if is_trusted else Filled(disarmed=int(ended.errors.rpartition(DISARMED)[2].split()[0]))
 
 
 def copy_volume(
-    context: Context, source: Volume, target: Volume, on_progress: Callable[[int], None] = lambda copied: None
+    context: ClusterWriter, source: Volume, target: Volume, on_progress: Callable[[int], None] = lambda copied: None
 ) -> int:
     """Fill a volume with an exact copy of another. Returns the size of the stream; `on_progress` gets its growth."""
     copied = 0
@@ -163,13 +163,13 @@ def copy_volume(
 
 
 @contextmanager
-def connected(context: Context, host: str) -> Iterator[Connection]:
+def connected(context: ClusterReader, host: str) -> Iterator[Connection]:
     with closing(context.connect(context.cluster)) as transport:
         yield transport.connect(context.cluster.host(host))
 
 
 @contextmanager
-def _through_trash(context: Context, volume: Volume) -> Iterator[str]:
+def _through_trash(context: ClusterReader, volume: Volume) -> Iterator[str]:
     """A directory whose contents become those of the volume if the body succeeds, and are deleted otherwise."""
     with context.apis() as apis:
         try:
@@ -188,7 +188,7 @@ def _through_trash(context: Context, volume: Volume) -> Iterator[str]:
 
 
 @contextmanager
-def _through_swap(context: Context, volume: Volume) -> Iterator[str]:
+def _through_swap(context: ClusterReader, volume: Volume) -> Iterator[str]:
     """The same without the agent's help."""
     swap, accounts = Swap.of(volume), _accounts(context, volume)
 
@@ -214,7 +214,7 @@ def _through_swap(context: Context, volume: Volume) -> Iterator[str]:
         context.events.say(printable(f"The previous contents are in {swap.previous} on {volume.host}"))
 
 
-def _accounts(context: Context, volume: Volume) -> list[str]:
+def _accounts(context: ClusterReader, volume: Volume) -> list[str]:
     """The accounts of the host that must be able to write to a volume."""
     if not volume.app:
         return []

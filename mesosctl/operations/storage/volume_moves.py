@@ -35,7 +35,7 @@ from mesosctl.operations.agents.drain import draining
 from mesosctl.operations.apps import volume_plan
 from mesosctl.operations.apps.drain_plan import successor_of
 from mesosctl.operations.apps.volume_plan import VolumePlan, VolumePlanner, is_on, is_usable
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.storage.volume_data import Meter, await_volume, copy_volume, unmetered
 from mesosctl.operations.storage.volume_target import UnfitTarget, provide_image, require_space
 from mesosctl.shared.marathon_model.answers.residents import MoveStage, Resident, VolumeSite
@@ -59,7 +59,7 @@ def hostnames(cluster: Cluster, host: Host) -> frozenset[str]:
     return frozenset({*host.aliases, agent_flags(cluster, host)["hostname"]})
 
 
-def plan_moves(context: Context, host: Host, holdings: Sequence[Holdings], successor: str = "") -> VolumePlan:
+def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings], successor: str = "") -> VolumePlan:
     """Plan where the host's instances go, and which of their volumes can go nowhere.
 
     Raises RefusedError if volumes might be able to move, but that cannot be found out or done now.
@@ -108,7 +108,7 @@ def plan_moves(context: Context, host: Host, holdings: Sequence[Holdings], succe
     return plan
 
 
-def plan_giving_up(context: Context, host: Host) -> VolumePlan:
+def plan_giving_up(context: ClusterReader, host: Host) -> VolumePlan:
     """Plan the loss of the host's volumes, without contacting the host."""
     if not host.has(Role.AGENT):
         return VolumePlan()
@@ -125,7 +125,9 @@ def plan_giving_up(context: Context, host: Host) -> VolumePlan:
         return VolumePlan(is_known=False)
 
 
-def move_volumes(context: Context, host: Host, plan: VolumePlan, timeout: float, meter: Meter = unmetered) -> None:
+def move_volumes(
+    context: ClusterWriter, host: Host, plan: VolumePlan, timeout: float, meter: Meter = unmetered
+) -> None:
     """Move all instances off the host, one at a time, except those that the plan gives up."""
     if not (workloads := _resident_workloads(context, host)):
         return
@@ -139,7 +141,7 @@ def move_volumes(context: Context, host: Host, plan: VolumePlan, timeout: float,
             raise
 
 
-def give_up_volumes(context: Context, host: Host, names: Collection[str]) -> None:
+def give_up_volumes(context: ClusterWriter, host: Host, names: Collection[str]) -> None:
     """Let the apps that have volumes on an agent with one of these hostnames start on empty ones."""
     if not host.has(Role.AGENT) or not (workloads := _resident_workloads(context, host)):
         return
@@ -150,20 +152,20 @@ def give_up_volumes(context: Context, host: Host, names: Collection[str]) -> Non
         except ResidentsUnsupported:
             losses = volume_plan.without_support(workloads, names, "").losses
             if losses:
-                context.changing("volumes given up", host.name)
+                context.record_change("volumes given up", host.name)
                 apis.marathon.wipe([loss.instance for loss in losses])
             return
         for resident in listed:
             for site in (resident.spare, resident.site):
                 if site and is_on(site, names):
-                    context.changing(f"volumes of {resident.id} given up", host.name)
+                    context.record_change(f"volumes of {resident.id} given up", host.name)
                     residents.give_up(resident.id, site.host)
 
 
 class _Mover:
     """Moves the instances of one host."""
 
-    def __init__(self, context: Context, apis: ClusterApis, host: Host, timeout: float, meter: Meter) -> None:
+    def __init__(self, context: ClusterWriter, apis: ClusterApis, host: Host, timeout: float, meter: Meter) -> None:
         self._meter = meter
         self._context = context
         self._apis = apis
@@ -193,7 +195,7 @@ class _Mover:
 
     def _move(self, resident: Resident, preferred: Sequence[str]) -> None:
         """Settle what an earlier run has left of a move, then move the instance if its valid data are still here."""
-        self._context.changing(f"move of the volumes of {resident.id}", self._host.name)
+        self._context.record_change(f"move of the volumes of {resident.id}", self._host.name)
         is_valid_here = is_on(resident.site, self._hostnames)
         if resident.move is MoveStage.SWITCHED:
             # An earlier move has brought it to this host, which is now leaving too. Going back saves a second copy.
@@ -355,7 +357,7 @@ class _Mover:
         return next((_host_of(self._context.cluster, agent) for agent in agents), None)
 
 
-def _resident_workloads(context: Context, host: Host) -> Mapping[str, AppState]:
+def _resident_workloads(context: ClusterReader, host: Host) -> Mapping[str, AppState]:
     with draining(context, host) as drain:
         return {id: workload for id, workload in drain.workloads().items() if workload.is_resident}
 

@@ -9,7 +9,7 @@ from typing import TypeVar
 
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import MesosctlError
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterWriter
 from mesosctl.operations.storage.local_copy import Demand, LocalCopy, NoCopy
 from mesosctl.operations.storage.volume_data import read_volume
 from mesosctl.operations.storage.volume_users import Pauses
@@ -37,7 +37,7 @@ class CopyLost(MesosctlError):
 
 
 class VolumeReader:
-    def __init__(self, context: Context, *, copies_locally: bool = True) -> None:
+    def __init__(self, context: ClusterWriter, *, copies_locally: bool = True) -> None:
         self.pauses: list[Pause] = []
         self._context = context
         self._copies_locally = copies_locally

@@ -12,7 +12,7 @@ from mesosctl.clients.volumes import Volume
 from mesosctl.engine.command import PATH
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Host
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.support.text import printable
 from mesosctl.tasks.mesos.flags import agent_flags
 
@@ -43,7 +43,7 @@ class _ScriptFailed(MesosctlError):
     pass
 
 
-def require_space(context: Context, copies: Sequence[tuple[Volume, Volume]]) -> None:
+def require_space(context: ClusterReader, copies: Sequence[tuple[Volume, Volume]]) -> None:
     """Raise UnfitTarget unless each source fits into its target. A reservation says nothing about the real disk."""
     needed: Counter[str] = Counter()
     for source, target in copies:
@@ -58,7 +58,7 @@ def require_space(context: Context, copies: Sequence[tuple[Volume, Volume]]) -> 
             )
 
 
-def provide_image(context: Context, host: Host, app: str, image: Image) -> None:
+def provide_image(context: ClusterReader, host: Host, app: str, image: Image) -> None:
     """Pull an image as the host's agent would, with its logins. Raises UnfitTarget."""
     flags = agent_flags(context.cluster, host)
     script = PULL.format(
@@ -78,7 +78,7 @@ def provide_image(context: Context, host: Host, app: str, image: Image) -> None:
         context.events.warn(f"{app}: {problem}. Its task will try again with the app's own login")
 
 
-def _output(context: Context, host: str, script: str) -> list[str]:
+def _output(context: ClusterReader, host: str, script: str) -> list[str]:
     lines: list[str] = []
     with closing(context.connect(context.cluster)) as transport:
         connection = transport.connect(context.cluster.host(host))

@@ -15,7 +15,7 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Host
 from mesosctl.operations.agents.workloads_at_risk import at_stake
 from mesosctl.operations.base import Operation, Outcome, Plan
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.storage import fill_cost, volume_file
 from mesosctl.operations.storage.fill_cost import EndangeredEntry, Fill
 from mesosctl.operations.storage.volume_data import (
@@ -96,10 +96,10 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
     action = "volume export"
     when_interrupted = READING_INTERRUPTED
 
-    def hosts(self, context: Context) -> Sequence[Host]:
+    def hosts(self, context: ClusterReader) -> Sequence[Host]:
         return ()  # Marathon lets only one client hold an instance
 
-    def plan(self, context: Context) -> ExportPlan:
+    def plan(self, context: ClusterReader) -> ExportPlan:
         replaces = self.target.replaces()
         users = VolumeUsers.ask(context, _holdings_even_of_stopped_agents(context))
         volume = self._volume(users)
@@ -115,7 +115,7 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
             copies_locally=self.copies_locally,
         )
 
-    def apply(self, plan: ExportPlan, context: Context) -> Transferred:
+    def apply(self, plan: ExportPlan, context: ClusterWriter) -> Transferred:
         volume, reader = plan.volume, VolumeReader(context, copies_locally=plan.copies_locally)
 
         def write() -> FileSummary:
@@ -170,10 +170,10 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
     meter: Meter = unmetered
     action = "volume import"
 
-    def hosts(self, context: Context) -> Sequence[Host]:
+    def hosts(self, context: ClusterReader) -> Sequence[Host]:
         return ()
 
-    def plan(self, context: Context) -> ImportPlan:
+    def plan(self, context: ClusterReader) -> ImportPlan:
         users = VolumeUsers.ask(context, measured_holdings(context))
         by_id = next((volume for volume in users.volumes() if volume.id == self.choice.owner), None)
         volume = self.choice.among([by_id] if by_id else users.without_leftovers())
@@ -188,7 +188,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         plan = replace(plan, size=self.source.summary.size if self.source.summary else None)
         return replace(plan, endangered=fill_cost.estimate([_fill_of(plan, context)], users.holdings).endangered)
 
-    def _plan_first_volume(self, users: VolumeUsers, context: Context) -> ImportPlan:
+    def _plan_first_volume(self, users: VolumeUsers, context: ClusterReader) -> ImportPlan:
         app = absolute(self.choice.owner)
         require_reports(users.holdings)
         if users.obstacle:
@@ -197,7 +197,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
             raise RefusedError(f"these agents have no volume of {app}", fix=f"mesosctl app show {app} says where it is")
         return ImportPlan(question=f"Import into {app}?", app=app, volume=None, definition=_resident_app(app, context))
 
-    def _plan_successor(self, orphan: StoredVolume, users: VolumeUsers, context: Context) -> ImportPlan:
+    def _plan_successor(self, orphan: StoredVolume, users: VolumeUsers, context: ClusterReader) -> ImportPlan:
         """No instance would get data that went into an orphan, so the app gets a new instance with new volumes."""
         app, stranded = orphan.app, users.owner(orphan)
         if users.obstacle:
@@ -216,7 +216,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
             stranded=stranded,
         )
 
-    def _plan_existing(self, volume: StoredVolume, users: VolumeUsers, context: Context) -> ImportPlan:
+    def _plan_existing(self, volume: StoredVolume, users: VolumeUsers, context: ClusterReader) -> ImportPlan:
         previous = previous_place(context.cluster, volume)
         if users.obstacle and not volume.disk and not previous:  # an earlier release of the bundled agent
             raise RefusedError("its agent cannot fill volumes", where=volume.host, fix=users.obstacle.fix)
@@ -226,7 +226,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         question = f"Import into {volume.app or volume.id}?"
         return ImportPlan(question=question, app=volume.app, volume=volume, instance=instance, previous=previous)
 
-    def apply(self, plan: ImportPlan, context: Context) -> Transferred:
+    def apply(self, plan: ImportPlan, context: ClusterWriter) -> Transferred:
         if plan.volume is None:
             return self._fill_new(plan, context)
         pauses = Pauses(context)
@@ -239,7 +239,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         pauses.await_return(done=f"The data are imported; the previous ones {way_back}")
         return transferred
 
-    def _fill_new(self, plan: ImportPlan, context: Context) -> Transferred:
+    def _fill_new(self, plan: ImportPlan, context: ClusterWriter) -> Transferred:
         """Give the app a suspended instance, whose volumes it uses when it is scaled up."""
         app = plan.app
         choice = VolumeChoice(app, volume_name(plan.orphan)) if plan.orphan else self.choice
@@ -247,11 +247,11 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         with context.apis() as apis:
             residents = Residents(apis.marathon, WAIT_SECONDS)
             if plan.stranded and plan.stranded.site:  # first, or it would count against the app's constraints
-                context.changing(f"{plan.stranded.id} removed")
+                context.record_change(f"{plan.stranded.id} removed")
                 residents.give_up(plan.stranded.id, plan.stranded.site.host)
 
             instance = residents.add(app, context.action)
-            context.changing(f"{instance.id} added")
+            context.record_change(f"{instance.id} added")
             with residents.held(instance.id, context.action) as held:
                 assert held.site
                 volume = choice.among([await_volume(context, volume.id) for volume in held.site.volumes])
@@ -260,7 +260,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
                 residents.note_filled(instance.id)
                 return transferred
 
-    def _fill(self, volume: StoredVolume, context: Context) -> Transferred:
+    def _fill(self, volume: StoredVolume, context: ClusterWriter) -> Transferred:
         size = self.source.summary.size if self.source.summary else 0
         try:
             with self.meter(volume.app or volume.id, size) as on_progress:
@@ -271,7 +271,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         return Transferred(volume=volume, file=self.source.summary, disarmed=filled.disarmed)
 
 
-def _fill_of(plan: ImportPlan, context: Context) -> Fill:
+def _fill_of(plan: ImportPlan, context: ClusterReader) -> Fill:
     """Data from a pipe count as much as is reserved for their volume."""
     if plan.volume:
         return Fill(size=plan.size or _bytes(plan.volume.megabytes), volume_id=plan.volume.id)
@@ -290,7 +290,7 @@ def _bytes(megabytes: float | None) -> int:
     return round((megabytes or 0) * 2**20)
 
 
-def _resident_app(app: str, context: Context) -> Spec:
+def _resident_app(app: str, context: ClusterReader) -> Spec:
     """Return the definition of an app or a pod with a persistent volume. Raises RefusedError."""
     with context.apis() as apis:
         definitions = apis.marathon.definitions()
@@ -303,7 +303,7 @@ def _resident_app(app: str, context: Context) -> Spec:
     )
 
 
-def _require_taker(volume: StoredVolume, users: VolumeUsers, context: Context) -> None:
+def _require_taker(volume: StoredVolume, users: VolumeUsers, context: ClusterReader) -> None:
     """Raise RefusedError unless an instance will get this volume of a Marathon."""
     if users.orphans is None:
         what = f"cannot tell whether an instance of {volume.app} will get this volume: the servers do not answer"
@@ -318,10 +318,10 @@ def _require_taker(volume: StoredVolume, users: VolumeUsers, context: Context) -
         raise RefusedError(what, where=volume.host, fix="run this again once `mesosctl volume list` no longer has it")
 
 
-def _holdings_even_of_stopped_agents(context: Context) -> list[Holdings]:
+def _holdings_even_of_stopped_agents(context: ClusterReader) -> list[Holdings]:
     """Data must be able to leave a host whose agent no longer starts, so its work directory is read instead."""
     holdings = {agent.host: agent for agent in measured_holdings(context)}
     if silent := [context.cluster.host(agent.host) for agent in holdings.values() if agent.error]:
-        context.survey([], silent)
+        context.survey_hosts(silent)
         holdings |= {agent.host: agent for agent in at_stake(context.on(*silent))}
     return list(holdings.values())

@@ -10,7 +10,7 @@ from mesosctl.clients.orphaned_volumes import orphaned
 from mesosctl.clients.residents import Residents
 from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.storage.volume_data import await_volume
 from mesosctl.shared.marathon_model.answers.residents import Resident
 
@@ -38,7 +38,7 @@ class VolumeUsers:
     """The ids of the volumes that Marathon reserved under a former framework id. None if the servers do not say."""
 
     @classmethod
-    def ask(cls, context: Context, holdings: Sequence[Holdings]) -> VolumeUsers:
+    def ask(cls, context: ClusterReader, holdings: Sequence[Holdings]) -> VolumeUsers:
         orphans = None
         try:
             with context.apis() as apis:
@@ -126,7 +126,7 @@ class Pauses:
     Only one is missing at a time, whichever apps they belong to: different apps may be members of one database.
     """
 
-    def __init__(self, context: Context) -> None:
+    def __init__(self, context: ClusterWriter) -> None:
         self._context = context
         self._returning: list[Resident] = []
         """The instances that were ready before their pause, and have not been seen ready since."""
@@ -148,7 +148,7 @@ class Pauses:
             current = residents.get(instance.id)  # the plan may be hours old by now
             if not current.stopped:
                 context.events.say(f"Stopping {instance.app} on {host}")
-                context.changing(f"{instance.id} stopped and started", host)
+                context.record_change(f"{instance.id} stopped and started", host)
 
             with residents.held(instance.id, context.action) as held:
                 if held.site != instance.site:

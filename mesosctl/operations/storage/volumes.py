@@ -12,7 +12,7 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.operations.base import Operation, Outcome, Plan
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.shared.disk_space import TOO_FULL
 from mesosctl.support.text import host_list, plural
 
@@ -41,10 +41,10 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
     next_volume: bool = False
     action = "volume restore"
 
-    def hosts(self, context: Context) -> Sequence[Host]:
+    def hosts(self, context: ClusterReader) -> Sequence[Host]:
         return ()  # the agent checks and changes a volume in one step
 
-    def plan(self, context: Context) -> VolumeRestoration:
+    def plan(self, context: ClusterReader) -> VolumeRestoration:
         _require_trash(context.cluster)
         holdings = measured_holdings(context)
         entry = self._entry(holdings)
@@ -63,7 +63,7 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
         self._refuse_harm(entry, volume)
         return VolumeRestoration(question=f"Restore {entry.entry}?", entry=entry, volume=volume, app=app)
 
-    def apply(self, plan: VolumeRestoration, context: Context) -> Outcome:
+    def apply(self, plan: VolumeRestoration, context: ClusterWriter) -> Outcome:
         entry = plan.entry
         with context.apis() as apis:
             if plan.volume:
@@ -71,7 +71,7 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
             else:
                 apis.trash().claim(entry, plan.claim)
         target = plan.volume.id if plan.volume else f"the next volume {plan.claim}"
-        context.changing(f"{entry.id} restored into {target}", entry.host)
+        context.record_change(f"{entry.id} restored into {target}", entry.host)
         return Outcome()
 
     def _entry(self, holdings: Sequence[Holdings]) -> StoredVolume:
@@ -153,10 +153,10 @@ class PurgeVolumes(Operation[PurgePlan, Outcome]):
     """Ids of entries, and apps. Empty for the whole trash of the selected hosts."""
     action = "volume purge"
 
-    def hosts(self, context: Context) -> Sequence[Host]:
+    def hosts(self, context: ClusterReader) -> Sequence[Host]:
         return ()
 
-    def plan(self, context: Context) -> PurgePlan:
+    def plan(self, context: ClusterReader) -> PurgePlan:
         _require_trash(context.cluster)
         holdings = measured_holdings(context)
         if self.names:
@@ -167,11 +167,11 @@ class PurgeVolumes(Operation[PurgePlan, Outcome]):
         question = f"Delete {plural(len(entries), 'volume')} for good?"
         return PurgePlan(pending=bool(entries), question=question, entries=entries)
 
-    def apply(self, plan: PurgePlan, context: Context) -> Outcome:
+    def apply(self, plan: PurgePlan, context: ClusterWriter) -> Outcome:
         with context.apis() as apis:
             for entry in plan.entries:
                 apis.trash().purge(entry)
-                context.changing(f"{entry.id} purged", entry.host)
+                context.record_change(f"{entry.id} purged", entry.host)
         return Outcome()
 
 
@@ -196,7 +196,7 @@ def entries_named(name: str, holdings: Sequence[Holdings]) -> list[StoredVolume]
     raise MesosctlError(f"the trash has no entry {name}, and no volume of an app {absolute(name)}", fix=fix)
 
 
-def measured_holdings(context: Context) -> list[Holdings]:
+def measured_holdings(context: ClusterReader) -> list[Holdings]:
     """What the selected agents hold."""
     with context.apis() as apis:
         return apis.trash().holdings([host for host in context.limit.hosts if host.has(Role.AGENT)], measure=True)

@@ -11,13 +11,12 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role, TaskLimits
 from mesosctl.model.vault import AGENT
 from mesosctl.operations.access.users import STEP as USERS_STEP
-from mesosctl.operations.base import Impact, Operation, Outcome, Plan, planned
-from mesosctl.operations.context import Context
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, plan_steps
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.dependents import listing
 from mesosctl.operations.parts.services import stop_step
 from mesosctl.operations.upgrade import canary, new_fields
 from mesosctl.operations.upgrade import steps as upgrade
-from mesosctl.resources.program import Mode
 from mesosctl.support.text import host_list
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
@@ -41,8 +40,8 @@ class RollbackPlan(Plan):
 class Rollback(Operation[RollbackPlan, Outcome]):
     action = "rollback"
 
-    def plan(self, context: Context) -> RollbackPlan:
-        with context.run() as run:
+    def plan(self, context: ClusterReader) -> RollbackPlan:
+        with context.open_run() as run:
             former = upgrade.former(run)
         before, asked = canary.statuses(context)
         if not former.releases:
@@ -56,19 +55,18 @@ class Rollback(Operation[RollbackPlan, Outcome]):
         hosts = [host for host in context.limit.hosts if host.name in former.releases or host.name not in before]
         cluster = context.cluster
         steps = _steps(cluster, former, before)
-        plan = planned(context.on(*hosts), steps, f"Roll back {context.cluster.name}?")
+        plan = plan_steps(context.on(*hosts), steps, f"Roll back {context.cluster.name}?")
 
         losses = [*_lost_settings(cluster, former.lacks), *_undone_credentials(former.changed_principals)]
         losses_of_apps, named = _lost_by_apps(context, former.lacks)
         losses += losses_of_apps
         return RollbackPlan(**plan.fields(), former=former, hosts=hosts, before=before, losses=losses, named=named)
 
-    def impact(self, plan: RollbackPlan, context: Context) -> Impact:
+    def impact(self, plan: RollbackPlan, context: ClusterReader) -> Impact:
         return Impact(interrupted=plan.named, ends=plan.former.lacks)
 
-    def apply(self, plan: RollbackPlan, context: Context) -> Outcome:
-        mode = Mode(write=True, diff=context.diff)
-        return Outcome(report=context.on(*plan.hosts).execute(plan.steps, mode, final=True))
+    def apply(self, plan: RollbackPlan, context: ClusterWriter) -> Outcome:
+        return Outcome(report=context.on(*plan.hosts).apply_steps(plan.steps, diff=context.diff, release_locks=True))
 
 
 def _lost_components(cluster: Cluster, lacks: Collection[str]) -> list[Component]:
@@ -87,7 +85,7 @@ def _steps(cluster: Cluster, former: upgrade.Former, statuses: Mapping[str, Host
     return [*map(stop_step, reversed(lost)), *steps]
 
 
-def _lost_by_apps(context: Context, lacks: Collection[str]) -> tuple[list[str], set[str]]:
+def _lost_by_apps(context: ClusterReader, lacks: Collection[str]) -> tuple[list[str], set[str]]:
     """What apps, pods and jobs use and the previous version lacks, and the ids of those."""
     cluster = context.cluster
     if not (new_fields.could_lose(lacks) and cluster.with_role(Role.MARATHON)):
@@ -104,7 +102,7 @@ def _lost_by_apps(context: Context, lacks: Collection[str]) -> tuple[list[str], 
     return losses, {id for group in casualties for id in group.ids}
 
 
-def _unfinished_volume_changes(context: Context, lacks: Collection[str]) -> list[str]:
+def _unfinished_volume_changes(context: ClusterReader, lacks: Collection[str]) -> list[str]:
     try:
         with context.apis() as apis:
             residents = Residents(apis.marathon).list()

@@ -10,9 +10,8 @@ from mesosctl.inspection import status
 from mesosctl.model import Host
 from mesosctl.model.report import HostFailure, Report, Status
 from mesosctl.operations.base import Outcome
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.upgrade import steps as upgrade
-from mesosctl.resources.program import APPLY, Mode
 from mesosctl.support.polling import wait_until
 from mesosctl.support.text import host_list
 from mesosctl.tasks.status import HostStatus
@@ -36,15 +35,15 @@ class Upgraded(Outcome):
     canary_failure: CanaryFailure | None = None
 
 
-def statuses(context: Context) -> tuple[dict[str, HostStatus], Report]:
+def statuses(context: ClusterReader) -> tuple[dict[str, HostStatus], Report]:
     """The status of the selected hosts that answer, and the run that asked them."""
-    with context.run() as run:
+    with context.open_run() as run:
         cluster = status.gather(run)
     return {host.host: host for host in cluster.hosts if run.is_alive(host.host)}, run.report
 
 
 def roll_out(
-    context: Context,
+    context: ClusterWriter,
     before: Mapping[str, HostStatus],
     canaries: Sequence[Host],
     steps: Sequence[Step],
@@ -52,27 +51,26 @@ def roll_out(
     implicit: bool = False,
 ) -> Upgraded:
     """Take the canaries through the steps, and if they work afterwards, all selected hosts."""
-    mode = Mode(write=True, diff=context.diff)
     report = None
     if canaries:
-        report = context.on(*canaries).execute(steps, mode)
+        report = context.on(*canaries).apply_steps(steps, diff=context.diff)
         _judge(context, report, before, canaries)
         if report.interrupted:
             return Upgraded(report=report)
         if report.failed:
             return Upgraded(report=report, canary_failure=_roll_back(context, before, canaries))
     if not report or len(canaries) < len(context.limit.hosts):
-        rest = context.execute(steps, mode)
+        rest = context.apply_steps(steps, diff=context.diff)
         report = with_canaries(rest, report) if report else rest
     if not report.failed:
-        with context.run(writes=True, final=True) as run:
+        with context.open_writing_run(release_locks=True) as run:
             upgrade.mark_complete(run, implicit=implicit)
     return Upgraded(report=report)
 
 
-def finalize_earlier(context: Context) -> None:
+def finalize_earlier(context: ClusterWriter) -> None:
     """Delete what the rollback of an earlier upgrade needs. The next run reports the hosts that fail."""
-    if context.execute(upgrade.finalize_steps(), APPLY).interrupted:
+    if context.apply_steps(upgrade.finalize_steps()).interrupted:
         raise KeyboardInterrupt
 
 
@@ -83,7 +81,7 @@ def with_canaries(report: Report, trial: Report) -> Report:
     return replace(report, hosts=hosts, seconds=trial.seconds + report.seconds)
 
 
-def _judge(context: Context, report: Report, before: Mapping[str, HostStatus], canaries: Sequence[Host]) -> None:
+def _judge(context: ClusterReader, report: Report, before: Mapping[str, HostStatus], canaries: Sequence[Host]) -> None:
     """Add to the report which hosts have services that did their work before the upgrade, and no longer do."""
     idle: dict[str, Sequence[str]] = {}
 
@@ -102,13 +100,13 @@ def _judge(context: Context, report: Report, before: Mapping[str, HostStatus], c
             report.hosts[name].failure = HostFailure(cause="upgrade", message=message)
 
 
-def _roll_back(context: Context, before: Mapping[str, HostStatus], canaries: Sequence[Host]) -> CanaryFailure:
+def _roll_back(context: ClusterWriter, before: Mapping[str, HostStatus], canaries: Sequence[Host]) -> CanaryFailure:
     names = [host.name for host in canaries]
     context.events.say(f"\nThe upgrade of {host_list(names, 60)} failed; rolling back to the previous version")
-    with context.run() as run:
+    with context.open_run() as run:
         former = upgrade.former(run)
     steps = upgrade.rollback_steps(upgrade.meant_to_run(list(before.values())), former.packages)
-    restored = replace(context, action="rollback").on(*canaries).execute(steps, APPLY)
+    restored = replace(context, action="rollback").on(*canaries).apply_steps(steps)
     return CanaryFailure(
         canaries=names,
         not_restored=names if restored.interrupted else list(restored.failures),

@@ -10,13 +10,12 @@ from mesosctl.inspection import unfinished_upgrade
 from mesosctl.model import Host
 from mesosctl.model.report import Report, Status
 from mesosctl.operations.access import agent_logins
-from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun, Precondition, planned
-from mesosctl.operations.context import Context
+from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun, Precondition, plan_steps
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.preconditions import spare_voter
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.upgrade import canary, choice, package_versions
 from mesosctl.operations.upgrade import steps as upgrade
-from mesosctl.resources.program import APPLY, Mode
 from mesosctl.tasks import identity
 from mesosctl.tasks.mesos.releases import outdated
 from mesosctl.tasks.status import HostStatus
@@ -44,11 +43,11 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
     def preconditions(self) -> Sequence[Precondition]:
         return [spare_voter]
 
-    def plan(self, context: Context) -> UpgradePlan:
+    def plan(self, context: ClusterReader) -> UpgradePlan:
         packages = self._packages(context)
         before, _ = canary.statuses(context)
         steps = upgrade.upgrade_steps(packages)
-        report = context.execute(steps, Mode(write=False, diff=context.diff))
+        report = context.dry_run_steps(steps, diff=context.diff)
         notes = choice.notes(packages)
         for note, names in notes.items():
             for name in names:
@@ -56,7 +55,7 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
         due = set() if report.interrupted else _due(report)
         finalizes_earlier = False
         if due and any(host.former_version for host in before.values()):
-            with context.run() as run:
+            with context.open_run() as run:
                 former = upgrade.former(run)
             upgrade.refuse_unfinalized(former, due)
             finalizes_earlier = former.blocks(due)
@@ -73,7 +72,7 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
             finalizes_earlier=finalizes_earlier,
         )
 
-    def apply(self, plan: UpgradePlan, context: Context) -> canary.Upgraded:
+    def apply(self, plan: UpgradePlan, context: ClusterWriter) -> canary.Upgraded:
         if plan.finalizes_earlier:
             canary.finalize_earlier(context)
         outcome = canary.roll_out(context, plan.before, plan.canaries, plan.steps)
@@ -82,9 +81,9 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
                 host.failure = advised_for("upgrade", host.failure)
         return outcome
 
-    def _packages(self, context: Context) -> package_versions.Versions:
+    def _packages(self, context: ClusterReader) -> package_versions.Versions:
         packages: package_versions.Versions = {}
-        with context.run() as run:
+        with context.open_run() as run:
             run.gather()
             upgrade.refuse_upgrade(run.cluster, run.facts)
             if not context.source:  # a bundle has the packages that are missing, and no newer ones
@@ -102,17 +101,17 @@ class FinalizePlan(Plan):
 class Finalize(Operation[FinalizePlan, Outcome]):
     action = "finalize"
 
-    def plan(self, context: Context) -> FinalizePlan:
+    def plan(self, context: ClusterReader) -> FinalizePlan:
         hosts, asked = canary.statuses(context)
         if not any(host.former_version for host in hosts.values()):
             return FinalizePlan(pending=False, report=asked)
         refuse(unfinished_upgrade.problems(list(hosts.values())))
         steps = [*agent_logins.ending_shared(context), upgrade.lock_out_step(), *upgrade.finalize_steps()]
-        plan = planned(context, steps, f"Finalize the upgrade of {context.cluster.name}?")
+        plan = plan_steps(context, steps, f"Finalize the upgrade of {context.cluster.name}?")
         return FinalizePlan(**plan.fields(), upgraded=list(hosts.values()))
 
-    def apply(self, plan: FinalizePlan, context: Context) -> Outcome:
-        return Outcome(report=context.execute(plan.steps, APPLY, final=True))
+    def apply(self, plan: FinalizePlan, context: ClusterWriter) -> Outcome:
+        return Outcome(report=context.apply_steps(plan.steps, release_locks=True))
 
 
 def _due(plan: Report) -> set[str]:

@@ -13,7 +13,7 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Host
 from mesosctl.model.distribution import MesosTarball
 from mesosctl.model.report import Report, Status
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.preconditions import spare_voter
 from mesosctl.operations.upgrade import canary
 from mesosctl.operations.upgrade import steps as upgrade
@@ -44,7 +44,7 @@ class ImplicitUpgrade:
     """The hosts keep one previous version, so an earlier upgrade can no longer be rolled back."""
 
 
-def is_possible(context: Context) -> bool:
+def is_possible(context: ClusterReader) -> bool:
     """Whether a host may get another release, judging by the survey alone. Only a dry run can tell for certain."""
     facts = {host.name: context.facts[host.name] for host in context.limit.hosts if host.name in context.facts}
     installed = {sha256 for host_facts in facts.values() for path, sha256 in host_facts.releases if path in RELEASES}
@@ -62,7 +62,7 @@ def is_possible(context: Context) -> bool:
     return not installed <= declared
 
 
-def planned(context: Context, dry_run: Report, *, use_canary: bool) -> ImplicitUpgrade | None:
+def planned(context: ClusterReader, dry_run: Report, *, use_canary: bool) -> ImplicitUpgrade | None:
     """None if the dry run of a bootstrap replaces no release."""
     pending = {(name, result.resource) for name, result in dry_run.results() if result.status is Status.PENDING}
     due = [
@@ -74,7 +74,7 @@ def planned(context: Context, dry_run: Report, *, use_canary: bool) -> ImplicitU
     if not due:
         return None
     before, _ = canary.statuses(context)
-    with context.run() as run:
+    with context.open_run() as run:
         former = upgrade.former(run)
     other_changes = _other_changes(context, pending)
     why_not = _why_no_canary(context, other_changes) if use_canary else "--no-canary is given"
@@ -88,7 +88,7 @@ def planned(context: Context, dry_run: Report, *, use_canary: bool) -> ImplicitU
     )
 
 
-def _other_changes(context: Context, pending: set[tuple[str, str]]) -> str:
+def _other_changes(context: ClusterReader, pending: set[tuple[str, str]]) -> str:
     cluster = context.cluster
     if upgrade.beyond_versions(cluster, context.facts):
         return "roles, members, directories or what agents offer"
@@ -99,7 +99,7 @@ def _other_changes(context: Context, pending: set[tuple[str, str]]) -> str:
     return ""
 
 
-def _why_no_canary(context: Context, other_changes: str) -> str:
+def _why_no_canary(context: ClusterReader, other_changes: str) -> str:
     """A canary has to work together with hosts that have not been changed yet."""
     if context.limit.stages is not None:
         return "--limit selects stages"
@@ -112,7 +112,7 @@ def _why_no_canary(context: Context, other_changes: str) -> str:
     return ""
 
 
-def _changes_shared(context: Context, host: Host, pending: set[tuple[str, str]]) -> bool:
+def _changes_shared(context: ClusterReader, host: Host, pending: set[tuple[str, str]]) -> bool:
     cluster = context.cluster
     if host.name not in context.facts:
         return False

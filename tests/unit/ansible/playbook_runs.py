@@ -15,7 +15,7 @@ from mesosctl.ansible.components import Done, HostComponents, Part, Request
 from mesosctl.ansible.gate import Gate
 from mesosctl.ansible.memory import RunMemory
 from mesosctl.inventory.load import load_inventory
-from mesosctl.operations.context import over_ssh
+from mesosctl.operations.context import connect_over_ssh
 from mesosctl.resources.program import Mode
 from tests.unit.fake_hosts import FakeHosts
 
@@ -38,7 +38,7 @@ class PlaybookRun:
         self.warnings: list[str] = []
         self.gate = Gate(
             read=lambda: load_inventory(INVENTORY),
-            connect=over_ssh,
+            connect=connect_over_ssh,
             is_selected=lambda cluster, host: not limit or host.name in limit,
             memory=RunMemory(folder, secrets.token_hex(4)),
             warn=self.warnings.append,

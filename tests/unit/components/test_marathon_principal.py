@@ -13,7 +13,7 @@ from typing import cast
 
 import pytest
 
-from mesosctl.engine.run import Run
+from mesosctl.engine.run import ApplyingRun
 from mesosctl.facts import Facts, assumed
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.model import Cluster, Host, MarathonSettings, Mesos, MesosMaster, Role
@@ -130,12 +130,12 @@ class Played:
     def fail(self, host: Host, stage: str, failure: HostFailure) -> None:
         self.report.hosts[host.name].failure = failure
 
-    def at(self, host: Host, stage: str) -> StageResult:
+    def stage_report(self, host: Host, stage: str) -> StageResult:
         self.report.hosts[host.name].stages.append(StageResult(stage=stage))
         return self.report.hosts[host.name].stages[-1]
 
-    def on_hosts(self, stage: str, hosts: Sequence[Host], work: Callable[[Host], None], *, told: bool = True) -> None:
-        if told:
+    def on_hosts(self, stage: str, hosts: Sequence[Host], work: Callable[[Host], None], *, shown: bool = True) -> None:
+        if shown:
             self.turns.append([])
         for each in hosts:
             work(each)
@@ -151,7 +151,7 @@ class Played:
 
 def test_marathon_registers_while_the_agents_are_away() -> None:
     played = Played(Status.PENDING)
-    run = cast(Run, played)
+    run = cast(ApplyingRun, played)
     assert engine.is_due(run, CLUSTER)
     engine.change(run, CLUSTER)
     forgotten = "removal of Marathon's old principal from mesos-master"
@@ -176,7 +176,7 @@ def test_marathon_registers_while_the_agents_are_away() -> None:
 
 
 def test_nothing_is_due_where_the_master_knows_the_principal() -> None:
-    assert not engine.is_due(cast(Run, Played(Status.OK)), CLUSTER)
+    assert not engine.is_due(cast(ApplyingRun, Played(Status.OK)), CLUSTER)
 
 
 @pytest.mark.parametrize(("running", "due"), [({"mesos-master"}, True), (set(), False)], ids=["runs", "is stopped"])
@@ -184,12 +184,12 @@ def test_it_is_due_in_a_cluster_that_runs_whatever_its_master_answers(running: s
     played = Played(Status.OK)
     its = MesosFacts(marathon=Configured(started=True, flags={"mesos_authentication_principal": "old"}))
     played.facts["m1"] = replace(assumed("debian"), mesos=its, running=frozenset(running))
-    assert engine.is_due(cast(Run, played), CLUSTER) is due
+    assert engine.is_due(cast(ApplyingRun, played), CLUSTER) is due
 
 
 def test_the_plan_says_so() -> None:
     played = Played(Status.PENDING)
-    engine.announce(cast(Run, played), CLUSTER)
+    engine.announce(cast(ApplyingRun, played), CLUSTER)
     [result] = played.report.hosts["m1"].stages[0].results
     assert (result.resource, result.status) == ("Marathon's principal", Status.PENDING)
     assert result.message.startswith("becomes new: Marathons and agents will stop, ")
@@ -198,7 +198,7 @@ def test_the_plan_says_so() -> None:
 
 def test_marathon_stays_as_it_is_if_an_agent_is_missing() -> None:
     played = Played(Status.PENDING, failed="a1")
-    engine.change(cast(Run, played), CLUSTER)
+    engine.change(cast(ApplyingRun, played), CLUSTER)
     assert played.turns == []
     failure = played.report.hosts["m1"].failure
     assert failure

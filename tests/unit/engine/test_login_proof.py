@@ -8,7 +8,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from mesosctl.engine.run import Options, Run
+from mesosctl.engine.run import ApplyingRun, Options
 from mesosctl.engine.stage import StageRun
 from mesosctl.facts import PackageFacts, assumed
 from mesosctl.model import Cluster, Host, Role
@@ -22,7 +22,9 @@ OPENSSL = PackageFacts(upgraded=("openssl-libs",))
 HOSTS = tuple(Host(name=f"a{n}", address=f"10.0.0.{n}", roles=frozenset({Role.AGENT})) for n in (1, 2, 3))
 
 
-def install(hosts: FakeHosts, foreseen: PackageFacts, *, breaks: bool, parallel: int = 3) -> tuple[Run, list[str]]:
+def install(
+    hosts: FakeHosts, foreseen: PackageFacts, *, breaks: bool, parallel: int = 3
+) -> tuple[ApplyingRun, list[str]]:
     """The run, and the host of each login."""
     logins: list[str] = []
 
@@ -33,12 +35,12 @@ def install(hosts: FakeHosts, foreseen: PackageFacts, *, breaks: bool, parallel:
         return Mock(**{"run.return_value": Completed(255, "OpenSSL version mismatch\n")})
 
     cluster = Cluster(name="c", path=Path("i"), state_dir=Path("s"), hosts=HOSTS)
-    run = Run(cluster, Mock(connect=connect), action="bootstrap", options=Options(parallel=parallel))
+    run = ApplyingRun(cluster, Mock(connect=connect), action="bootstrap", options=Options(parallel=parallel))
     for host in HOSTS:
         run.connection(host)
         run.facts[host.name] = replace(assumed("redhat"), packages=foreseen)
     logins.clear()
-    StageRun(run=run, name="packages", resources=dict.fromkeys(run.facts, (PYTHON,)), mode=APPLY, last=False).take()
+    StageRun(run=run, name="packages", resources=dict.fromkeys(run.facts, (PYTHON,)), mode=APPLY, is_last=False).apply()
     return run, logins
 
 

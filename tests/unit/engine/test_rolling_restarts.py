@@ -10,11 +10,11 @@ from typing import Any, cast
 import pytest
 
 from mesosctl.engine.rolling import batches
-from mesosctl.engine.run import AppWatch, Run
+from mesosctl.engine.run import ApplyingRun, AppWatch
 from mesosctl.engine.stage import StageRun
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.report import Action, HostFailure, HostReport, Report, Result, StageResult, Status
-from mesosctl.resources.program import APPLY, PLAN, Mode
+from mesosctl.resources.program import APPLY, Mode
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import AroundRestart, File, Obstacle, Resource, Service
 
@@ -52,11 +52,11 @@ class Played:
     def fail(self, host: Host, stage: str, failure: HostFailure) -> None:
         self.report.hosts[host.name].failure = failure
 
-    def at(self, host: Host, stage: str) -> StageResult:
+    def stage_report(self, host: Host, stage: str) -> StageResult:
         return StageResult(stage=stage)
 
-    def on_hosts(self, stage: str, hosts: Sequence[Host], work: Callable[[Host], None], *, told: bool = True) -> None:
-        if told and hosts:
+    def on_hosts(self, stage: str, hosts: Sequence[Host], work: Callable[[Host], None], *, shown: bool = True) -> None:
+        if shown and hosts:
             self.turns.append(([host.name for host in hosts], []))
         for host in hosts:
             work(host)
@@ -66,7 +66,7 @@ class Played:
         if host.name in self._broken and any(isinstance(item, Service) for item in resources):
             self.fail(host, stage, HostFailure(cause="resource", message="it does not start"))
 
-    def dry_run(self, host: Host, resources: Sequence[Resource], mode: Mode = PLAN) -> ResultReader:
+    def dry_run(self, host: Host, resources: Sequence[Resource], *, only_restarts: bool) -> ResultReader:
         reader = ResultReader(resources, "n", mask=str)
         for index, item in enumerate(resources):
             due = host.name not in self._idle and (isinstance(item, Service) or item is KEEP)
@@ -77,7 +77,7 @@ class Played:
     def take(self, resources: Sequence[Resource], mode: Mode = APPLY, **how: bool) -> list[list[str]]:
         """The hosts of each turn in which a service could restart."""
         each: Mapping[str, Sequence[Resource]] = {host.name: resources for host in self.cluster.hosts}
-        StageRun(run=cast(Run, self), name="s", resources=each, mode=mode, last=True).take(**cast(Any, how))
+        StageRun(run=cast(ApplyingRun, self), name="s", resources=each, mode=mode, is_last=True).apply(**cast(Any, how))
         return [hosts for hosts, done in self.turns if any(item.startswith("service") for item in done)]
 
 
@@ -120,7 +120,7 @@ def test_a_host_that_a_restart_would_harm_is_skipped() -> None:
 
 
 def test_a_restart_that_ends_tasks_takes_one_host_at_a_time_until_apps_fail() -> None:
-    def watch(run: Run, host: Host, restart: Callable[[], None]) -> HostFailure | None:
+    def watch(run: ApplyingRun, host: Host, restart: Callable[[], None]) -> HostFailure | None:
         restart()
         return HostFailure(cause="apps-not-ready", message="", fix="") if host.name == "a28" else None
 

@@ -15,7 +15,7 @@ from mesosctl.model import Secret
 from mesosctl.operations.backup import contents, instances, partial, previous, saved_apps, sealed, trees
 from mesosctl.operations.backup.contents import BackupFile, Contents, Data, UnsavedInstance
 from mesosctl.operations.backup.volumes import BackUpWithVolumes, SavedData
-from mesosctl.operations.context import Context, Ledger
+from mesosctl.operations.context import ClusterWriter
 from mesosctl.operations.recovery import restore
 from mesosctl.operations.recovery.apps import refill
 from mesosctl.operations.storage import volume_reading, volume_users
@@ -53,7 +53,7 @@ class BackedUpCluster(MovingCluster):
         self.fewest_healthy = 99
         super().__init__(monkeypatch)
         limit = Limit(hosts=loaded.hosts, stages=None)
-        self.context = Context(cluster=loaded, limit=limit, action="backup", ledger=Ledger(writable=True))
+        self.context = ClusterWriter(cluster=loaded, limit=limit, action="backup")
         self.marathon.queue = list
         monkeypatch.setattr(volume_users, "await_volume", self._await_volume)
         monkeypatch.setattr(refill, "await_volume", self._await_volume)

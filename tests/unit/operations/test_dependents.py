@@ -14,7 +14,7 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.access import secure
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.dependents import after, docker_tasks, listing
 from mesosctl.operations.dependents.rule import Dependents
 from mesosctl.operations.dependents.uses import Uses
@@ -51,7 +51,7 @@ class Change(Operation):
 
     def apply(self, plan, context):
         if self._effect:
-            context.changing("something")
+            context.record_change("something")
             self._effect()
         return Outcome()
 
@@ -59,7 +59,7 @@ class Change(Operation):
 def run(operation, accepted=()):
     """Returns the warnings."""
     cluster = load_inventory(Path("inventory.yaml"))
-    context = Context(cluster=cluster, limit=parse((), cluster, ()), accepted=Accepted(accepted))
+    context = ClusterReader(cluster=cluster, limit=parse((), cluster, ()), accepted=Accepted(accepted))
     context.events.warn = (warnings := []).append
     perform(operation, context, yes=True)
     return warnings
@@ -224,7 +224,7 @@ def test_docker_keeps_its_tasks_if_marathon_was_silent_from_the_start(monkeypatc
     monkeypatch.setattr(listing, "has_run", lambda context: True)
     monkeypatch.setattr(listing, "marathon_hosts", lambda context, without: [])
     monkeypatch.setattr(docker_tasks, "wait_until", lambda condition, **_: condition())
-    context, host, restart = Mock(ledger=Mock(watch_apps=None)), Mock(), Mock()
-    Dependents(context, Impact(), ()).note_working(afresh=True)
-    failure = context.ledger.watch_apps(Mock(facts={host.name: Mock(mesos=Mock(tasks=tasks))}), host, restart)
+    context, host, restart = Mock(), Mock(), Mock()
+    watch_apps = Dependents(context, Impact(), ()).note_working(afresh=True)
+    failure = watch_apps(Mock(facts={host.name: Mock(mesos=Mock(tasks=tasks))}), host, restart)
     assert (restart.call_count, bool(failure)) == (restarts, not restarts)

@@ -7,12 +7,12 @@ from typing import cast
 
 import pytest
 
-from mesosctl.engine.run import Run
+from mesosctl.engine.run import ApplyingRun
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.model.report import Action, HostFailure, HostReport, Report, Result, StageResult, Status
 from mesosctl.operations.parts import ensemble
-from mesosctl.resources.program import APPLY, PLAN, Mode
+from mesosctl.resources.program import APPLY, Mode
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import File, Resource, Service, ServiceRemoved
 from mesosctl.tasks.zookeeper.members import changes
@@ -40,10 +40,10 @@ class Servers:
     def is_alive(self, name: str) -> bool:
         return not self.report.hosts[name].failure
 
-    def at(self, host: Host, stage: str) -> StageResult:
+    def stage_report(self, host: Host, stage: str) -> StageResult:
         return StageResult(stage=stage)
 
-    def on_hosts(self, stage: str, hosts: Sequence[Host], work: Callable[[Host], None], *, told: bool = True) -> None:
+    def on_hosts(self, stage: str, hosts: Sequence[Host], work: Callable[[Host], None], *, shown: bool = True) -> None:
         for host in hosts:
             work(host)
 
@@ -59,7 +59,7 @@ class Servers:
                     return
                 self._elect(host.name, self._members(resources))
 
-    def dry_run(self, host: Host, resources: Sequence[Resource], mode: Mode = PLAN) -> ResultReader:
+    def dry_run(self, host: Host, resources: Sequence[Resource], *, only_restarts: bool) -> ResultReader:
         reader = ResultReader(resources, "n", mask=str)
         its = self.facts[host.name].zookeeper
         for index, item in enumerate(resources):
@@ -101,7 +101,7 @@ def change(old: list[int], new: list[int], leader: int, broken: Collection[str] 
     """Who was started or stopped, and the members afterwards."""
     declared = with_others(new, *sorted(set(old) - set(new)))
     run = Servers(declared, leader, old, broken)
-    found = ensemble.change_members(cast(Run, run), declared, changes(declared, run.facts), APPLY)
+    found = ensemble.change_members(cast(ApplyingRun, run), declared, changes(declared, run.facts), APPLY)
     assert run.cluster is declared
     return run.done, [host.name for host in found.hosts if host.zookeeper_id]
 

@@ -128,6 +128,6 @@ def test_accepting_does_not_cover_a_host_that_the_plan_did_not_list(mesosctl, wo
     answers = iter([ending_tasks("a1"), ending_tasks("a1", "a2")])
     refuse_with(monkeypatch, lambda survey: next(answers))
     # As after a question: only new facts are judged again.
-    monkeypatch.setattr("mesosctl.operations.runner._ask", lambda plan, context, *_, **__: context.ledger.end_survey())
+    monkeypatch.setattr("mesosctl.operations.runner._ask_operator", lambda _, context, yes: context.survey.expire())
     assert "[agent-work-dir]" in mesosctl("bootstrap -y --accept agent-work-dir", 4).err
     assert workload.hosts.written == []

@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 import yaml
 
-from mesosctl.engine.run import Run
+from mesosctl.engine.run import ApplyingRun
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.inspection import status
 from mesosctl.operations.upgrade import steps
@@ -60,13 +60,13 @@ def declare(version, digit, **more):
 
 
 def test_the_canary_has_the_new_version_before_another_host_is_touched(mesosctl, hosts, monkeypatch):
-    apply, of_canary = Run.apply, {}
+    apply, of_canary = ApplyingRun.apply, {}
 
     def watched(*arguments, **options):
         of_canary[len(hosts.written)] = dict(hosts["m1"].resources)
         apply(*arguments, **options)
 
-    monkeypatch.setattr(Run, "apply", watched)
+    monkeypatch.setattr(ApplyingRun, "apply", watched)
     screen = mesosctl("bootstrap -y").out
     assert "→ 3.9.3" in screen
     assert "Canary: m1." in screen

@@ -111,7 +111,7 @@ class Bench:
             self.workload.is_answering = True
             row.prepare(self.workload, patch)
             patch.setattr(runner, "perform", self._observe)
-            patch.setattr(runner, "_apply", self._stop_all_apps)
+            patch.setattr(runner, "_apply_plan", self._stop_all_apps)
             try:
                 with pytest.raises(Observed) as observed:
                     main(row.line.split())
@@ -121,8 +121,7 @@ class Bench:
         return [f"`{command}` {row.when}".strip(), *observed.value.args]
 
     def _stop_all_apps(self, operation, plan, context):
-        context.ledger.writable = True
-        context.changing("everything")
+        context.record_change("everything")
         self.workload.stop(*IDS)
         return Outcome()
 

@@ -22,7 +22,7 @@ class Hosts:
         self._placed = occupancy(app("/db", ["a1"], volume_sizes=[16]))
         monkeypatch.setattr(turns, "quietly", lambda context, command: self._apply(context.hosts, command.name))
         monkeypatch.setattr(turns, "wait_until_working", lambda *_: None)
-        monkeypatch.setattr(turns, "expect", lambda *_: None)
+        monkeypatch.setattr(turns, "raise_if_failed", lambda *_: None)
         monkeypatch.setattr(turns.needs, "gather", lambda run, *_, **__: self._needs(run.hosts))
         monkeypatch.setattr(turns.workloads, "read", lambda _: {})
         monkeypatch.setattr(turns.drain, "move_tasks", lambda _, host, *__, **___: self._apply([host], "drain"))
@@ -38,7 +38,9 @@ class Hosts:
 
     def _on(self, *hosts):
         run = nullcontext(SimpleNamespace(hosts=hosts, report=None))
-        return SimpleNamespace(hosts=hosts, run=lambda: run, execute=lambda *_, **__: self._apply(hosts, "update"))
+        return SimpleNamespace(
+            hosts=hosts, open_run=lambda: run, apply_steps=lambda *_, **__: self._apply(hosts, "update")
+        )
 
     def _draining(self, _, host):
         steps = {step: lambda step=step: self._apply([host], step) for step in ("deactivate", "undo")}

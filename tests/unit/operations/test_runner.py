@@ -2,6 +2,7 @@
 
 import dataclasses
 import json
+import re
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -16,11 +17,11 @@ from mesosctl.model.state import ClusterState
 from mesosctl.operations import workflow
 from mesosctl.operations.access import secure
 from mesosctl.operations.base import Operation, Outcome, Plan
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.refusals import refuse
-from mesosctl.operations.runner import perform
+from mesosctl.operations.runner import check_only, perform
+from mesosctl.operations.setup.bootstrap import Bootstrap
 from mesosctl.operations.upgrade import steps as upgrade
-from mesosctl.resources.program import APPLY
 from mesosctl.security import vault
 from tests.unit.cli.command_line import commands
 from tests.unit.operations.every_operation import (
@@ -264,21 +265,67 @@ class Scripted(Operation):
 
 
 def bootstrap(context):
-    context.execute(workflow.steps_for(context.limit), APPLY)
+    context.apply_steps(workflow.steps_for(context.limit))
 
 
 @pytest.fixture
 def context(hosts):
-    return Context(cluster=cluster(), limit=parse((), cluster(), ()))
+    return ClusterReader(cluster=cluster(), limit=parse((), cluster(), ()))
 
 
 @pytest.mark.parametrize(
     "write", [bootstrap, lambda context: context.write_inventory(Path("inventory.yaml").read_bytes())]
 )
 def test_a_plan_cannot_write(write, context, hosts):
-    with pytest.raises(RuntimeError, match="tried to change something"):
+    """mypy rejects these calls in the source. They also fail when they run, because a plan's context is no writer."""
+    with pytest.raises(AttributeError, match="'ClusterReader' object has no attribute"):
         perform(Scripted(planning=write), context, yes=True)
     assert (hosts.written, hosts.locked) == ([], [])
+
+
+def test_the_run_of_a_plan_cannot_apply_resources(context):
+    def open_run(context):
+        with context.open_run() as run:
+            runs.append(run)
+
+    runs = []
+    perform(Scripted(planning=open_run), context, yes=True)
+
+    assert [hasattr(run, "apply") for run in runs] == [False]
+
+
+@pytest.mark.parametrize(
+    ("creation", "allowed"),
+    [
+        (r"\bClusterWriter(\.from_reader)?\(", {"operations/context.py", "operations/runner.py"}),
+        (r"\bApplyingRun\(", {"engine/run.py"}),
+    ],
+)
+def test_no_operation_creates_its_own_means_to_write(creation, allowed):
+    """The types would not notice that."""
+    package = Path(workflow.__file__).parents[1]
+    creators = {
+        str(path.relative_to(package)) for path in package.rglob("*.py") if re.search(creation, path.read_text())
+    }
+    assert creators == allowed
+
+
+def test_check_only_surveys_all_hosts_and_leaves_no_trace(context, hosts):
+    before, names = control_machine(), {host.name for host in context.cluster.hosts}
+
+    with check_only(Bootstrap(), context.on(context.cluster.host("a1"))) as checked:
+        assert (set(checked.context.facts), set(checked.surveyed_run.facts)) == (names, {"a1"})
+        with checked.context.open_run() as run:
+            run.gather()
+
+    assert sorted(hosts.gathered) == sorted(names), "the body of the statement uses the survey"
+    assert (control_machine(), hosts.written, hosts.locked) == (before, [], [])
+
+
+def test_check_only_refuses_before_its_body(context, monkeypatch):
+    monkeypatch.setattr("mesosctl.operations.agents.agent_changes.refusals", lambda context: [DANGER])
+    with pytest.raises(RefusedError, match="danger"), check_only(Bootstrap(), context):
+        pytest.fail("the plan was not refused")
 
 
 def test_a_refusal_after_a_change_is_a_failure(context):

@@ -12,7 +12,7 @@ from mesosctl.clients.state import Instance
 from mesosctl.engine.limit import Limit
 from mesosctl.errors import MesosctlError
 from mesosctl.operations.apps.drain import Drain
-from mesosctl.operations.context import Context, Ledger
+from mesosctl.operations.context import ClusterWriter
 from mesosctl.operations.storage import volume_moves
 from mesosctl.transport import TransportError
 from tests.unit.marathon.residents import database
@@ -56,7 +56,7 @@ def world(mesosctl, hosts, monkeypatch):
 
 
 def evacuate(loaded, timeout=30):
-    context = Context(cluster=loaded, limit=Limit(hosts=loaded.hosts, stages=None), ledger=Ledger(writable=True))
+    context = ClusterWriter(cluster=loaded, limit=Limit(hosts=loaded.hosts, stages=None))
     host = loaded.host("a1")
     with context.apis() as apis:
         plan = volume_moves.plan_moves(context, host, apis.trash().holdings([host]))

@@ -21,7 +21,7 @@ from mesosctl.operations.backup.contents import Data, SavedVolume
 from mesosctl.operations.backup.saved_apps import SavedApp
 from mesosctl.operations.backup.volumes import SavedData, is_selected, require_matches
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.recovery import outgrowing
 from mesosctl.operations.recovery.apps import comeback, refill, secrets
 from mesosctl.operations.recovery.apps.comeback import Comeback, Obstacle
@@ -144,12 +144,12 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
     emit: EmitAppEvent = field(default=lambda event: None)
     action = accepts_with = "restore"
 
-    def hosts(self, context: Context) -> Sequence[Host]:
+    def hosts(self, context: ClusterReader) -> Sequence[Host]:
         return ()  # nothing is configured, and an agent refuses to fill a volume that is in use
 
     # The plan.
 
-    def plan(self, context: Context) -> RestoreAppsPlan:
+    def plan(self, context: ClusterReader) -> RestoreAppsPlan:
         selected = saved_apps.select(self.data, self.saved.volumes if self.saved else (), self.selection)
         self._require_saved_volumes(selected)
 
@@ -219,7 +219,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         return comebacks
 
     def _arrival(
-        self, context: Context, selected: Sequence[SavedApp], comebacks: Mapping[str, Comeback]
+        self, context: ClusterReader, selected: Sequence[SavedApp], comebacks: Mapping[str, Comeback]
     ) -> outgrowing.Arrival | None:
         """Only a definition that comes from the backup can meet the differences of another Mesos."""
         arriving = [app for app in selected if app.id in comebacks]
@@ -238,7 +238,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
 
     def _plan_app(
         self,
-        context: Context,
+        context: ClusterReader,
         app: SavedApp,
         returning: Comeback | None,
         present: Mapping[str, Spec],
@@ -253,7 +253,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         filling = _plan_refill(context, app, returning.definition, users, is_new=True) if is_filled else None
         return AppPlan(saved=app, definition=returning.definition, comeback=returning, refill=filling)
 
-    def _plan_existing(self, context: Context, app: SavedApp, definition: Spec, users: VolumeUsers) -> AppPlan:
+    def _plan_existing(self, context: ClusterReader, app: SavedApp, definition: Spec, users: VolumeUsers) -> AppPlan:
         if app.instances and is_selected(app.id, self.replaced):
             filling = _plan_refill(context, app, definition, users, is_new=False)
             return AppPlan(saved=app, definition=definition, refill=filling)
@@ -264,7 +264,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
             )
         return AppPlan(saved=app, definition=definition, unavailable=_unavailable(app, users))
 
-    def _fills(self, context: Context, apps: Sequence[AppPlan]) -> Iterator[Fill]:
+    def _fills(self, context: ClusterReader, apps: Sequence[AppPlan]) -> Iterator[Fill]:
         for app in apps:
             if app.refill and self.saved:
                 existing = {item.saved: item.volume.id for item in app.refill.replacements}
@@ -280,7 +280,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         live = (volume for volume in users.volumes() if volume.app in since and not volume.empty)
         return [*trashed, *(volume for volume in live if users.is_orphaned(volume) or not users.owner(volume))]
 
-    def check(self, plan: RestoreAppsPlan, context: Context) -> None:
+    def check(self, plan: RestoreAppsPlan, context: ClusterReader) -> None:
         problems = [
             *(plan.arrival.refusals() if plan.arrival else ()),
             *_lost_trash(plan),
@@ -291,24 +291,24 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         ]
         refuse(problems, context.accepted)
 
-    def impact(self, plan: RestoreAppsPlan, context: Context) -> Impact:
+    def impact(self, plan: RestoreAppsPlan, context: ClusterReader) -> Impact:
         return Impact(interrupted=[app.saved.id for app in plan.apps if app.refill])
 
     # Carrying it out.
 
-    def apply(self, plan: RestoreAppsPlan, context: Context) -> Outcome:
+    def apply(self, plan: RestoreAppsPlan, context: ClusterWriter) -> Outcome:
         with closing(ClusterConnection.through_ssh(context.cluster)) as connection:
             _require_still_missing(connection, plan.comebacks)
             secrets.set_missing(context, connection.marathon, plan.secrets)
             for created in (*plan.groups, *(item.definition for item in plan.comebacks if not item.exists)):
-                context.changing(f"{created['id']} created")
+                context.record_change(f"{created['id']} created")
             comeback.create(connection, plan.comebacks, plan.groups)
 
         refills = self._fill(plan, context)
 
         with closing(ClusterConnection.through_ssh(context.cluster)) as connection:
             for item in plan.comebacks:
-                context.changing(f"{item.id} applied")
+                context.record_change(f"{item.id} applied")
             comeback.start(connection, plan.comebacks, self.emit)
         for filling in refills:
             filling.await_return()
@@ -321,7 +321,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
             )
         return Outcome()
 
-    def _fill(self, plan: RestoreAppsPlan, context: Context) -> list[Refill]:
+    def _fill(self, plan: RestoreAppsPlan, context: ClusterWriter) -> list[Refill]:
         refills = []
         for app in plan.apps:
             if app.refill and self.saved:
@@ -340,7 +340,9 @@ def _unavailable(app: SavedApp, users: VolumeUsers) -> list[Resident]:
     return [resident for resident in own if app.spec.resident and users.lacks_volumes(resident)]
 
 
-def _plan_refill(context: Context, app: SavedApp, definition: Spec, users: VolumeUsers, *, is_new: bool) -> RefillPlan:
+def _plan_refill(
+    context: ClusterReader, app: SavedApp, definition: Spec, users: VolumeUsers, *, is_new: bool
+) -> RefillPlan:
     """Raises RefusedError, also if volumes would be given up although no other agent may take the app."""
     if not _unavailable(app, users):
         return refill.plan(app, definition, users, is_new=is_new)
@@ -376,7 +378,7 @@ def _parsed(definition: Spec) -> RunSpec:
 
 
 def _obstacle(
-    context: Context, app: SavedApp, returning: Comeback, arrival: outgrowing.Arrival | None
+    context: ClusterReader, app: SavedApp, returning: Comeback, arrival: outgrowing.Arrival | None
 ) -> Obstacle | None:
     if app.lacks_data:
         return Obstacle.NO_DATA
@@ -386,7 +388,7 @@ def _obstacle(
     return Obstacle.OTHER_MESOS if arrival and app.id in arrival.suspended else None
 
 
-def _previous_data(context: Context, apps: Sequence[AppPlan], cost: FillCost) -> list[PreviousData]:
+def _previous_data(context: ClusterReader, apps: Sequence[AppPlan], cost: FillCost) -> list[PreviousData]:
     """What an interrupted restore has put into the volumes of a new app is only a copy, and is left out."""
     existing = {app.saved.id for app in apps if not app.comeback}
     return [

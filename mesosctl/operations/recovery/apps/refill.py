@@ -21,7 +21,7 @@ from mesosctl.inspection.apps.kept_volumes import volume_names
 from mesosctl.operations.backup.contents import SavedVolume
 from mesosctl.operations.backup.saved_apps import SavedApp, SavedInstance
 from mesosctl.operations.backup.volumes import PLACING_SECONDS, SavedData
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterWriter
 from mesosctl.operations.storage.volume_data import await_volume, counted, fill_volume
 from mesosctl.operations.storage.volume_moves import hostnames
 from mesosctl.operations.storage.volume_users import UNFINISHED_RESTORE, WAIT_SECONDS, VolumeUsers
@@ -213,7 +213,7 @@ def _volume_ids(resident: Resident) -> dict[str, str]:
 class Refill:
     """Carries out a plan. With `renames`, instances get the host names of the backup. Methods raise MesosctlError."""
 
-    def __init__(self, context: Context, plan: RefillPlan, data: SavedData, *, renames: bool) -> None:
+    def __init__(self, context: ClusterWriter, plan: RefillPlan, data: SavedData, *, renames: bool) -> None:
         self._context = context
         self._plan = plan
         self._data = data
@@ -254,7 +254,7 @@ class Refill:
         with self._residents() as residents:
             for instance in self._plan.stranded:  # first, or it would count against the app's constraints
                 assert instance.site
-                self._context.changing(f"{instance.id} removed")
+                self._context.record_change(f"{instance.id} removed")
                 residents.give_up(instance.id, instance.site.host)
 
             for instance in self._plan.lost:
@@ -291,7 +291,7 @@ class Refill:
                 ) from None
 
         self._context.events.say(f"Giving up the volume of {app} on {host}")
-        self._context.changing(f"volumes of {instance.id} given up")
+        self._context.record_change(f"volumes of {instance.id} given up")
         residents.start_over(instance.id, host, HOLD)
 
     def _place(self, residents: Residents, instance: Resident | None, number: int) -> Resident:
@@ -299,7 +299,7 @@ class Refill:
         app, count = self._plan.app, len(self._plan.assignments)
         which = f" (instance {number} of {count})" if count > 1 else ""
         self._context.events.say(f"Creating volumes for {app}{which}")
-        self._context.changing(f"an instance of {app} held")
+        self._context.record_change(f"an instance of {app} held")
         if instance:
             residents.hold(instance.id, HOLD)
         else:
@@ -317,7 +317,7 @@ class Refill:
         assert instance.site
         if not instance.stopped:
             self._context.events.say(f"Stopping {instance.app} on {instance.site.host}")
-        self._context.changing(f"{instance.id} held")
+        self._context.record_change(f"{instance.id} held")
         if not instance.held_for:
             self._stopped.append(instance)
         residents.hold(instance.id, HOLD)

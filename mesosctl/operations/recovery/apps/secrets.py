@@ -15,7 +15,7 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.contents import Data, Znode
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.parts import secret_key_file
 from mesosctl.shared import secret_cipher
 
@@ -46,7 +46,7 @@ class _Sealed(msgspec.Struct, frozen=True):
 
 
 def compare(
-    context: Context, marathon: MarathonClient, backup: Data, keys: SecretKeys, names: Collection[str]
+    context: ClusterReader, marathon: MarathonClient, backup: Data, keys: SecretKeys, names: Collection[str]
 ) -> list[ComparedSecret]:
     """Return the state of those secrets that the backup has. Raises RefusedError if a missing one cannot be read."""
     names = sorted(trees.secrets(backup).keys() & set(names))
@@ -75,18 +75,18 @@ def compare(
     return compared
 
 
-def set_missing(context: Context, marathon: MarathonClient, secrets: Sequence[ComparedSecret]) -> None:
+def set_missing(context: ClusterWriter, marathon: MarathonClient, secrets: Sequence[ComparedSecret]) -> None:
     client = SecretClient(marathon)
     missing = [secret for secret in secrets if secret.state is SecretState.MISSING]
     existing = client.secrets() if missing else {}  # somebody may have set one while the operator was asked
     for secret in missing:
         if secret.name not in existing:
             context.events.say(f"Setting the secret {secret.name}")
-            context.changing(f"secret {secret.name} set")
+            context.record_change(f"secret {secret.name} set")
             client.set(secret.name, secret.value)
 
 
-def _stored(context: Context, backup: Data, names: Sequence[str]) -> Data:
+def _stored(context: ClusterReader, backup: Data, names: Sequence[str]) -> Data:
     """The cluster's records of these secrets, as far as ZooKeeper gives them. No route of Marathon tells a value."""
     from mesosctl.clients.zookeeper import session
 

@@ -1,4 +1,4 @@
-"""One look, with the real programs in a local shell. Each host is a folder, and its services are init scripts there."""
+"""The drift check, with the real programs in a local shell. A host is a folder, and its services are init scripts."""
 
 import subprocess
 from dataclasses import replace
@@ -7,8 +7,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from mesosctl.engine import look
-from mesosctl.engine.run import Run
+from mesosctl.engine import drift_check
+from mesosctl.engine.run import ApplyingRun
 from mesosctl.engine.step import Step
 from mesosctl.facts import assumed
 from mesosctl.model import Cluster, Host, Role
@@ -67,9 +67,9 @@ class Hosts:
         self.programs = {name: [] for name in NAMES}
         members = tuple(Host(name=name, address=name, roles=frozenset({Role.MASTER})) for name in NAMES)
         cluster = Cluster(name="c", path=Path("i"), state_dir=self.folder, hosts=members)
-        with Run(cluster, Mock(connect=self._connect), action="test") as run:
+        with ApplyingRun(cluster, Mock(connect=self._connect), action="test") as run:
             run.facts = dict.fromkeys(NAMES, assumed("debian"))
-            workflow.execute(run, steps, mode, cluster=cluster)
+            workflow.run_stages(run, steps, mode, cluster=cluster)
         return run.report
 
     def _connect(self, host):
@@ -79,7 +79,7 @@ class Hosts:
         def execute(program, on_line, **_):
             if host.name == self.cut_off:
                 raise TransportError("connection-lost", "the connection was lost", host=host.name)
-            dry_run = "order" if "\nonly_restarts=1" in program else "look"
+            dry_run = "order" if "\nonly_restarts=1" in program else "check"
             self.programs[host.name].append("write" if " w=1\n" in program else dry_run)
             for path, place in places.items():
                 program = program.replace(path, f"{root}{place}")
@@ -102,7 +102,7 @@ def having(report, status):
 @pytest.mark.parametrize("mode", [PLAN, APPLY])
 def test_one_program_reports_all_stages_of_a_host_that_is_in_order(hosts, mode):
     report = hosts.take(mode=mode)
-    assert hosts.programs == {name: ["look"] for name in NAMES}
+    assert hosts.programs == {name: ["check"] for name in NAMES}
     assert [stage.stage for stage in report.hosts["h1"].stages] == ["first", "settings", "servers", "last"]
     assert report.count(Status.OK) == 12
 
@@ -110,13 +110,13 @@ def test_one_program_reports_all_stages_of_a_host_that_is_in_order(hosts, mode):
 def test_a_plan_foresees_the_restart_that_an_earlier_stage_causes(hosts):
     hosts.remove("h2/b")
     assert having(hosts.take(mode=PLAN), Status.PENDING) == ["h2 b", "h2 service server"]
-    assert hosts.programs["h2"] == ["look"]
+    assert hosts.programs["h2"] == ["check"]
 
 
 def test_only_the_stage_and_the_host_that_differ_are_visited(hosts):
     hosts.remove("h2/a")
     assert having(hosts.take(), Status.CHANGED) == ["h2 a"]
-    assert hosts.programs == {"h1": ["look"], "h2": ["look", "write", "look"], "h3": ["look"]}
+    assert hosts.programs == {"h1": ["check"], "h2": ["check", "write", "check"], "h3": ["check"]}
 
 
 def test_an_undeclared_effect_on_a_later_stage_is_repaired_in_the_same_run(hosts):
@@ -180,16 +180,16 @@ def test_a_failed_check_ends_a_plan_at_its_stage_but_an_earlier_change_may_remov
 
 
 @pytest.mark.parametrize("mode", [PLAN, APPLY])
-def test_a_host_that_does_not_answer_the_look_fails(hosts, mode):
+def test_a_host_that_does_not_answer_the_drift_check_fails(hosts, mode):
     hosts.cut_off = "h2"
     report = hosts.take(mode=mode)
     assert (list(report.failures), having(report, Status.SKIPPED)) == (["h2"], ["h2 a"])
 
 
 def test_a_finding_expires_before_the_lock(hosts, monkeypatch):
-    monkeypatch.setattr(look, "LOOKS_PER_LOCK", float("inf"))
+    monkeypatch.setattr(drift_check, "CHECKS_PER_LOCK", float("inf"))
     hosts.take()
-    assert hosts.programs["h1"] == ["look"] * 4
+    assert hosts.programs["h1"] == ["check"] * 4
 
 
 def test_a_finding_does_not_hold_for_the_cluster_that_a_hook_returns(hosts, monkeypatch):

@@ -1,0 +1,25 @@
+"""What an operation has changed so far."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from mesosctl.model import Cluster
+from mesosctl.model.report import Report, Status
+
+
+@dataclass(slots=True)
+class ChangeLog:
+    """The changes of one operation. Its `ClusterWriter` adds to the log, and the runner reads it.
+
+    The runner writes the audit record from it, and learns from it whether "nothing was changed" is still true.
+    """
+
+    reports: list[Report] = field(default_factory=list)
+    """One report for each run that could write, and for each change that was made in another way."""
+    edited_cluster: Cluster | None = None
+    """The cluster that the inventory declares now, if the operation has rewritten that file."""
+
+    @property
+    def has_changes(self) -> bool:
+        return any(report.count(Status.CHANGED) for report in self.reports)
