@@ -143,6 +143,9 @@ class ForkServer:
             self._socket.close()
             self._socket = None
 
+        # The next server must not get these requests: their containers are reported as exited when a server dies.
+        self._requests.clear()
+
     def _read(self, ours: socket.socket, process: subprocess.Popen[bytes]) -> None:
         """Handle the messages that the fork server has sent, or its death if the socket is closed.
 
