@@ -303,7 +303,7 @@ class MarathonFlags(Flags):
     limits: ServerLimits = flag(
         limits_of(MARATHON_LIMITS), "", "Limits on definitions to change, such as instances=20000,ports=500."
     )
-    local_port_max: int = flag(INTEGER, "20000", "Highest service port that is assigned.")
+    local_port_max: int = flag(INTEGER, "20000", "Assigned service ports are lower than this one.")
     local_port_min: int = flag(INTEGER, "10000", "Lowest service port that is assigned.")
     logging_level: str = flag(TEXT, "info", "off, fatal, error, warn, info, debug, trace or all.")
     maintenance_mode: bool | None = optional(
