@@ -1,4 +1,8 @@
-"""`/logging`: the log level of each logger, for this Marathon alone."""
+"""The handlers of `/logging` in Marathon's REST API, which show and change the level of each Python logger.
+
+They apply only to the Marathon process that receives the request, which is not forwarded to the leader. Levels have the
+names that the original Marathon uses.
+"""
 
 from __future__ import annotations
 
@@ -29,12 +33,12 @@ log = logging.getLogger(__name__)
 
 
 class LevelChange(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A change of a level, as clients send it."""
+    """The body of a request to change a logger's level."""
 
     logger: str
     level: Literal["all", "trace", "debug", "info", "warn", "error", "off"]
     durationSeconds: Annotated[int, msgspec.Meta(ge=0)] | None = None
-    """Restores the previous level after some time."""
+    """If set, the previous level is restored after this many seconds."""
 
 
 class Logging:
@@ -51,9 +55,11 @@ class Logging:
         return answer(request, {name: _level(_logger(name)) for name in (ROOT, *names)})
 
     async def change(self, request: web.Request) -> web.Response:
+        """Set a logger's level, permanently or for `durationSeconds`, and respond with the change."""
         change = read(await body(request), LevelChange)
         if not change.logger:
             raise ValidationError(Violation("/logger", "must not be empty"))
+
         logger = _logger(change.logger)
         before = logger.level
         log.info("The log level of %s is now %s", change.logger, change.level)
@@ -68,5 +74,6 @@ def _logger(name: str) -> logging.Logger:
 
 
 def _level(logger: logging.Logger) -> str:
+    """Return the name of the logger's effective level, with a note if it is inherited from a parent logger."""
     name = _NAMES.get(logger.getEffectiveLevel(), logging.getLevelName(logger.getEffectiveLevel()))
     return name if logger.level else f"{name} (inherited)"

@@ -1,4 +1,9 @@
-"""`/v2/logs`: stdout and stderr of instances, including those that have ended. `/v2/logs/sources` lists them."""
+"""The handlers of `/v2/logs` in Marathon's REST API, which read the stdout and stderr of tasks.
+
+`?id=` selects an app, a pod or a job. A "source" is one of its running or recently ended tasks: `/v2/logs/sources`
+lists them, and `/v2/logs` reads a part of the output of one. The files are in the task's sandbox directory on its
+agent, from where `sandboxes.py` fetches them.
+"""
 
 from __future__ import annotations
 
@@ -22,12 +27,12 @@ from mesosctl.shared.marathon_model.answers.task_output import SEARCHED_LINES, o
 
 FILES = ("stdout", "stderr")
 MAX_BYTES = 2**20
-"""Of a file in one answer."""
+"""The most bytes of a file that one response contains."""
 _DEFAULT_BYTES = 2**16
 _JOB = "/job:"
-"""The `id` of a job begins like this, as that of no app can."""
+"""The prefix that marks `?id=` as the id of a job. No app's id can begin like this."""
 _LINE_BYTES = 512
-"""Read at first for each line of a tail."""
+"""The estimated length of a line, which determines the size of the first read for a tail."""
 
 
 class Logs:
@@ -42,6 +47,12 @@ class Logs:
         return answer(request, {"sources": [_view(place, ended) for place, ended in sources.items()]})
 
     async def read(self, request: web.Request) -> web.Response:
+        """Respond with a part of one task's stdout or stderr, as `?file=` chooses.
+
+        The part starts at `?offset=`, or consists of the last `?tail=` lines, and has at most `?length=` bytes. With a
+        tail, `?executor=false` leaves out the lines that the Mesos executor wrote. A client follows the log by asking
+        again from the response's `nextOffset`.
+        """
         context, name = self._context, request.query.get("file", FILES[0])
         if name not in FILES:
             raise ValidationError(Violation("/file", f"must be one of {', '.join(FILES)}"))
@@ -52,10 +63,12 @@ class Logs:
         with_executor = flag(request, "executor", default=True)
         if lines < 0 and not with_executor:
             raise ValidationError(Violation("/executor", "can be false only with tail"))
+
         place, ended = _chosen(context.marathon, request)
         if context.master is None or context.archive.framework_id is None:
             raise ApiError(503, "Marathon is not connected to a master, through which it reads logs")
         login = request.headers.get(hdrs.AUTHORIZATION)
+
         async with open_file(
             context.master, login, context.archive.framework_id, place, name, asks_agent=context.flags.apache_mesos
         ) as file:
@@ -70,7 +83,8 @@ class Logs:
             else:
                 size, offset = file.size, min(offset, file.size)
                 data = await file.read(offset, min(offset + length, size))
-        # A character that is cut in two is left for the next request.
+
+        # If the data end in the middle of a UTF-8 character, that character is left for the next request.
         text, used = codecs.utf_8_decode(data, "replace", ended and offset + len(data) == size)
         if not with_executor:
             text = _last_own_lines(text, lines)
@@ -85,11 +99,15 @@ def _app_id(request: web.Request) -> str:
 
 
 def _sources(marathon: Marathon, app_id: str) -> dict[TaskPlace, bool]:
-    """The app's tasks, each with whether it has ended: the present ones, then the ended ones from the newest."""
+    """Return the tasks of an app, pod or job whose logs can be read. Each maps to whether it has ended.
+
+    The current tasks come first, followed by the ended ones, newest first.
+    """
     if app_id.startswith(_JOB):
         return log_sources(marathon.jobs.state(known_job(marathon.jobs, app_id.removeprefix(_JOB)).id))
     if app_id not in marathon.specs and app_id not in marathon.history.ids():
         raise unknown_app(app_id)
+
     instances, history = marathon.instances(app_id), marathon.history.of(app_id)
     sources = {
         place: task.condition.terminal
@@ -108,11 +126,15 @@ def _sources(marathon: Marathon, app_id: str) -> dict[TaskPlace, bool]:
 
 
 def _chosen(marathon: Marathon, request: web.Request) -> tuple[TaskPlace, bool]:
-    """The first source that matches `instance`, which may be the id of a task, and `container`."""
+    """Return the first source that matches `?instance=` and `?container=`, and whether its task has ended.
+
+    `?instance=` may also be the id of a task. Raise a 404 error if nothing matches.
+    """
     app_id, instance, container = _app_id(request), request.query.get("instance"), request.query.get("container")
     for place, ended in _sources(marathon, app_id).items():
         if instance in (None, place.instance, place.task_id) and container in (None, place.container):
             return place, ended
+
     named = f" '{instance}'" if instance else ""
     if container:
         named += f" with a container '{container}'"
@@ -124,16 +146,20 @@ def _view(place: TaskPlace, ended: bool) -> dict[str, Any]:
 
 
 def _last_own_lines(text: str, count: int) -> str:
+    """Return the last `count` lines of the text, leaving out those that the executor wrote."""
     lines = own_lines(text.removesuffix("\n").split("\n")) if text and count else []
     return "".join(f"{line}\n" for line in lines[-count:])
 
 
 async def _tail(file: SandboxFile, lines: int, max_bytes: int) -> bytes:
-    """The last lines of a file, as far as they fit."""
+    """Return the last lines of a file, but no more than `max_bytes`."""
     earliest = max(0, file.size - max_bytes)
     start, step, data = file.size, _LINE_BYTES * lines, b""
+
+    # Read backwards from the end, in growing steps, until there are enough lines.
     while lines and start > earliest and data.count(b"\n", 0, -1) < lines:
         start, end, step = max(earliest, start - step), start, step * 4
         data = await file.read(start, end) + data
+
     parts = data[:-1].rsplit(b"\n", lines)
     return data[len(parts[0]) + 1 :] if len(parts) > lines else data

@@ -1,7 +1,9 @@
-"""`/v2/names`: the DNS names and VIPs of apps and pods, which the hosts of all agents follow.
+"""The handler of `/v2/names` in Marathon's REST API, which lists the DNS names and VIPs of apps and pods.
 
-`?after=DIGEST` waits a few seconds for a change, and answers with the apps that have changed since. However many hosts
-wait, the table is computed and the answer encoded once for each change. `?id=` selects one app.
+A VIP is a virtual address whose connections are balanced over an app's tasks. Every agent host runs a controller that
+serves these names and VIPs, and keeps up to date by long polling. It sends `?after=DIGEST`, where the digest identifies
+the state that it already has, and gets the apps that have changed since then. However many hosts are waiting, the table
+is computed and the response is encoded only once for each change.
 """
 
 from __future__ import annotations
@@ -39,11 +41,14 @@ from mesosctl.shared.marathon_model.names import (
 )
 
 WAIT_SECONDS = 5.0
-"""Less than a follower waits for the leader's answer."""
+"""The longest wait for a change. It is shorter than the timeout of a Marathon that forwards the request to the
+leader.
+"""
 _RECHECK_SECONDS = 1.0
-"""Readiness has no event."""
+"""How often the table is recomputed during a deployment, because a task that becomes ready causes no event."""
 _PAUSE_SECONDS = 0.05
 _MOST_REMOVED = 10_000
+"""The number of removed apps that the table remembers before it starts a new epoch."""
 _EVENTS = frozenset(
     {"instance_changed_event", "instance_health_changed_event", "health_status_changed_event", "deployment_info"}
     | {"scheduler_registered_event", "scheduler_reregistered_event"}
@@ -52,35 +57,54 @@ _encode = msgspec.json.encode
 
 
 class NameTable:
-    """The apps, each with the serial number of its last change. A digest is `EPOCH.SERIAL`."""
+    """Remembers when each app's names last changed, so that a polling host can be sent only the differences.
+
+    Every update that changes something gets the next serial number. A digest is `EPOCH.SERIAL`, where the epoch is
+    random and identifies this table's history. A client with a digest from another epoch gets the whole table.
+    """
 
     def __init__(self) -> None:
         self._epoch, self._serial = secrets.token_hex(8), 0
         self._apps: dict[str, tuple[int, NamedApp | None]] = {}
+        """For each app, the serial number of its last change and its names, which are None if it was removed."""
         self._head = NamesAnswer("", {}, complete=True, blank=True, master=None, marathon=None)
         self._answers: dict[int, bytes] = {}
+        """The encoded responses for the current state, by the serial number that the client has."""
 
     @property
     def digest(self) -> str:
         return f"{self._epoch}.{self._serial}"
 
     def update(self, apps: dict[str, NamedApp], head: NamesAnswer) -> bool:
-        """Returns whether anything has changed."""
+        """Replace the table's content, and return whether anything has changed.
+
+        `header` holds the fields of a response other than the apps, such as the addresses of the leaders.
+        """
         if len(self._apps) > len(apps) + _MOST_REMOVED:
+            # Forget the removed apps, so that the table does not grow forever. The altered header makes sure that this
+            # counts as a change.
             self._epoch, self._apps = secrets.token_hex(8), {}
             self._head = msgspec.structs.replace(head, digest="differs")
+
         known = self._apps
         changed = [id for id in known.keys() | apps.keys() if id not in known or known[id][1] != apps.get(id)]
         if not changed and head == self._head:
             return False
+
         self._serial, self._head, self._answers = self._serial + 1, head, {}
         known |= {id: (self._serial, apps.get(id)) for id in changed}
         return True
 
     def since(self, digest: str) -> bytes:
+        """Return the JSON response with the apps that have changed since the state that `digest` identifies.
+
+        Removed apps are sent as null. If the digest is not one of this table's, the response has all existing apps and
+        is marked `complete`.
+        """
         epoch, _, number = digest.partition(".")
         is_known = epoch == self._epoch and number.isascii() and number.isdigit() and len(number) < 19
         serial = int(number) if is_known and int(number) <= self._serial else -1
+
         if serial not in self._answers:
             if len(self._answers) > 16:
                 self._answers.clear()
@@ -95,25 +119,35 @@ class NameTable:
 
 
 class NameRoutes:
+    """Serves `/v2/names`, and keeps the `NameTable` up to date for as long as hosts poll it."""
+
     def __init__(self, context: Context) -> None:
         self._context = context
         self._table = NameTable()
         self._changed = asyncio.Event()
         self._watching: asyncio.Task[None] | None = None
         self._lost: tuple[Group | None, dict[str, dict[str, str]]] = (None, {})
+        """A cache of the names that apps do not get because of conflicts, with the root group that it is valid for."""
 
     def routes(self) -> list[web.RouteDef]:
         return [web.get("/v2/names", self.list)]
 
     async def list(self, request: web.Request) -> web.Response:
+        """Respond with the names of all apps, or with `?id=` of one app.
+
+        With `?after=DIGEST`, respond with the changes since that digest instead, after waiting up to `WAIT_SECONDS` for
+        one. Only admins and the hosts' controllers can poll in this way.
+        """
         marathon, login, after = self._context.marathon, limited_login(request), request.query.get("after")
         if after is None or (login and login.kind != "names"):
             only = absolute(request.query["id"]) if "id" in request.query else None
             return answer(request, {"apps": self.apps(only), "attached": marathon.has_names})
+
         marathon.note_names()
         if self._watching is None or self._watching.done():
             self._refresh()
             self._watching = keep_running(self._watch)
+
         if after == self._table.digest:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(WAIT_SECONDS):
@@ -121,13 +155,15 @@ class NameRoutes:
         return web.Response(body=self._table.since(after), content_type="application/json")
 
     async def _watch(self) -> None:
+        """Refresh the table after each relevant event, and periodically, while this Marathon leads and hosts poll."""
         context = self._context
         while context.core and context.core.has_names:
             subscription = context.bus.subscribe(_EVENTS, light=True)
             try:
                 began = time.monotonic()
                 self._refresh()
-                took = time.monotonic() - began  # a large cluster has many events, and takes long
+                # A large cluster has many events and a slow refresh, so the pause below grows with this time.
+                took = time.monotonic() - began
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(_RECHECK_SECONDS if context.core.deployments else WAIT_SECONDS):
                         await subscription.next()
@@ -136,6 +172,7 @@ class NameRoutes:
             await asyncio.sleep(max(_PAUSE_SECONDS, 4 * took))
 
     def _refresh(self) -> None:
+        """Recompute the table, and wake up the waiting requests if it has changed."""
         context = self._context
         url, (host, _, port) = context.master and context.master.url, context.leadership.own.rpartition(":")
         head = NamesAnswer(
@@ -146,22 +183,30 @@ class NameRoutes:
             master=(url.host, url.port) if url and url.host and url.port else None,
             marathon=(host.strip("[]"), int(port)) if int(port) else None,
         )
+
         if self._table.update(self.apps(), head):
             self._changed.set()
             self._changed = asyncio.Event()
 
     def apps(self, only: str | None = None) -> dict[str, NamedApp]:
+        """Return the DNS names, tasks and VIPs of each app and pod, or only of the one with the id `only`."""
         marathon = self._context.marathon
         if self._lost[0] is not marathon.root:
             self._lost = (marathon.root, lost_names(marathon.specs.values()))
+
         specs = (spec for spec in marathon.specs.values() if only in (None, spec.id))
         return {spec.id: _named(marathon, spec, self._lost[1].get(spec.id, {})) for spec in specs}
 
 
 def _named(marathon: Marathon, spec: RunSpec, lost: dict[str, str]) -> NamedApp:
+    """Return the DNS names, tasks and VIPs of one app or pod, with the problems that keep any from being served.
+
+    `lost_to` has the names that it does not get because of a conflict, each with the app that gets the name.
+    """
     staying = [
         instance for instance in marathon.instances(spec.id) if instance.task and not marathon.is_leaving(instance)
     ]
+
     labels, problems = vip_labels(spec)
     vips = {
         (vip.name, vip.port): VipRoute(
@@ -174,6 +219,7 @@ def _named(marathon: Marathon, spec: RunSpec, lost: dict[str, str]) -> NamedApp:
         for vip in labels
         if f"{vip.name}.{VIP_DOMAIN}" not in lost
     }
+
     return NamedApp(
         tuple(name for name in names_of(spec) if f"{name}.{DOMAIN}" not in lost),
         tuple(map(_task, marathon.instances_in_dns(spec.id))),
@@ -183,6 +229,7 @@ def _named(marathon: Marathon, spec: RunSpec, lost: dict[str, str]) -> NamedApp:
 
 
 def _is_checked(spec: RunSpec, index: int) -> bool:
+    """Return whether the app has a health check that connects to the port with this index."""
     checks = spec.healthChecks if isinstance(spec, App) else ()
     return any(
         check.protocol != "COMMAND" and check.port is None and (check.portIndex or 0) == index for check in checks
@@ -199,6 +246,7 @@ def _host_ports(instance: Instance) -> list[int | None]:
 
 
 def _task(instance: Instance) -> NamedTask:
+    """Return the name, address and host ports with which an instance appears in DNS."""
     assert instance.agent
     ports = tuple(
         TaskPort(number, protocol, label(port.name or "") or None)
@@ -210,7 +258,11 @@ def _task(instance: Instance) -> NamedTask:
 
 
 def _upstreams(marathon: Marathon, instances: list[Instance], name: str, port: int) -> Iterator[Upstream]:
-    """Each instance by its own labels: during an upgrade, the VIP may move to another of the app's ports."""
+    """Yield the tasks to which the VIP with this name and port sends connections.
+
+    Each instance is judged by the labels of its own version of the app, because an upgrade may move the VIP to another
+    of the app's ports.
+    """
     for instance in instances:
         for vip in vip_labels(instance.app)[0]:
             if (vip.name, vip.port) != (name, port) or not (address := _address(instance, vip.port_index)):
@@ -220,7 +272,10 @@ def _upstreams(marathon: Marathon, instances: list[Instance], name: str, port: i
 
 
 def _address(instance: Instance, index: int) -> tuple[str, int] | None:
-    """The agent and the host port, or the container's own address if the port has no host port."""
+    """Return the address and the port number at which the instance's port with this index is reached, or None.
+
+    That is the agent's address and the host port. Without a host port, it is the container's own address and port.
+    """
     if number := next(iter(_host_ports(instance)[index:]), None):
         return _host(instance), number
     inside = getattr(ports_of(instance.app)[index], "containerPort", None)

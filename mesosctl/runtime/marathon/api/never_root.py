@@ -1,4 +1,9 @@
-"""Marks the Docker apps whose tasks the agents must keep from being root (see `container_rights`)."""
+"""Decides which Docker apps get the mark `neverRoot`, which makes the agents keep their tasks from running as root.
+
+A container that runs as root and has a volume could be used to become root on the host. So when a user who is not an
+admin deploys such an app, `admission.py` marks it. The label `MESOSCTL_NEVER_ROOT` also asks for the mark. It is stored
+in the app's `versionInfo`, and `mesosctl.runtime.container_rights` describes what the agents do with it.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +20,10 @@ from mesosctl.shared.marathon_model.own_labels import NEVER_ROOT
 
 
 def with_never_root(old: Group, new: Group, login: LoginEntry | None, users: TaskUsers) -> Group:
-    """The new tree with the right mark on each app that changes. `login` is the caller, unless that is an admin."""
+    """Return the new tree of groups, with the mark set or cleared on each app whose configuration changes.
+
+    `login` is the user who makes the change, or None for an admin.
+    """
     marked = []
     for before, after in touched(old, new).values():
         if isinstance(after, App) and not (before and same_config(before, after)):
@@ -26,16 +34,26 @@ def with_never_root(old: Group, new: Group, login: LoginEntry | None, users: Tas
 
 
 def _needs_mark(before: RunSpec | None, after: App, login: LoginEntry | None, users: TaskUsers) -> bool:
-    """An app with data keeps its user until somebody sets another, whoever changes it otherwise."""
+    """Return whether an app must have the mark after it changes from `before` (None if it is new) to `after`.
+
+    An app with persistent volumes keeps the Unix user that it has been running as, whoever changes the app, until
+    somebody sets another `user`.
+    """
     if NEVER_ROOT in after.labels:
         return True
+
     was_marked = isinstance(before, App) and before.is_never_root and before.user == after.user
     if before and was_marked and (before.resident or NEVER_ROOT in before.labels):
         return True
+
+    # An admin's change adds no mark. It keeps one that the definition has, unless it changes the user.
     if login is None:
         return after.is_never_root and before is not None and before.user == after.user
+
     if before is not None and before.resident and before.user is None and after.user is None:
         return False  # an admin's app that may need root
+
+    # Mark the app only if that makes a difference to the privileges that it would give this user.
     unmarked, marked = _with_mark(after, is_never_root=False), _with_mark(after, is_never_root=True)
     return privileges_for(login, unmarked, users) != privileges_for(login, marked, users)
 

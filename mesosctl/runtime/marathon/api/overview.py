@@ -1,7 +1,10 @@
-"""`/v2/overview?id=`: how to reach an app or a pod, what it keeps, and all that is wrong with it.
+"""The handlers of `/v2/overview` in Marathon's REST API, which summarize the app or pod that `?id=` selects.
 
-`/v2/overview/usage?id=` is what its instances use. It is apart because the agents measure for a second.
-`/v2/overview/ports?id=` is apart because it makes Marathon connect to the tasks.
+The overview says how the app is reached, which persistent volumes it has, and everything that is wrong with it.
+
+Two parts have paths of their own, because they are costly. For `/v2/overview/usage`, the agents spend a second
+measuring the resources that the instances use. For `/v2/overview/ports`, Marathon connects to the tasks to see whether
+they listen on their ports.
 """
 
 from __future__ import annotations
@@ -39,8 +42,10 @@ class OverviewRoutes:
         ]
 
     async def show(self, request: web.Request) -> web.Response:
+        """Respond with the app's diagnosis, DNS names, VIPs and volumes, and its warnings without duplicates."""
         marathon, spec = self._context.marathon, _requested_spec(self._context, request)
         named = self._names.apps(spec.id)[spec.id] if marathon.has_names else NamedApp()
+
         warnings = (
             *_label_warnings(marathon, spec),
             *marathon.serving.warnings(spec),
@@ -49,6 +54,7 @@ class OverviewRoutes:
             *_rolled_back_secrets(marathon, spec),
             *task_warnings(marathon, spec),
         )
+
         overview = AppOverview(
             diagnosis=marathon.diagnosis(spec),
             names=tuple(f"{name}.{DOMAIN}" for name in named.names),
@@ -63,9 +69,11 @@ class OverviewRoutes:
         return answer(request, ports.PortList(self._context.marathon.ports.of(spec)))
 
     async def usage(self, request: web.Request) -> web.Response:
+        """Respond with the CPU, memory and disk that each instance uses, as its agent measures them now."""
         context, spec = self._context, _requested_spec(self._context, request)
         if context.master is None or context.archive.framework_id is None:
             raise ApiError(503, "Marathon is not connected to a master, through which it asks the agents")
+
         places = [place for instance in context.marathon.instances(spec.id) for place in task_places(instance)]
         login = request.headers.get(hdrs.AUTHORIZATION)
         used = await measure(context.master, login, context.archive.framework_id, places)
@@ -73,7 +81,7 @@ class OverviewRoutes:
 
 
 def _requested_spec(context: Context, request: web.Request) -> RunSpec:
-    """The app or pod of `?id=`. Raises ValidationError and ApiError."""
+    """Return the app or pod of `?id=`. Raise ValidationError if the id is missing, and ApiError if it is unknown."""
     if not request.query.get("id"):
         raise ValidationError(Violation("/id", "must be the id of an app or a pod"))
     id = absolute(request.query["id"])
@@ -83,14 +91,20 @@ def _requested_spec(context: Context, request: web.Request) -> RunSpec:
 
 
 def _label_warnings(marathon: Marathon, spec: RunSpec) -> list[AppWarning]:
-    """Without an ingress, the labels may be those of a load balancer that supports more of them."""
+    """Return a warning for each problem in the labels that configure the ingress.
+
+    There are none if the cluster has no ingress, because the labels may then be meant for another load balancer, which
+    supports more of them.
+    """
     if not marathon.has_ingress:
         return []
+
     if isinstance(spec, Pod):
         messages = pod_problems(spec)
     else:
         exposure = marathon.routes.apps[spec.id].exposure
-        refused = {route.index for route in exposure.refused}  # their URLs say why
+        # A refused route needs no warning, because the state of its URL already gives the reason.
+        refused = {route.index for route in exposure.refused}
         messages = [
             str(problem)
             for problem in exposure.label_problems
@@ -100,10 +114,12 @@ def _label_warnings(marathon: Marathon, spec: RunSpec) -> list[AppWarning]:
 
 
 def _old_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
+    """Yield a warning for each secret that has changed since some of the running instances were launched."""
     holders: Counter[str] = Counter()
     for instance in marathon.instances(spec.id):
         if instance.task and not marathon.is_leaving(instance):
             holders.update(marathon.secrets.old_values(instance.app, instance.task.staged_at))
+
     for name, count in sorted(holders.items()):
         subject = "1 instance still runs" if count == 1 else f"{count} instances still run"
         message = f"{subject} with the old value of the secret {name}"
@@ -111,7 +127,10 @@ def _old_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
 
 
 def _rolled_back_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
-    """Whoever set the newer value may not have seen the rollback, and may have revoked the one that is back."""
+    """Yield a warning for each of the app's secrets that was rolled back to an earlier value.
+
+    Whoever set the newer value may not know of the rollback, and may already have revoked the earlier value.
+    """
     for _, name in secret_sources(spec):
         if (sealed := marathon.secrets.sealed.get(name)) and sealed.is_rollback:
             message = f"the secret {name} was rolled back to an earlier value"

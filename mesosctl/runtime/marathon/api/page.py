@@ -1,6 +1,7 @@
-"""The web pages: `/ui/`, to which `/` redirects, and `/api-console/`, to which `/help` does: a list of all endpoints.
+"""The routes of Marathon's two web pages.
 
-The first one gets its data from the other endpoints.
+`/ui/` is the web UI, which gets its data from the REST API, and `/` redirects to it. `/api-console/` lists all
+endpoints of the API, and `/help` redirects to it.
 """
 
 from __future__ import annotations
@@ -25,7 +26,10 @@ def routes() -> list[web.RouteDef]:
 
 
 def _redirect(to: str) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
-    """Redirect to a relative address, which also works behind a proxy that adds to the path."""
+    """Return a handler that redirects to the path `to` below Marathon's root.
+
+    The redirect is relative, so it also works behind a proxy that adds a prefix to the path.
+    """
 
     async def go(request: web.Request) -> web.StreamResponse:
         raise web.HTTPFound("../" * (request.path.count("/") - 1) + to)

@@ -1,4 +1,9 @@
-"""Routes for paths that contain ids. Ids contain slashes, so the rest of a path is matched from its end."""
+"""Routes the requests to Marathon's API whose paths contain the id of an app, a pod or a group.
+
+An id can contain slashes, as in `/v2/apps/shop/web/tasks`, so aiohttp's router cannot tell where it ends.
+`make_routes_below` therefore sends everything below a prefix to one handler, which matches the rest of the path against
+regular expressions. `find_route` tells `rights.py` in advance which route a request will take.
+"""
 
 from __future__ import annotations
 
@@ -11,39 +16,44 @@ from aiohttp import web
 from mesosctl.shared.marathon_model import absolute
 
 Handlers = Mapping[str, Callable[..., Awaitable[web.StreamResponse]]]
-"""Handlers by method. They get the request and the groups of the pattern."""
+"""The handlers of one pattern, by HTTP method. Each is called with the request and the pattern's captured groups."""
 Exists = Callable[[str], bool]
+"""Tells whether an id exists."""
 
 _MATCH = web.RequestKey("path_match", tuple)
 _METHODS = ("GET", "OPTIONS", "POST", "PUT", "PATCH", "DELETE")
-"""GET includes HEAD."""
+"""The methods to register. aiohttp adds HEAD to GET by itself."""
 APP = "app"
-"""The name of a route's parameter that is the id of an app or a pod."""
+"""The name of the route parameter that holds the id of an app or a pod."""
 
 
 class Route(NamedTuple):
+    """The route that a request takes, and the values of its parameters."""
+
     name: str
-    """Such as `GET /v2/apps/{app}/versions/{name}`."""
+    """The method and the path with placeholders, such as `GET /v2/apps/{app}/versions/{name}`."""
     parameters: Mapping[str, str]
 
 
 def routes_below(
     path: str, patterns: Sequence[tuple[str, Handlers]], first: str = APP, exists: Exists | None = None
 ) -> list[web.RouteDef]:
-    """Routes for `path` and everything below it.
+    """Return the aiohttp routes that dispatch `path`, and everything below it, to the handlers in `patterns`.
 
-    A pattern is for the rest of the path, with single slashes between steps and none at the end; `/` is an empty rest.
-    The first pattern that matches counts. In the name of a route its first group is `first`, any other `name`.
+    Each pattern is a regular expression for the rest of the path. That rest has single slashes and none at the end, and
+    is `/` if it is empty. Normally the first pattern that matches is used. In the name of a route, the pattern's first
+    captured group is called by the value of `first`, and any other group is called `name`.
 
-    An id may itself look like a path below an id (`/celery/tasks`), so a pattern whose id `exists` comes first. If none
-    does, GET goes to one that can answer 404.
+    A path can be ambiguous: `/celery/tasks` may be an app, or the tasks of the app `/celery`. If `exists` is given, a
+    pattern that captures an existing id is preferred. If there is none, a GET request goes to a pattern that has a GET
+    handler, so that the response is 404 and not 405.
     """
     handle = _Below(path, patterns, first, exists).handle
     return [web.route(method, pattern, handle) for pattern in (path, path + "/{path:.*}") for method in _METHODS]
 
 
 def route_of(request: web.Request) -> Route | None:
-    """The route that will answer a request; None if there is none."""
+    """Return the route that will handle a request, or None if there is none."""
     match = request.match_info
     if below := _below(match.route):
         return below.route(request)
@@ -53,6 +63,8 @@ def route_of(request: web.Request) -> Route | None:
 
 
 class _Below:
+    """The handler for all paths below one prefix. It passes each request to the handler of the matching pattern."""
+
     def __init__(self, path: str, patterns: Sequence[tuple[str, Handlers]], first: str, exists: Exists | None) -> None:
         self._exists = exists
         self._path = path
@@ -69,13 +81,18 @@ class _Below:
         return await handler(request, *match.groups())
 
     def route(self, request: web.Request) -> Route | None:
+        """Return the route that the request will take, or None if no pattern or no method matches."""
         (match, handlers), method = self._match(request), _method(request.method)
         if match is None or method not in handlers:
             return None
         return Route(self._name(method, match.re.pattern), {self._first: match[1]} if match.groups() else {})
 
     def _match(self, request: web.Request) -> tuple[re.Match[str] | None, Handlers]:
-        """Decided once, so that a request is answered by the route that it was authorized for."""
+        """Return the best match for the request's path and the handlers of its pattern, or `(None, {})`.
+
+        The result is stored in the request, so that it is handled by the same route that it was authorized for, even if
+        an app is created or deleted in between.
+        """
         if _MATCH not in request:
             rest = absolute(request.match_info.get("path", ""))
             tried = ((re.fullmatch(pattern, rest, re.DOTALL), handlers) for pattern, handlers in self._patterns)
@@ -85,17 +102,22 @@ class _Below:
         return match, handlers
 
     def _rank(self, request: web.Request, match: re.Match[str], handlers: Handlers) -> tuple[bool, bool]:
+        """Return a sort key, in which a match loses first if its id does not exist, and then if it cannot serve a
+        GET.
+        """
         if self._exists is None or not match.groups():
             return False, False
         return not self._exists(match[1]), _method(request.method) == "GET" and "GET" not in handlers
 
     def _name(self, method: str, pattern: str) -> str:
+        """Turn a pattern into the name of its route, by replacing each captured group with a placeholder."""
         pattern = pattern.replace("/?", "")
         rest = re.sub(r"\(.*?\)", "{name}", re.sub(r"\(.*?\)", f"/{{{self._first}}}", pattern, count=1))
         return f"{method} {self._path}{rest.rstrip('/')}"
 
 
 def _below(route: web.AbstractRoute) -> _Below | None:
+    """Return the dispatcher that handles an aiohttp route, or None if it is an ordinary route."""
     owner = getattr(route.handler, "__self__", None)
     return owner if isinstance(owner, _Below) else None
 

@@ -1,6 +1,7 @@
-"""Pods as clients read them: their status, with that of their instances and containers.
+"""Builds the JSON in which Marathon's REST API shows the status of pods, their instances and their containers.
 
-Source: Marathon's RAML, types/podStatus.raml.
+A pod is a group of containers that run together on one agent. Each instance of a pod has one task per container. The
+format is that of `types/podStatus.raml` in the RAML specification of the original Marathon.
 """
 
 from __future__ import annotations
@@ -23,19 +24,24 @@ from mesosctl.shared.marathon_model.pod import PodContainer
 Json = dict[str, Any]
 
 _STATES = {Condition.PROVISIONED: "TASK_STAGING", Condition.UNREACHABLE_INACTIVE: "TASK_UNREACHABLE"}
-"""Conditions whose status has another name."""
+"""The Mesos task state for each condition whose state is not simply `TASK_` followed by the condition's name."""
 _RESOURCES = ("cpus", "mem", "disk", "gpus")
 _STAGING = frozenset({Condition.PROVISIONED, Condition.STAGING, Condition.STARTING})
 PATH = "/v2/pods"
 
 
 def pod_status(marathon: Marathon, pod: Pod, failure: Json | None) -> Json:
-    """The status of a pod. `failure` is the last failure of one of its tasks. Many instances are a `Later`."""
+    """Return the status of a pod, with that of its instances. `failure` is the last failure of one of its tasks.
+
+    The pod is STABLE if it has exactly the desired number of instances, and all are stable and up to date. If there are
+    many instances, their list is lazy (a `Later`).
+    """
     instances = marathon.instances(pod.id)
     current = [
         _state(marathon, instance) == "STABLE" and config_version(instance.app) == config_version(pod)
         for instance in instances
     ]
+
     view: Json = {
         "id": pod.id,
         "spec": pod_json(pod),
@@ -44,11 +50,13 @@ def pod_status(marathon: Marathon, pod: Pod, failure: Json | None) -> Json:
         "terminationHistory": [_termination(failure)] if failure else [],
         "diagnosis": marathon.diagnosis(pod),
     }
+
     changed = max([seconds(pod.version), *(instance.since for instance in instances)])
     return {**view, **_times(changed), "lastChanged": version_text(changed)}
 
 
 def instance_status(marathon: Marathon, instance: Instance) -> Json:
+    """Return the status of one instance of a pod: its state, containers, agent, networks and volumes."""
     pod = instance.app
     assert isinstance(pod, Pod)
     view: Json = {
@@ -64,6 +72,7 @@ def instance_status(marathon: Marathon, instance: Instance) -> Json:
             if container.name == task.container
         ],
     }
+
     if instance.agent:
         view["agentHostname"] = instance.agent.host
         view["agentId"] = instance.agent.id
@@ -72,23 +81,29 @@ def instance_status(marathon: Marathon, instance: Instance) -> Json:
             view["agentRegion"] = instance.agent.region
         if instance.agent.zone is not None:
             view["agentZone"] = instance.agent.zone
+
     if networks := _networks(instance.tasks):
         view["networks"] = networks
     if volumes := instance.reservation.volumes if instance.reservation else ():
         view["localVolumes"] = [{"name": volume.path, "persistenceId": volume.id} for volume in volumes]
     if message := next((text for task in instance.tasks if (text := _message(task))), None):
         view["message"] = message
+
     return {**view, **_times(instance.since), "lastChanged": version_text(instance.since)}
 
 
 def killed_instance(marathon: Marathon, instance: Instance) -> Json:
-    """The answer to killing an instance: its status, as documented, and the fields that Marathon 1.5 really sends, on
-    which its clients rely."""
+    """Return the JSON with which the API confirms that an instance is killed.
+
+    It has the instance's status, as Marathon's documentation promises. It also has the fields that Marathon 1.5 really
+    sends, because its clients rely on them.
+    """
     agent, pod = instance.agent, instance.app
     started = [task.started_at for task in instance.tasks if task.started_at is not None]
     state: Json = {"condition": _named(instance.condition), "since": version_text(instance.since)}
     if started:
         state["activeSince"] = version_text(min(started))
+
     view: Json = {
         "instanceId": {"idString": instance.id},
         "agentInfo": {"host": agent.host, "agentId": agent.id, "attributes": []} if agent else {},
@@ -102,7 +117,7 @@ def killed_instance(marathon: Marathon, instance: Instance) -> Json:
 
 
 def _named(condition: Condition) -> Json:
-    """A condition as Marathon 1.5 writes it."""
+    """Return a condition in the form in which Marathon 1.5 writes it."""
     return {"str": "created" if condition is Condition.PROVISIONED else condition.value.lower()}
 
 
@@ -123,6 +138,7 @@ def _killed_task(instance: Instance, task: InstanceTask) -> Json:
 
 
 def _state(marathon: Marathon, instance: Instance) -> str:
+    """Return the state of a pod's instance: TERMINAL, PENDING, STAGING, DEGRADED or STABLE."""
     if instance.goal is not Goal.RUNNING or instance.condition is Condition.KILLING:
         return "TERMINAL"
     if instance.task is None:
@@ -135,6 +151,7 @@ def _state(marathon: Marathon, instance: Instance) -> str:
 
 
 def _container(container: PodContainer, task: InstanceTask) -> Json:
+    """Return the status of one container, from its definition and its task: state, endpoints, health and resources."""
     healthy = task.status.healthy if task.status else None
     endpoints = []
     for endpoint, port in zip(container.endpoints, task.ports, strict=True):
@@ -144,6 +161,7 @@ def _container(container: PodContainer, task: InstanceTask) -> Json:
         if container.healthCheck is not None and healthy is not None:
             shown["healthy"] = healthy
         endpoints.append(shown)
+
     view: Json = {
         "name": container.name,
         "status": _STATES.get(task.condition, f"TASK_{task.condition.value.upper()}"),
@@ -154,6 +172,7 @@ def _container(container: PodContainer, task: InstanceTask) -> Json:
     if container.healthCheck is not None and healthy is not None:
         condition = {"name": "healthy", "value": str(healthy).lower(), "reason": "health-reported-by-mesos"}
         view["conditions"] = [{**condition, "lastChanged": _told(task), "lastUpdated": _told(task)}]
+
     view["resources"] = {name: _number(float(getattr(container.resources, name))) for name in _RESOURCES}
     if message := _message(task):
         view["message"] = message
@@ -163,25 +182,27 @@ def _container(container: PodContainer, task: InstanceTask) -> Json:
 
 
 def _message(task: InstanceTask) -> str | None:
-    """The agent's message about a container that does not simply run."""
+    """Return the message in the task's latest status, unless the task is running. Return None if there is none."""
     if task.status is None or task.status.state is TaskState.TASK_RUNNING:
         return None
     return task.status.message or None
 
 
 def _told(task: InstanceTask) -> str:
+    """Return the time of the task's latest status update, or else the time when its condition last changed."""
     at = task.status.timestamp if task.status else None
     return version_text(task.since if at is None else at)
 
 
 def _networks(tasks: Sequence[InstanceTask]) -> list[Json]:
-    """The resources that the containers share."""
+    """Return the networks that the tasks are attached to, each with their distinct IP addresses."""
     networks: dict[str | None, list[str]] = {}
     for task in tasks:
         container = task.status.container_status if task.status else None
         for info in container.network_infos if container else ():
             known = networks.setdefault(info.name, [])
             known += [ip for address in info.ip_addresses if (ip := address.ip_address) and ip not in known]
+
     return [
         {**({"name": name} if name else {}), "addresses": addresses}
         for name, addresses in networks.items()
@@ -195,6 +216,7 @@ def _resources(pod: Pod) -> Json:
 
 
 def _number(value: float) -> float:
+    """Round to three decimals. A whole number becomes an int, so that its JSON has no decimal point."""
     rounded = round(value, 3)
     return int(rounded) if rounded.is_integer() else rounded
 

@@ -1,4 +1,9 @@
-"""`/v2/pods` and the paths below it. An update is a whole pod. Subresources follow the id and `::`."""
+"""The handlers of `/v2/pods` and the paths below it, which list, create, replace and delete pods.
+
+This is part of Marathon's REST API. A pod is a group of containers that run together on one agent. Unlike an app, it
+cannot be updated in part: a request always has the whole definition. A subresource follows the pod's id after `::`, as
+in `/v2/pods/shop/web::status`.
+"""
 
 from __future__ import annotations
 
@@ -89,10 +94,12 @@ class Pods:
         return self._answer(request, await self._deploy(request, edit, "pod_created_event"), edit.id, 201)
 
     async def replace(self, request: web.Request, id: str) -> web.Response:
+        """Replace the definition of an existing pod. If the body has an id, it must be the one in the URL."""
         raw = await definition(request, "pod")
         meant = {"id": id} | raw if isinstance(raw, dict) else raw
         if id_of(meant) not in (id, ""):
             raise ValidationError(Violation("/id", f"must be {id}, as in the URL"))
+
         deployment = await self._deploy(request, Edit("pod", id, meant, Presence.EXISTING), "pod_updated_event")
         return self._answer(request, deployment, id, 200)
 
@@ -102,12 +109,14 @@ class Pods:
         return announce(empty_response(202), deployment, f"/v2/deployments/{deployment.id}")
 
     async def kill_many(self, request: web.Request, id: str) -> web.Response:
+        """Kill the pod's instances whose ids are in the request's body, a JSON array."""
         ids = await body(request)
         if not isinstance(ids, list):
             raise InvalidJson(Violation("/", "error.expected.jsarray"))
         for index, instance_id in enumerate(ids):
             if not isinstance(instance_id, str):
                 raise InvalidJson(Violation(f"/({index})", "error.expected.jsstring"))
+
         return answer(request, await self._kill(request, [self._instance(id, requested_id) for requested_id in ids]))
 
     async def kill_one(self, request: web.Request, id: str, instance_id: str) -> web.Response:
@@ -115,11 +124,13 @@ class Pods:
         return answer(request, killed)
 
     async def _deploy(self, request: web.Request, edit: Edit, event: str) -> Deployment:
+        """Deploy the edit, publish an event of the type `event`, and return the deployment."""
         deployment, _ = await TreeAdmission(self._context, request).deploy(edit)
         self._context.bus.say(event, clientIp=request.remote or "", uri=request.path)
         return deployment
 
     async def _kill(self, request: web.Request, instances: Sequence[Instance]) -> Sequence[Json]:
+        """Kill the instances, wait until that is stored, and return their JSON as it was before the kill."""
         marathon = self._context.marathon
         views = [killed_instance(marathon, instance) for instance in instances]
         TreeAdmission(self._context, request).kill(instances, wipe=flag(request, "wipe"))
@@ -127,6 +138,9 @@ class Pods:
         return views
 
     def _answer(self, request: web.Request, deployment: Deployment, id: str, status: int) -> web.Response:
+        """Respond with the pod's definition as the deployment will leave it, and with the deployment's id in a
+        header.
+        """
         pod = find_pod(deployment.target, id)
         assert pod is not None
         location = f"{PATH}{id}" if status == 201 else None
@@ -142,6 +156,7 @@ class Pods:
         return pod
 
     def _instance(self, id: str, instance_id: str) -> Instance:
+        """Return an instance of the pod `id`. Raise a 404 error if the pod or the instance does not exist."""
         self._pod(id)
         instance = next(
             (candidate for candidate in self._context.marathon.instances(id) if candidate.id == instance_id), None

@@ -1,7 +1,8 @@
-"""Forwards requests to the leading Marathon, and redirects those for `/v2/events` there.
+"""Forwards API requests to the leading Marathon, so that a client can talk to any Marathon of the cluster.
 
-Each Marathon answers `/ping`, `/metrics`, `/logging`, `/v2/plugins` and `/v2/schemas` itself, and serves the web pages,
-whose requests are forwarded in turn.
+A request for the event stream, `/v2/events`, is redirected to the leader instead. Some paths are not forwarded: each
+Marathon handles `/ping`, `/metrics`, `/logging`, `/v2/plugins` and `/v2/schemas` itself, and serves the files of the
+web UI. The API requests that the web UI then makes are forwarded like any others.
 """
 
 from __future__ import annotations
@@ -37,19 +38,20 @@ _OWN = ("/ping", "/metrics", "/logging", "/v2/plugins", "/v2/schemas", "/ui", "/
 _CONNECTION = frozenset(
     {"connection", "content-length", "host", "keep-alive", "te", "trailer", "transfer-encoding", "upgrade"}
 )
-"""Headers that belong to a single connection."""
+"""The headers that belong to a single connection, and are therefore not forwarded."""
 _NEVER_ADDED = (hdrs.ACCEPT, hdrs.ACCEPT_ENCODING, hdrs.USER_AGENT)
 """Headers that the leader gets only if the client has sent them."""
 WAIT_SECONDS = 2.5
+"""How long a request waits for a new leader. A change of leader usually takes less."""
 POLL_SECONDS = 0.05
 
 
 class _LeaderAbsentError(Exception):
-    """The leader accepts no connection."""
+    """No connection to the leader could be made, so it has not seen the request."""
 
 
 class Proxy:
-    """Forwards requests. Use it in `async with`. Timeouts are in seconds."""
+    """Forwards requests to the leader while this Marathon does not lead. Use it in `async with`."""
 
     def __init__(
         self,
@@ -59,17 +61,22 @@ class Proxy:
         read_timeout: float,
         tls: Client | None,
     ) -> None:
-        """`scheme` is that of this Marathon's own address; `tls`: see `TlsChoice`."""
+        """Set up the proxy, and register it to be told when the leader changes.
+
+        `scheme` is `http` or `https`, as in this Marathon's own URL. The timeouts are in seconds. `tls` has the client
+        settings from which `TlsChoice` decides how to connect to the leader.
+        """
         self._leadership = leadership
         self._scheme = scheme
         self._via = f"1.1 {leadership.own}"
         self._timeout = aiohttp.ClientTimeout(total=None, sock_connect=connect_timeout, sock_read=read_timeout)
         self._is_mixed = tls is not None and tls.downgrades
+        """Whether TLS is optional, so that the leader's scheme may differ from this Marathon's."""
         self._tls = TlsChoice(tls)
         self._agreed: tuple[str, Client | None] | None = None
-        """The leader that was asked last, and what it speaks."""
+        """The leader that was contacted last, and the TLS settings for it (None for plain HTTP)."""
         self._waiting: dict[asyncio.Timeout, str] = {}
-        """The requests that were sent on and are not answered yet, with the leader that has them."""
+        """The forwarded requests that have no response yet: the timeout that aborts each one, and its leader."""
         leadership.follow = self._follow
 
     async def __aenter__(self) -> Self:
@@ -85,11 +92,18 @@ class Proxy:
         await self._session.close()
 
     def middleware(self) -> Middleware:
+        """Return the middleware that handles a request locally if this Marathon leads, and forwards it otherwise.
+
+        If the leader changes meanwhile, the request is sent again to the new one, provided that this cannot repeat a
+        change.
+        """
+
         @web.middleware
         async def lead(request: web.Request, handler: Handler) -> web.StreamResponse:
             leadership = self._leadership
             path = route_path(request)
             own = path == "/" or path.startswith(_OWN)
+
             while True:
                 if not own:
                     await self._settle()
@@ -98,6 +112,7 @@ class Proxy:
                     if leadership.ready and not response.prepared:
                         response.headers[LEADER] = f"{self._scheme}://{leadership.own}"
                     return response
+
                 leader = leadership.leader or ""
                 try:
                     return await self._send_while_it_leads(request, leader)
@@ -111,7 +126,10 @@ class Proxy:
         return lead
 
     async def _send_while_it_leads(self, request: web.Request, leader: str) -> web.StreamResponse:
-        """Raises TimeoutError once another one leads: a leader that hangs would not answer."""
+        """Forward the request, and raise TimeoutError as soon as another Marathon becomes the leader.
+
+        A leader that hangs would never respond.
+        """
         limit = asyncio.timeout(None)
         self._waiting[limit] = leader
         try:
@@ -121,6 +139,7 @@ class Proxy:
             del self._waiting[limit]
 
     def _follow(self) -> None:
+        """Forget the negotiated TLS settings, and abort the requests that are waiting for a former leader."""
         self._agreed = None
         now = self._leadership.leader
         for limit, leader in self._waiting.items():
@@ -128,7 +147,7 @@ class Proxy:
                 limit.reschedule(0)
 
     async def _settle(self) -> None:
-        """Wait until this Marathon or another one leads. Raises ApiError."""
+        """Wait until this Marathon or another one leads. Raise a 503 error if none does within `WAIT_SECONDS`."""
         leadership = self._leadership
         if not await _soon(lambda: leadership.serves or leadership.leader not in (None, leadership.own)):
             raise ApiError(503, "Could not determine the current leader")
@@ -137,20 +156,29 @@ class Proxy:
         return self._leadership.leader != leader
 
     async def _send_on(self, request: web.Request, leader: str) -> web.StreamResponse:
+        """Send the request to the leader, and return its response. A request for the event stream is redirected.
+
+        Raise _LeaderAbsentError if no connection can be made, and ApiError for any other failure.
+        """
         if route_path(request) == EVENTS:
             scheme = await self._scheme_of(leader, request) if self._is_mixed else self._scheme
             return web.Response(status=302, headers={hdrs.LOCATION: f"{scheme}://{leader}{request.raw_path}"})
+
         if self._via in request.headers.getall(VIA, []):
             raise ApiError(502, "Detected proxying loop.")
+
         headers = CIMultiDict((k, v) for k, v in request.headers.items() if k.lower() not in _CONNECTION)
         headers.add(VIA, self._via)
-        headers.add(FORWARDED_HOST, request.headers.get(hdrs.HOST, ""))  # the leader compares Origin with it
+        # The leader compares the `Origin` header with the host that the client asked for.
+        headers.add(FORWARDED_HOST, request.headers.get(hdrs.HOST, ""))
         headers[CLIENT] = voucher(request)
         forwarded = [*request.headers.getall(_FORWARDED_FOR, []), request.remote or ""]
         headers[_FORWARDED_FOR] = ",".join(address for address in forwarded if address)
+
         data = await request.read() if request.body_exists else None
         if data is not None:
             headers.setdefault(hdrs.CONTENT_TYPE, "application/json")
+
         tls = await self._agree(leader)
         url = URL(f"{'https' if tls else 'http'}://{leader}{request.raw_path}", encoded=True)
         try:
@@ -163,6 +191,7 @@ class Proxy:
                 skip_auto_headers=_NEVER_ADDED,
                 ssl=tls.context if tls else True,
             ) as answer:
+                # The leader writes the audit line for this request.
                 leave_to_other(request)
                 return await self._copy(request, answer)
         except aiohttp.ServerTimeoutError:
@@ -176,7 +205,10 @@ class Proxy:
             raise ApiError(502, "Failed to successfully establish a connection to the leader.") from None
 
     async def _agree(self, leader: str) -> Client | None:
-        """The TLS settings for requests to the leader. Raises _LeaderAbsentError."""
+        """Return the TLS settings for requests to the leader, or None for plain HTTP.
+
+        The result is cached. Raise _LeaderAbsentError if the leader cannot be reached.
+        """
         if self._agreed is None or self._agreed[0] != leader:
             try:
                 self._agreed = leader, await self._tls.settings(*_host_and_port(leader))
@@ -185,15 +217,19 @@ class Proxy:
         return self._agreed[1]
 
     async def _scheme_of(self, leader: str, request: web.Request) -> str:
-        """The scheme by which a client that is sent to the leader can ask it. Raises _LeaderAbsentError."""
+        """Return `http` or `https`, for redirecting this client to the leader. Raise _LeaderAbsentError if it is
+        down.
+        """
         try:
             return await scheme_of(*_host_and_port(leader), secure=request.secure)
         except OSError:
             raise _LeaderAbsentError from None
 
     async def _copy(self, request: web.Request, answer: aiohttp.ClientResponse) -> web.Response:
+        """Return a copy of the leader's response for the client, without the hop-by-hop headers."""
         body = await answer.read()
         response = web.Response(status=answer.status, reason=answer.reason, body=body)
+
         response.headers.popall(hdrs.CONTENT_TYPE, None)
         for name, value in answer.headers.items():
             if name.lower() not in _CONNECTION:
@@ -205,7 +241,7 @@ class Proxy:
 
 
 async def _soon(condition: Callable[[], bool]) -> bool:
-    """Wait until the condition holds, for as long as a change of leader usually takes. Returns whether it does."""
+    """Wait up to `WAIT_SECONDS` for the condition to become true, and return whether it did."""
     left = WAIT_SECONDS
     while not condition():
         if left <= 0:

@@ -1,4 +1,8 @@
-"""`/v2/queue`: the instances that wait to be launched, and why."""
+"""The handlers of `/v2/queue` in Marathon's REST API, which show the launch queue.
+
+The queue has an item for each app or pod with instances that wait to be launched. An item explains the wait: it gives
+the reasons why resource offers from Mesos were declined, and the remaining backoff delay after failed tasks.
+"""
 
 from __future__ import annotations
 
@@ -29,13 +33,14 @@ class Queue:
         return [web.get("/v2/queue", self.list), web.delete("/v2/queue/{path:.+}", self.reset)]
 
     async def list(self, request: web.Request) -> web.Response:
+        """Respond with the queue. `?embed=lastUnusedOffers` and `?embed=diagnosis` add these fields to each item."""
         embed = request.query.getall("embed", [])
 
         def view() -> object:
             marathon = self._context.marathon
 
             def diagnosed(item: QueueItem) -> Json:
-                # Only on request: marathon-python fails on a field that it does not know.
+                # The diagnosis is only sent on request, because marathon-python fails on a field that it does not know.
                 diagnosis = {"diagnosis": marathon.diagnosis(item.app)} if "diagnosis" in embed else {}
                 return _view(item, "lastUnusedOffers" in embed) | diagnosis
 
@@ -44,19 +49,23 @@ class Queue:
         return await long_answer(self._context, request, view)
 
     async def reset(self, request: web.Request) -> web.Response:
+        """Handle `DELETE /v2/queue/{id}/delay`, which resets the backoff delay of an app in the queue."""
         id, slash, what = request.match_info["path"].rpartition("/")
         if not slash or what != "delay":
             raise web.HTTPNotFound
+
         id = absolute(id)
         require_own(request, [id])
         marathon = self._context.marathon
         if not any(item.app.id == id for item in marathon.queue()):
             raise ApiError(404, f"Application {id} not found in tasks queue.")
+
         marathon.reset_delay(id)
         return empty_response(204)
 
 
 def _view(item: QueueItem, with_offers: bool) -> Json:
+    """Return the JSON of one queue item: the app, the number of waiting instances, the delay, and the offers seen."""
     left = max(0.0, item.delayed_until - time.time())
     summary: Json = {
         "processedOffersCount": item.processed,
@@ -68,6 +77,7 @@ def _view(item: QueueItem, with_offers: bool) -> Json:
         summary["lastUnusedOfferAt"] = version_text(item.last_unused_at)
     if item.last_used_at is not None:
         summary["lastUsedOfferAt"] = version_text(item.last_used_at)
+
     view = {
         **_definition(item.app),
         "count": item.count,

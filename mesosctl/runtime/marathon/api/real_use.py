@@ -1,4 +1,8 @@
-"""Asks the agents, through the master and with the login of Marathon's client, what instances use right now."""
+"""Fetches the CPU, memory and disk that an app's instances really use right now, for `/v2/overview/usage`.
+
+The agents do the measuring. Marathon asks them through the Mesos master, with the credentials of its own client, so
+that Mesos decides who may see the numbers.
+"""
 
 from __future__ import annotations
 
@@ -14,15 +18,17 @@ from mesosctl.runtime.marathon.core.structs import TaskPlace
 from mesosctl.shared.marathon_model.answers.status import InstanceUse
 
 MOST_AGENTS = 50
-"""Asked for one request. Each of them measures all its containers."""
+"""The most agents that are asked for one request. There is a limit because each measures all its containers."""
 _TIMEOUT = aiohttp.ClientTimeout(total=15, sock_connect=5)
 
 
 class _ContainerUse(msgspec.Struct):
+    """What one container uses, as an agent reports it."""
+
     framework_id: str | None
     executor_id: str
     container_id: str | None
-    """Set for a container within the executor's, whose use includes it."""
+    """Set only for a container that is nested in an executor's container. The executor's numbers include it."""
     cpus: float | None = None
     mem_bytes: int | None = None
     disk_bytes: int | None = None
@@ -35,10 +41,15 @@ class _AgentUse(msgspec.Struct):
 async def measure(
     master: LeadingMaster, login: str | None, framework_id: str, places: Sequence[TaskPlace]
 ) -> dict[str, InstanceUse]:
-    """By instance, without those whose agent does not answer. `login`: an `Authorization` header. Raises ApiError."""
+    """Return what the instances of these tasks use, by instance id.
+
+    An instance is left out if its agent does not respond. `login` is the value of the client's `Authorization` header.
+    Raise ApiError if the master refuses or cannot be asked.
+    """
     agent_ids = list(dict.fromkeys(place.agent_id for place in places))[:MOST_AGENTS]
     if not agent_ids:
         return {}
+
     agents = await _ask(master, login, agent_ids)
     by_executor = {
         (agent_id, container.executor_id): container
@@ -46,6 +57,7 @@ async def measure(
         for container in (agent.containers if agent else ())
         if container.framework_id == framework_id and container.container_id is None
     }
+
     return {
         place.instance: InstanceUse(cpus=used.cpus, mem_bytes=used.mem_bytes, disk_bytes=used.disk_bytes)
         for place in places
@@ -55,14 +67,17 @@ async def measure(
 
 
 async def _ask(master: LeadingMaster, login: str | None, agent_ids: Sequence[str]) -> dict[str, _AgentUse | None]:
+    """Ask the master what the containers on these agents use. An agent that did not respond maps to None."""
     url = master.url.with_path("/page/agents/usage").with_query([("agent_id", id) for id in agent_ids])
     headers = {hdrs.AUTHORIZATION: login} if login else {}
+
     try:
         async with (
             aiohttp.ClientSession(timeout=_TIMEOUT, headers=headers) as session,
             session.get(url, allow_redirects=False, ssl=master.tls.context if master.tls else True) as answer,
         ):
-            if answer.status in (401, 403):  # a 401 would make the browser forget its login for Marathon
+            # Passing on a 401 would make the browser forget its credentials for Marathon.
+            if answer.status in (401, 403):
                 raise ApiError(403, "Mesos does not let this login see what tasks use")
             if answer.status != 200:
                 raise ApiError(502, f"The master does not say what tasks use: status {answer.status}")

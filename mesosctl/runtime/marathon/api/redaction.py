@@ -1,6 +1,8 @@
-"""Applies `hidden_values` for callers who may not change the app.
+"""Hides sensitive values in Marathon's responses and events from users who may not change the app.
 
-It works on the finished JSON of every answer and event, so that a new route cannot forget it.
+These values are environment variables, Docker parameters, registry passwords and credentials in URLs, as
+`mesosctl.runtime.hidden_values` defines. Admins see everything, and a `deploy` user sees the apps of their own groups
+in full. Redaction works on the finished JSON of every response and event, so that a new route cannot forget it.
 """
 
 from __future__ import annotations
@@ -20,7 +22,7 @@ from mesosctl.shared.logins import LoginEntry
 from mesosctl.shared.marathon_model.job import job_path
 
 _PROGRAMS = ("names", "ingress")
-"""Logins that can read only their own route, whose answer they need as it is."""
+"""The kinds of account that the hosts' controllers use. Each can read only its own route, and needs it unredacted."""
 _OWNERS = ("appId", "runSpecId", "id")
 """Fields that tell which app an object belongs to."""
 _LONG_BYTES = 2**16
@@ -28,15 +30,18 @@ _LONG_BYTES = 2**16
 
 @web.middleware
 async def redact_answers(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Call the handler, and redact its response if that is JSON and the caller is not an admin."""
     response = await handler(request)
     login = limited_login(request)
     if not login or not isinstance(response, web.Response) or not response.body:
         return response
     if response.content_type != "application/json" or login.kind in _PROGRAMS:
         return response
+
     body = response.body if isinstance(response.body, bytes | bytearray) else response.body.decode().encode()
     if response.headers.popall(hdrs.CONTENT_ENCODING, None):
         body = await asyncio.to_thread(gzip.decompress, body)
+
     answer = body_response(request, await redacted(bytes(body), login), response.content_type, response.status)
     for name, value in response.headers.items():
         if name != hdrs.CONTENT_LENGTH:
@@ -45,7 +50,7 @@ async def redact_answers(request: web.Request, handler: Handler) -> web.StreamRe
 
 
 async def redacted(json: bytes, login: LoginEntry) -> bytes:
-    """The JSON as this login may see it."""
+    """Return the encoded JSON as this user may see it. A large document is processed in another thread."""
 
     def work() -> bytes:
         return msgspec.json.encode(_visible(msgspec.json.decode(json), login, is_own=False))
@@ -54,25 +59,34 @@ async def redacted(json: bytes, login: LoginEntry) -> bytes:
 
 
 def _visible(value: Any, login: LoginEntry, *, is_own: bool) -> Any:
+    """Return a copy of a decoded JSON value, with what this user may not see replaced by asterisks.
+
+    `is_own` says whether the value belongs to an app or a job that the user may change. An object that names an app or
+    a job decides this anew for everything inside it.
+    """
     if isinstance(value, list):
         return [_visible(item, login, is_own=is_own) for item in value]
     if not isinstance(value, dict):
         return visible(ValueKind.TEXT, value) if isinstance(value, str) and not is_own else value
+
     owner = next((id for name in _OWNERS if isinstance(id := value.get(name), str) and id.startswith("/")), None)
+    # An object with `run` is a job, whose id is not a path.
     if isinstance(value.get("run"), dict) and isinstance(value.get("id"), str):
         owner = job_path(value["id"])
     if owner:
         is_own = login.kind == "deploy" and login.covers(owner)
+
     shown = {name: _visible(item, login, is_own=is_own) for name, item in value.items()}
     return shown if is_own else shown | _hidden_fields(shown)
 
 
 def _hidden_fields(part: dict[str, Any]) -> dict[str, Any]:
-    """The fields of one object that hold variables, parameters or a password, as others see them."""
+    """Return masked replacements for the object's environment variables, parameters and password, if it has any."""
     hidden: dict[str, Any] = {}
     for name in ("env", "environment"):
         if isinstance(variables := part.get(name), dict):
             hidden[name] = {key: _unless_reference(ValueKind.VARIABLE, value) for key, value in variables.items()}
+
     if isinstance(parameters := part.get("parameters"), list):
         hidden["parameters"] = [
             parameter | {"value": visible(ValueKind.PARAMETER, str(parameter["value"]))}
@@ -80,11 +94,13 @@ def _hidden_fields(part: dict[str, Any]) -> dict[str, Any]:
             else parameter
             for parameter in parameters
         ]
-    if "principal" in part and "secret" in part:  # the login at a registry
+
+    # These are the credentials for an image registry.
+    if "principal" in part and "secret" in part:
         hidden["secret"] = _unless_reference(ValueKind.PASSWORD, part["secret"])
     return hidden
 
 
 def _unless_reference(kind: ValueKind, value: object) -> object:
-    """An object in place of a value only names a secret."""
+    """Mask a string. Anything else is kept: an object in place of a value only refers to a secret by its name."""
     return visible(kind, value) if isinstance(value, str) else value

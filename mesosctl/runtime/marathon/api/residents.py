@@ -1,4 +1,9 @@
-"""`/v2/volumes`: the instances that have persistent volumes, and the steps that hold and move them."""
+"""The handlers of `/v2/volumes` in Marathon's REST API, for backing up, restoring and moving persistent volumes.
+
+An instance with persistent volumes is called "resident". A client can "hold" it, which keeps it stopped while the
+client reads or fills its volumes, and can move it to another agent in several steps. The client copies the data itself.
+These handlers only parse the requests; `core/residents.py` carries out the steps and describes them.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +24,7 @@ _OptionalName = Annotated[str, msgspec.Meta(max_length=255)]
 _Seconds = Annotated[float, msgspec.Meta(ge=1, le=86400)]
 
 
+# The base class of the request bodies. Their fields are in camel case, and unknown fields are refused.
 class _Call(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, rename="camel"):
     pass
 
@@ -63,7 +69,10 @@ class _StartOverCall(_Call, frozen=True):
 
 
 class ResidentRoutes:
-    """Each step answers with the instance once the change is stored, or with 204 if that has ended it."""
+    """The handlers that list resident instances and change them.
+
+    After a change is stored, the response is the instance, or status 204 if the change has removed it.
+    """
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -86,71 +95,86 @@ class ResidentRoutes:
         ]
 
     async def list(self, request: web.Request) -> web.Response:
+        """Respond with all resident instances, and with flags that tell clients which features this Marathon has."""
         residents = self._context.marathon.residents
         views = ResidentList(tuple(map(residents.view, residents.all())), adds_on_host=True, starts_over=True)
-        await self._context.writer.flush()  # clients delete data on the strength of this, so the next leader must agree
+        # Clients delete data based on this list, so it must be stored first: the next leader has to agree with it.
+        await self._context.writer.flush()
         return answer(request, views)
 
     async def list_lost(self, request: web.Request) -> web.Response:
+        """Respond with the apps that have lost volumes, and have not been filled with saved data since."""
         return answer(request, LostVolumeList(tuple(self._context.marathon.residents.lost_volumes())))
 
     async def add(self, request: web.Request) -> web.Response:
+        """Give an app a new instance that is held, so that it gets volumes without running."""
         call, marathon = await _call(request, _AddCall), self._context.marathon
         app = marathon.specs.get(absolute(call.app))
         if app is None:
             raise unknown_app(call.app)
         if not app.resident:
             raise ApiError(409, f"App '{app.id}' has no persistent volumes")
+
         instance_id = marathon.new_instance_id(app)
         marathon.residents.add(instance_id, app, Hold(call.reason, call.seconds, call.host))
         return await self._stored(request, instance_id)
 
     async def hold(self, request: web.Request) -> web.Response:
+        """Stop the instance and keep it stopped, for `seconds` if given. Repeating the request renews the hold."""
         call, instance = await _call(request, _HoldCall), self._instance(request)
         self._context.marathon.residents.hold(instance, Hold(call.reason, call.seconds), call.incarnation)
         return await self._stored(request, instance.id)
 
     async def release(self, request: web.Request) -> web.Response:
+        """End the instance's hold. If a `reason` is given, a hold with a different reason stays."""
         call, instance = await _call(request, _ReleaseCall), self._instance(request)
         self._context.marathon.residents.release(instance, call.reason)
         return await self._stored(request, instance.id)
 
     async def rename(self, request: web.Request) -> web.Response:
+        """Set the host name of a held instance."""
         call, instance = await _call(request, _RenameCall), self._instance(request)
         self._context.marathon.residents.rename(instance, call.hostname)
         return await self._stored(request, instance.id)
 
     async def move(self, request: web.Request) -> web.Response:
+        """Begin a move, by reserving space for the instance's volumes on another agent."""
         call, instance = await _call(request, _MoveCall), self._instance(request)
         self._context.marathon.residents.move(instance, call.host)
         return await self._stored(request, instance.id)
 
     async def switch(self, request: web.Request) -> web.Response:
+        """Make the instance use the copy of its volumes on the new agent, and end its hold."""
         call, instance = await _call(request, _SwitchCall), self._instance(request)
         self._context.marathon.residents.switch(instance, call.incarnation, call.agent_id)
         return await self._stored(request, instance.id)
 
     async def finish(self, request: web.Request) -> web.Response:
+        """Complete a move, by releasing the old volumes."""
         instance = self._instance(request)
         self._context.marathon.residents.finish(instance)
         return await self._stored(request, instance.id)
 
     async def cancel(self, request: web.Request) -> web.Response:
+        """Cancel a move, so that the instance stays with its old volumes."""
         instance = self._instance(request)
         self._context.marathon.residents.cancel(instance)
         return await self._stored(request, instance.id)
 
     async def give_up(self, request: web.Request) -> web.Response:
+        """Give up the instance's volumes on a lost host."""
         call, instance = await _call(request, _GiveUpCall), self._instance(request)
         self._context.marathon.residents.give_up(instance, call.host)
         return await self._stored(request, instance.id)
 
     async def start_over(self, request: web.Request) -> web.Response:
+        """Give up the instance's volumes on a lost host, and hold it until a client has filled new ones."""
         call, instance = await _call(request, _StartOverCall), self._instance(request)
         self._context.marathon.residents.start_over(instance, call.host, Hold(call.reason))
         return await self._stored(request, instance.id)
 
     async def filled(self, request: web.Request) -> web.Response:
+        """Record that the instance's volumes have been filled with data, so that they no longer count as lost."""
         instance = self._instance(request)
         self._context.marathon.residents.note_filled(instance)
         return await self._stored(request, instance.id)
@@ -163,6 +187,7 @@ class ResidentRoutes:
         return instance
 
     async def _stored(self, request: web.Request, instance_id: str) -> web.Response:
+        """Wait until the change is stored, and respond with the instance, or with 204 if it no longer exists."""
         marathon = self._context.marathon
         marathon.reconcile_soon()
         instance = marathon.residents.get(instance_id)
@@ -172,6 +197,7 @@ class ResidentRoutes:
 
 
 async def _call(request: web.Request, kind: type[Call]) -> Call:
+    """Return the request's JSON body as a struct of the type `kind`. Raise a 400 error if it does not fit."""
     try:
         return msgspec.convert(await body(request), kind)
     except msgspec.ValidationError as error:

@@ -1,6 +1,11 @@
-"""Which kind of login may use which route, and which apps a `deploy` login may change.
+"""Authorization for Marathon's API: who may use which route, and which apps a `deploy` user may change.
 
-To open a new route to others than admins, add its line to `RIGHTS`.
+A "login" is an authenticated account, and each has a kind. `admin` may do everything. `deploy` may read, and may change
+the apps, jobs and secrets in the groups that it is given, which are called its "own". `read` and `metrics` may only
+read, and `ingress` and `names` are for the controllers on the hosts.
+
+The middleware `authorize` checks each route against the table `RIGHTS`, and handlers call the `require_…` functions for
+what depends on a request's content. A new route is for admins only until it is added to `RIGHTS`.
 """
 
 from __future__ import annotations
@@ -39,9 +44,9 @@ from mesosctl.shared.marathon_model.names import foreign_vips, port_field
 
 ADMIN = frozenset({"admin"})
 DEPLOY = ADMIN | {"deploy"}
-"""A `deploy` login must also own the route's `{app}` or `{job}`. For other ids a handler calls `require_own`."""
+"""A `deploy` user must also own the `{app}` or `{job}` in the route. Handlers check other ids with `require_own`."""
 READ = DEPLOY | {"read"}
-"""Answers pass through `redaction`."""
+"""Sensitive values in the responses are hidden by `redaction.py`."""
 METRICS = READ | {"metrics"}
 
 RIGHTS: dict[str, frozenset[str]] = {
@@ -143,7 +148,7 @@ RIGHTS: dict[str, frozenset[str]] = {
 
 
 class ForbiddenChange(ModelError):
-    """A change is beyond the rights of the caller's login."""
+    """The caller is not allowed to make a change. The response has status 403, and lists up to ten reasons."""
 
     status, code = 403, Code.FORBIDDEN
 
@@ -160,11 +165,14 @@ class ForbiddenChange(ModelError):
 
 @web.middleware
 async def authorize(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Refuse a request unless the caller's kind may use its route, and owns the app or job that it would change."""
     if login := limited_login(request):
         route = route_of(request)
-        kinds = RIGHTS.get(route.name, ADMIN) if route else READ  # without a route the answer is 404 or 405
+        # Without a route, the request only gets a 404 or 405 response, which any reader may see.
+        kinds = RIGHTS.get(route.name, ADMIN) if route else READ
         if login.kind not in kinds:
             raise ApiError(403, f"Login '{login.name}' ({login.kind}) may not {request.method} {request.path}")
+
         if route and kinds == DEPLOY and APP in route.parameters:
             require_own(request, [absolute(route.parameters[APP])])
         if route and kinds == DEPLOY and "job" in route.parameters:
@@ -173,15 +181,19 @@ async def authorize(request: web.Request, handler: Handler) -> web.StreamRespons
 
 
 def limited_login(request: web.Request) -> LoginEntry | None:
-    """The caller, unless it may do everything."""
+    """Return the caller's login if its rights are limited. Return None for an admin, or if nobody is logged in."""
     login = login_of(request)
     return login if login and login.kind != "admin" else None
 
 
 def require_own(request: web.Request, ids: Collection[str]) -> None:
-    """Raise ForbiddenChange unless the caller may change these apps, pods or groups. They go into the audit line."""
+    """Raise ForbiddenChange unless the caller may change these apps, pods or groups.
+
+    Ids that the request's path does not already show are also added to its line in the audit log.
+    """
     if unnamed := [id for id in ids if not request.path.endswith(id) and f"{id}/" not in request.path]:
         describe(request, target=f"{request.path} ({', '.join(unnamed)})")
+
     login = limited_login(request)
     if login and (foreign := [id for id in ids if login.kind != "deploy" or not login.covers(id)]):
         own = " or ".join(login.groups)
@@ -195,6 +207,7 @@ def require_own_secret(request: web.Request, name: str) -> None:
 
 
 def foreign_secrets(login: LoginEntry, names: Iterable[tuple[str, str]]) -> list[Violation]:
+    """Return a violation for each secret outside the login's groups. `names` has pairs of a field's path and a name."""
     own = " or ".join(login.groups)
     return [
         Violation(path, f"the secret {name} is not in {own}")
@@ -214,9 +227,10 @@ def require_override(request: web.Request, marathon: Marathon, ids: Collection[s
 
 
 def require_own_changes(request: web.Request, old: Group, new: Group) -> None:
-    """Raise ForbiddenChange unless all that differs between two trees is the caller's.
+    """Raise ForbiddenChange unless the caller owns every app, pod and group that differs between the two trees.
 
-    A definition counts as touched even if it is replaced by an equal one: the answer would confirm a guessed secret.
+    A definition that is replaced by an equal one counts as changed too. Otherwise a user could guess a secret value in
+    another group's app, and see from the response whether the guess was right.
     """
     require_own(request, touched(old, new))
     if (login := limited_login(request)) and (groups := _foreign_groups(login, old, new)):
@@ -224,20 +238,20 @@ def require_own_changes(request: web.Request, old: Group, new: Group) -> None:
 
 
 def require_unprivileged(request: web.Request, old: RunSpec | None, new: RunSpec, users: TaskUsers) -> None:
-    """Raise ForbiddenChange if a definition would give a `deploy` login more than it has."""
+    """Raise ForbiddenChange if the new definition of an app or a pod would let a `deploy` user gain privileges."""
     if (login := limited_login(request)) and (violations := _overreach(login, old, new, users)):
         raise ForbiddenChange(login, violations, new.id)
 
 
 def require_unprivileged_job(request: web.Request, old: JobSpec | None, new: JobSpec, users: TaskUsers) -> None:
-    """The same for a job."""
+    """Raise ForbiddenChange if the new definition of a job would let a `deploy` user gain privileges."""
     login = limited_login(request)
     if login and (violations := _overreach(login, job_app(old) if old else None, job_app(new), users)):
         raise ForbiddenChange(login, in_job(new, violations), new.id)
 
 
 def require_own_vips(request: web.Request, old: RunSpec | None, new: RunSpec) -> None:
-    """Raise ForbiddenChange if a definition gains a VIP outside the caller's groups."""
+    """Raise ForbiddenChange if a definition gains a VIP (a virtual service address) outside the caller's groups."""
     login = limited_login(request)
     if login and (foreign := list(foreign_vips(old, new, login.covers))):
         own = " or ".join(login.groups)
@@ -253,12 +267,19 @@ def require_own_vips(request: web.Request, old: RunSpec | None, new: RunSpec) ->
 
 
 def _overreach(login: LoginEntry, old: RunSpec | None, new: RunSpec, users: TaskUsers) -> list[Violation]:
-    """Root on a host, memory without a limit, and the secrets of other groups, which a task could print."""
+    """Return a violation for each thing that the new definition would give this user beyond their rights.
+
+    These are root on a host, memory without a limit, and the secrets of other groups, which a task could print.
+    """
     return [*privileges_for(login, new, users), *lifted_memory(old, new), *foreign_secrets(login, secret_sources(new))]
 
 
 def privileges_for(login: LoginEntry, spec: RunSpec, users: TaskUsers) -> list[Violation]:
-    """Where groups have accounts, only a login for all groups may use one that others share."""
+    """Return a violation for each field that could make this user root, or run a task under a forbidden account.
+
+    If each group has its own Unix account, the tasks must use that one. Only a user who may change all groups may also
+    use the accounts that groups share.
+    """
     default, own = users.default(spec.id), users.of_group(spec.id)
     if own is None:
         return privileges(spec, default)
@@ -266,11 +287,13 @@ def privileges_for(login: LoginEntry, spec: RunSpec, users: TaskUsers) -> list[V
 
 
 def _foreign_groups(login: LoginEntry, old: Group, new: Group) -> list[str]:
-    """The groups that a change adds, removes or gives other dependencies, and that are not the login's."""
+    """Return the groups outside the login's own that a change adds, removes, or gives other dependencies."""
     before, after = ({group.id: group.dependencies for group in walk(root)} for root in (old, new))
 
     def is_changed(id: str) -> bool:
-        is_parent = any(below(id, own) for own in login.groups)  # it comes and goes with the login's own
+        # A parent of the login's own group is created and removed along with it. That is allowed, so a missing parent
+        # counts as one without dependencies.
+        is_parent = any(below(id, own) for own in login.groups)
         absent = () if is_parent else None
         return before.get(id, absent) != after.get(id, absent)
 

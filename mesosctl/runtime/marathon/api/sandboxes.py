@@ -1,8 +1,11 @@
-"""Reads files in the sandboxes of tasks.
+"""Reads files in the sandboxes of tasks, so that Marathon's API can serve their logs.
 
-The bundled master passes the requests on (`master/agent_files.py`). Apache's does not, so Marathon asks its agents.
+A sandbox is a task's working directory on its agent. mesosctl's own master passes file requests on to the agent
+(`master/agent_files.py`). The master of Apache Mesos does not, so with it Marathon asks the agent directly. `open_file`
+hides that difference.
 
-Requests carry the login of Marathon's client, never Marathon's own: the agent decides who may read a sandbox.
+Requests carry the credentials of Marathon's client, never Marathon's own, so that the agent decides who may read a
+sandbox.
 """
 
 from __future__ import annotations
@@ -22,21 +25,23 @@ from mesosctl.runtime.tls import Client
 
 _TIMEOUT = aiohttp.ClientTimeout(total=30, sock_connect=5)
 _SMALL_BYTES = 1024
-"""Read of an answer that is not a file."""
+"""The most bytes to read of a response that should be short, such as an error message or a file's size."""
 _JSON_BYTES = 2**22
-"""Read of the description of an agent, or of a piece of a file in base64."""
+"""The most bytes to read of a JSON response: the description of an agent, or a piece of a file in base64."""
 
 
 class LeadingMaster(NamedTuple):
     """The master that Marathon is subscribed to."""
 
     page: str
-    """Its URL for people, with the name that it announces."""
+    """The master's URL for display to people, with the host name that the master announces."""
     url: URL
     tls: Client | None
 
 
 class _Size(msgspec.Struct):
+    """The response of `/files/read` to the offset -1, in which `offset` is the file's size."""
+
     offset: int
 
 
@@ -60,15 +65,19 @@ class _ReadFile(msgspec.Struct):
 
 
 class SandboxFile(Protocol):
+    """A file in a sandbox on an agent, which is read over HTTP."""
+
     size: int
 
     async def measure(self) -> bool:
-        """Set `size`. Returns whether the file exists."""
+        """Ask for the file's size and store it in `size`. Return whether the file exists."""
 
     async def read(self, start: int, end: int) -> bytes: ...
 
 
 class _FileThroughMaster:
+    """A file that is read through mesosctl's master, which passes each request on to the agent."""
+
     def __init__(self, session: aiohttp.ClientSession, master: LeadingMaster, place: TaskPlace, path: str) -> None:
         self._session = session
         self._master = master
@@ -83,15 +92,23 @@ class _FileThroughMaster:
         return body is not None
 
     async def read(self, start: int, end: int) -> bytes:
-        """Uses a download, because `/files/read` answers with text, in which invalid bytes would shift the offsets."""
+        """Return the bytes from `start` up to `end`.
+
+        This downloads a range, because `/files/read` responds with text, in which invalid bytes would shift the
+        offsets.
+        """
         if start >= end:
             return b""
         return await self._get("download", end - start, {hdrs.RANGE: f"bytes={start}-{end - 1}"}) or b""
 
     async def _get(self, action: str, max_bytes: int, headers: dict[str, str], **query: str) -> bytes | None:
-        """None if there is no such file or range."""
+        """Call the agent's `/files/ACTION` through the master, and return up to `max_bytes` of the response.
+
+        Return None if the file or the range does not exist. Raise ApiError for any other error status.
+        """
         master, host = self._master, self._place.host
         url = master.url.with_path("/page/agents") / self._place.agent_id / "files" / action
+
         async with self._session.get(
             url.with_query(path=self._path, **query),
             headers=headers,
@@ -101,6 +118,8 @@ class _FileThroughMaster:
             if answer.status in (200, 206):
                 return await _at_most(answer, max_bytes)
             reason = (await _at_most(answer, _SMALL_BYTES)).decode(errors="replace").strip()
+
+        # A 404 that mentions the agent's id means that the agent is unknown, and not that the file is missing.
         if answer.status == 404 and self._place.agent_id in reason:
             raise _not_registered(host)
         if answer.status in (404, 416):
@@ -109,7 +128,10 @@ class _FileThroughMaster:
 
 
 class _FileAtAgent:
-    """A file that is read with the operator API, because Apache's `/files/download` has no ranges."""
+    """A file that is read directly from an agent of Apache Mesos.
+
+    It uses the operator API's call READ_FILE, because Apache's `/files/download` does not support ranges.
+    """
 
     def __init__(self, session: aiohttp.ClientSession, master: LeadingMaster, agent: _ListedAgent, path: str) -> None:
         self._session = session
@@ -126,7 +148,9 @@ class _FileAtAgent:
         return piece is not None
 
     async def read(self, start: int, end: int) -> bytes:
-        """Takes several requests if necessary, because the agent limits each answer."""
+        """Return the bytes from `start` up to `end`. That may take several requests, as the agent limits each
+        response.
+        """
         data = b""
         while (offset := start + len(data)) < end:
             piece = await self._piece(offset, end - offset)
@@ -136,7 +160,7 @@ class _FileAtAgent:
         return data
 
     async def _piece(self, offset: int, length: int) -> _Piece | None:
-        """None if there is no such file."""
+        """Return the file's size and up to `length` bytes from `offset`, or None if the file does not exist."""
         try:
             async with self._session.post(
                 self._url,
@@ -154,6 +178,7 @@ class _FileAtAgent:
 
 
 async def _agent_of(session: aiohttp.ClientSession, master: LeadingMaster, place: TaskPlace) -> _ListedAgent:
+    """Ask the master for the address of the task's agent. Raise a 404 error if that agent is not registered."""
     url = master.url.with_path("/slaves").with_query(slave_id=place.agent_id)
     async with session.get(url, allow_redirects=False, ssl=master.tls.context if master.tls else True) as answer:
         listed = msgspec.json.decode(await _json_body(answer, place.host), type=_Agents)
@@ -164,6 +189,7 @@ async def _agent_of(session: aiohttp.ClientSession, master: LeadingMaster, place
 
 
 async def _json_body(answer: aiohttp.ClientResponse, host: str) -> bytes:
+    """Return the still encoded body of a response. Raise ApiError unless its status is 200."""
     if answer.status != 200:
         raise _failure(host, answer.status, (await _at_most(answer, _SMALL_BYTES)).decode(errors="replace").strip())
     return await _at_most(answer, _JSON_BYTES)
@@ -174,7 +200,8 @@ def _not_registered(host: str) -> ApiError:
 
 
 def _failure(host: str, status: int, reason: str) -> ApiError:
-    if status in (401, 403):  # a 401 would make the browser forget its login for Marathon
+    # Passing on a 401 would make the browser forget its credentials for Marathon.
+    if status in (401, 403):
         return ApiError(403, f"Mesos does not let this login read the sandboxes on {host}")
     return ApiError(502, f"Cannot read the log on {host}: {reason or f'status {status}'}")
 
@@ -183,8 +210,13 @@ def _failure(host: str, status: int, reason: str) -> ApiError:
 async def open_file(
     master: LeadingMaster, login: str | None, framework_id: str, place: TaskPlace, name: str, *, asks_agent: bool
 ) -> AsyncIterator[SandboxFile | None]:
-    """A file in the sandbox of a task, or None. `login`: an `Authorization` header. Raises ApiError."""
+    """Open the file `name` in a task's sandbox for an `async with` block, which gets None if it does not exist.
+
+    `login` is the value of the client's `Authorization` header. With `asks_agent`, the file is read directly from the
+    agent, as Apache Mesos requires. A failure to connect or to read raises ApiError.
+    """
     headers = {hdrs.ACCEPT_ENCODING: "identity", **({hdrs.AUTHORIZATION: login} if login else {})}
+
     try:
         async with aiohttp.ClientSession(timeout=_TIMEOUT, headers=headers, auto_decompress=False) as session:
             agent = await _agent_of(session, master, place) if asks_agent else None
@@ -205,7 +237,7 @@ async def open_file(
 
 
 def executor_ids(place: TaskPlace) -> tuple[str, ...]:
-    """The ids that the task's executor may have; see `pod_info.py` and `task_info.py`."""
+    """Return the ids that the task's executor may have. `core/pod_info.py` and `core/task_info.py` choose them."""
     if place.container:
         incarnation = place.task_id.rpartition(".")[2]
         return (f"{place.instance}.{incarnation}",)
@@ -213,7 +245,7 @@ def executor_ids(place: TaskPlace) -> tuple[str, ...]:
 
 
 def _sandboxes(place: TaskPlace) -> list[str]:
-    """Where the sandbox may be, below the framework's executors."""
+    """Return the paths at which the task's sandbox may be, relative to the framework's directory of executors."""
     inner = f"/tasks/{place.task_id}" if place.container else ""
     return [f"{executor_id}/runs/latest{inner}" for executor_id in executor_ids(place)]
 
