@@ -61,11 +61,11 @@ class Logging:
             raise ValidationError(Violation("/logger", "must not be empty"))
 
         logger = _logger(change.logger)
-        before = logger.level
+        previous_level = logger.level
         log.info("The log level of %s is now %s", change.logger, change.level)
         logger.setLevel(_LEVELS[change.level])
         if change.durationSeconds is not None:
-            asyncio.get_running_loop().call_later(change.durationSeconds, logger.setLevel, before)
+            asyncio.get_running_loop().call_later(change.durationSeconds, logger.setLevel, previous_level)
         return answer(request, change)
 
 

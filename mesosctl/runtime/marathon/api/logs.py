@@ -53,15 +53,15 @@ class Logs:
         tail, `?executor=false` leaves out the lines that the Mesos executor wrote. A client follows the log by asking
         again from the response's `nextOffset`.
         """
-        context, name = self._context, request.query.get("file", FILES[0])
-        if name not in FILES:
+        context, file_name = self._context, request.query.get("file", FILES[0])
+        if file_name not in FILES:
             raise ValidationError(Violation("/file", f"must be one of {', '.join(FILES)}"))
-        offset, lines = number(request, "offset", 0), number(request, "tail", -1)
-        length = min(number(request, "length", _DEFAULT_BYTES if lines < 0 else MAX_BYTES), MAX_BYTES)
-        if lines >= 0 and "offset" in request.query:
+        offset, tail_lines = number(request, "offset", 0), number(request, "tail", -1)
+        length = min(number(request, "length", _DEFAULT_BYTES if tail_lines < 0 else MAX_BYTES), MAX_BYTES)
+        if tail_lines >= 0 and "offset" in request.query:
             raise ValidationError(Violation("/tail", "cannot be combined with offset"))
         with_executor = flag(request, "executor", default=True)
-        if lines < 0 and not with_executor:
+        if tail_lines < 0 and not with_executor:
             raise ValidationError(Violation("/executor", "can be false only with tail"))
 
         place, ended = _chosen(context.marathon, request)
@@ -70,25 +70,31 @@ class Logs:
         login = request.headers.get(hdrs.AUTHORIZATION)
 
         async with open_file(
-            context.master, login, context.archive.framework_id, place, name, asks_agent=context.flags.apache_mesos
+            context.master, login, context.archive.framework_id, place, file_name, asks_agent=context.flags.apache_mesos
         ) as file:
             if file is None and ended:
                 raise ApiError(404, f"The sandbox of {place.task_id} is no longer available on {place.host}")
             if file is None:  # the task is still staging
                 offset, size, data = 0, 0, b""
-            elif lines >= 0:
-                searched = lines if with_executor else max(lines, SEARCHED_LINES)
-                size, data = file.size, await _tail(file, searched, length)
+            elif tail_lines >= 0:
+                lines_to_read = tail_lines if with_executor else max(tail_lines, SEARCHED_LINES)
+                size, data = file.size, await _tail(file, lines_to_read, length)
                 offset = size - len(data)
             else:
                 size, offset = file.size, min(offset, file.size)
                 data = await file.read(offset, min(offset + length, size))
 
         # If the data end in the middle of a UTF-8 character, that character is left for the next request.
-        text, used = codecs.utf_8_decode(data, "replace", ended and offset + len(data) == size)
+        text, decoded_bytes = codecs.utf_8_decode(data, "replace", ended and offset + len(data) == size)
         if not with_executor:
-            text = _last_own_lines(text, lines)
-        position = {"file": name, "offset": offset, "nextOffset": offset + used, "size": size, "data": text}
+            text = _last_own_lines(text, tail_lines)
+        position = {
+            "file": file_name,
+            "offset": offset,
+            "nextOffset": offset + decoded_bytes,
+            "size": size,
+            "data": text,
+        }
         return answer(request, _view(place, ended) | position)
 
 
@@ -135,10 +141,10 @@ def _chosen(marathon: Marathon, request: web.Request) -> tuple[TaskPlace, bool]:
         if instance in (None, place.instance, place.task_id) and container in (None, place.container):
             return place, ended
 
-    named = f" '{instance}'" if instance else ""
+    selection = f" '{instance}'" if instance else ""
     if container:
-        named += f" with a container '{container}'"
-    raise ApiError(404, f"'{app_id}' has no running or recently ended instance{named}")
+        selection += f" with a container '{container}'"
+    raise ApiError(404, f"'{app_id}' has no running or recently ended instance{selection}")
 
 
 def _view(place: TaskPlace, ended: bool) -> dict[str, Any]:

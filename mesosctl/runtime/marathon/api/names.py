@@ -75,7 +75,7 @@ class NameTable:
     def digest(self) -> str:
         return f"{self._epoch}.{self._serial}"
 
-    def update(self, apps: dict[str, NamedApp], head: NamesAnswer) -> bool:
+    def update(self, apps: dict[str, NamedApp], header: NamesAnswer) -> bool:
         """Replace the table's content, and return whether anything has changed.
 
         `header` holds the fields of a response other than the apps, such as the addresses of the leaders.
@@ -84,14 +84,14 @@ class NameTable:
             # Forget the removed apps, so that the table does not grow forever. The altered header makes sure that this
             # counts as a change.
             self._epoch, self._apps = secrets.token_hex(8), {}
-            self._head = msgspec.structs.replace(head, digest="differs")
+            self._head = msgspec.structs.replace(header, digest="differs")
 
         known = self._apps
         changed = [id for id in known.keys() | apps.keys() if id not in known or known[id][1] != apps.get(id)]
-        if not changed and head == self._head:
+        if not changed and header == self._head:
             return False
 
-        self._serial, self._head, self._answers = self._serial + 1, head, {}
+        self._serial, self._head, self._answers = self._serial + 1, header, {}
         known |= {id: (self._serial, apps.get(id)) for id in changed}
         return True
 
@@ -110,8 +110,8 @@ class NameTable:
                 self._answers.clear()
             apps = {
                 id: msgspec.Raw(_encode(app))
-                for id, (changed, app) in self._apps.items()
-                if changed > serial and (app is not None or serial >= 0)
+                for id, (changed_at, app) in self._apps.items()
+                if changed_at > serial and (app is not None or serial >= 0)
             }
             document = msgspec.structs.replace(self._head, digest=self.digest, apps=apps, complete=serial < 0)
             self._answers[serial] = _encode(document)
@@ -174,17 +174,17 @@ class NameRoutes:
     def _refresh(self) -> None:
         """Recompute the table, and wake up the waiting requests if it has changed."""
         context = self._context
-        url, (host, _, port) = context.master and context.master.url, context.leadership.own.rpartition(":")
-        head = NamesAnswer(
+        master_url, (host, _, port) = context.master and context.master.url, context.leadership.own.rpartition(":")
+        header = NamesAnswer(
             "",
             {},
             complete=True,
             blank=context.marathon.root == Group(),
-            master=(url.host, url.port) if url and url.host and url.port else None,
+            master=(master_url.host, master_url.port) if master_url and master_url.host and master_url.port else None,
             marathon=(host.strip("[]"), int(port)) if int(port) else None,
         )
 
-        if self._table.update(self.apps(), head):
+        if self._table.update(self.apps(), header):
             self._changed.set()
             self._changed = asyncio.Event()
 
@@ -198,7 +198,7 @@ class NameRoutes:
         return {spec.id: _named(marathon, spec, self._lost[1].get(spec.id, {})) for spec in specs}
 
 
-def _named(marathon: Marathon, spec: RunSpec, lost: dict[str, str]) -> NamedApp:
+def _named(marathon: Marathon, spec: RunSpec, lost_to: dict[str, str]) -> NamedApp:
     """Return the DNS names, tasks and VIPs of one app or pod, with the problems that keep any from being served.
 
     `lost_to` has the names that it does not get because of a conflict, each with the app that gets the name.
@@ -217,14 +217,14 @@ def _named(marathon: Marathon, spec: RunSpec, lost: dict[str, str]) -> NamedApp:
             tuple(_upstreams(marathon, staying, vip.name, vip.port)),
         )
         for vip in labels
-        if f"{vip.name}.{VIP_DOMAIN}" not in lost
+        if f"{vip.name}.{VIP_DOMAIN}" not in lost_to
     }
 
     return NamedApp(
-        tuple(name for name in names_of(spec) if f"{name}.{DOMAIN}" not in lost),
+        tuple(name for name in names_of(spec) if f"{name}.{DOMAIN}" not in lost_to),
         tuple(map(_task, marathon.instances_in_dns(spec.id))),
         tuple(vips.values()),
-        (*problems, *(f"{name} is not served: it belongs to {holder}" for name, holder in lost.items())),
+        (*problems, *(f"{name} is not served: it belongs to {holder}" for name, holder in lost_to.items())),
     )
 
 
@@ -276,7 +276,11 @@ def _address(instance: Instance, index: int) -> tuple[str, int] | None:
 
     That is the agent's address and the host port. Without a host port, it is the container's own address and port.
     """
-    if number := next(iter(_host_ports(instance)[index:]), None):
-        return _host(instance), number
-    inside = getattr(ports_of(instance.app)[index], "containerPort", None)
-    return (instance.task.addresses[0], inside) if instance.task and instance.task.addresses and inside else None
+    if host_port := next(iter(_host_ports(instance)[index:]), None):
+        return _host(instance), host_port
+    container_port = getattr(ports_of(instance.app)[index], "containerPort", None)
+    return (
+        (instance.task.addresses[0], container_port)
+        if instance.task and instance.task.addresses and container_port
+        else None
+    )

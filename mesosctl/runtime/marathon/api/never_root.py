@@ -51,7 +51,7 @@ def _needs_mark(before: RunSpec | None, after: App, login: LoginEntry | None, us
         return after.is_never_root and before is not None and before.user == after.user
 
     if before is not None and before.resident and before.user is None and after.user is None:
-        return False  # an admin's app that may need root
+        return False  # This is an admin's app with data, which may need root.
 
     # Mark the app only if that makes a difference to the privileges that it would give this user.
     unmarked, marked = _with_mark(after, is_never_root=False), _with_mark(after, is_never_root=True)

@@ -44,12 +44,12 @@ class OverviewRoutes:
     async def show(self, request: web.Request) -> web.Response:
         """Respond with the app's diagnosis, DNS names, VIPs and volumes, and its warnings without duplicates."""
         marathon, spec = self._context.marathon, _requested_spec(self._context, request)
-        named = self._names.apps(spec.id)[spec.id] if marathon.has_names else NamedApp()
+        named_app = self._names.apps(spec.id)[spec.id] if marathon.has_names else NamedApp()
 
         warnings = (
             *_label_warnings(marathon, spec),
             *marathon.serving.warnings(spec),
-            *(AppWarning(code=WarningCode.NAME, message=problem) for problem in named.problems),
+            *(AppWarning(code=WarningCode.NAME, message=problem) for problem in named_app.problems),
             *_old_secrets(marathon, spec),
             *_rolled_back_secrets(marathon, spec),
             *task_warnings(marathon, spec),
@@ -57,8 +57,8 @@ class OverviewRoutes:
 
         overview = AppOverview(
             diagnosis=marathon.diagnosis(spec),
-            names=tuple(f"{name}.{DOMAIN}" for name in named.names),
-            vips=tuple(f"{vip.name}.{VIP_DOMAIN}:{vip.port}" for vip in named.vips),
+            names=tuple(f"{name}.{DOMAIN}" for name in named_app.names),
+            vips=tuple(f"{vip.name}.{VIP_DOMAIN}:{vip.port}" for vip in named_app.vips),
             volumes=tuple(_volumes(marathon, spec)),
             warnings=tuple(dict.fromkeys(warnings)),
         )
@@ -76,8 +76,8 @@ class OverviewRoutes:
 
         places = [place for instance in context.marathon.instances(spec.id) for place in task_places(instance)]
         login = request.headers.get(hdrs.AUTHORIZATION)
-        used = await measure(context.master, login, context.archive.framework_id, places)
-        return answer(request, {"instances": used})
+        usage_by_instance = await measure(context.master, login, context.archive.framework_id, places)
+        return answer(request, {"instances": usage_by_instance})
 
 
 def _requested_spec(context: Context, request: web.Request) -> RunSpec:
@@ -115,12 +115,12 @@ def _label_warnings(marathon: Marathon, spec: RunSpec) -> list[AppWarning]:
 
 def _old_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
     """Yield a warning for each secret that has changed since some of the running instances were launched."""
-    holders: Counter[str] = Counter()
+    instance_counts: Counter[str] = Counter()
     for instance in marathon.instances(spec.id):
         if instance.task and not marathon.is_leaving(instance):
-            holders.update(marathon.secrets.old_values(instance.app, instance.task.staged_at))
+            instance_counts.update(marathon.secrets.old_values(instance.app, instance.task.staged_at))
 
-    for name, count in sorted(holders.items()):
+    for name, count in sorted(instance_counts.items()):
         subject = "1 instance still runs" if count == 1 else f"{count} instances still run"
         message = f"{subject} with the old value of the secret {name}"
         yield AppWarning(code=WarningCode.OLD_SECRET, message=message, fix="restart it to use the new value")

@@ -55,8 +55,8 @@ def routes_below(
 def route_of(request: web.Request) -> Route | None:
     """Return the route that will handle a request, or None if there is none."""
     match = request.match_info
-    if below := _below(match.route):
-        return below.route(request)
+    if dispatcher := _below(match.route):
+        return dispatcher.route(request)
     if match.route.resource is None:
         return None
     return Route(f"{_method(request.method)} {match.route.resource.canonical}", match)

@@ -37,7 +37,7 @@ def pod_status(marathon: Marathon, pod: Pod, failure: Json | None) -> Json:
     many instances, their list is lazy (a `Later`).
     """
     instances = marathon.instances(pod.id)
-    current = [
+    is_stable_and_current = [
         _state(marathon, instance) == "STABLE" and config_version(instance.app) == config_version(pod)
         for instance in instances
     ]
@@ -45,14 +45,16 @@ def pod_status(marathon: Marathon, pod: Pod, failure: Json | None) -> Json:
     view: Json = {
         "id": pod.id,
         "spec": pod_json(pod),
-        "status": "STABLE" if sum(current) >= pod.instances and len(current) == pod.instances else "DEGRADED",
+        "status": "STABLE"
+        if sum(is_stable_and_current) >= pod.instances and len(is_stable_and_current) == pod.instances
+        else "DEGRADED",
         "instances": later_if_many(partial(instance_status, marathon), instances),
         "terminationHistory": [_termination(failure)] if failure else [],
         "diagnosis": marathon.diagnosis(pod),
     }
 
-    changed = max([seconds(pod.version), *(instance.since for instance in instances)])
-    return {**view, **_times(changed), "lastChanged": version_text(changed)}
+    last_changed = max([seconds(pod.version), *(instance.since for instance in instances)])
+    return {**view, **_times(last_changed), "lastChanged": version_text(last_changed)}
 
 
 def instance_status(marathon: Marathon, instance: Instance) -> Json:
@@ -99,10 +101,10 @@ def killed_instance(marathon: Marathon, instance: Instance) -> Json:
     sends, because its clients rely on them.
     """
     agent, pod = instance.agent, instance.app
-    started = [task.started_at for task in instance.tasks if task.started_at is not None]
+    start_times = [task.started_at for task in instance.tasks if task.started_at is not None]
     state: Json = {"condition": _named(instance.condition), "since": version_text(instance.since)}
-    if started:
-        state["activeSince"] = version_text(min(started))
+    if start_times:
+        state["activeSince"] = version_text(min(start_times))
 
     view: Json = {
         "instanceId": {"idString": instance.id},
@@ -155,12 +157,12 @@ def _container(container: PodContainer, task: InstanceTask) -> Json:
     healthy = task.status.healthy if task.status else None
     endpoints = []
     for endpoint, port in zip(container.endpoints, task.ports, strict=True):
-        shown: Json = {"name": endpoint.name}
+        endpoint_view: Json = {"name": endpoint.name}
         if port is not None:
-            shown["allocatedHostPort"] = port
+            endpoint_view["allocatedHostPort"] = port
         if container.healthCheck is not None and healthy is not None:
-            shown["healthy"] = healthy
-        endpoints.append(shown)
+            endpoint_view["healthy"] = healthy
+        endpoints.append(endpoint_view)
 
     view: Json = {
         "name": container.name,
@@ -200,8 +202,8 @@ def _networks(tasks: Sequence[InstanceTask]) -> list[Json]:
     for task in tasks:
         container = task.status.container_status if task.status else None
         for info in container.network_infos if container else ():
-            known = networks.setdefault(info.name, [])
-            known += [ip for address in info.ip_addresses if (ip := address.ip_address) and ip not in known]
+            known_ips = networks.setdefault(info.name, [])
+            known_ips += [ip for address in info.ip_addresses if (ip := address.ip_address) and ip not in known_ips]
 
     return [
         {**({"name": name} if name else {}), "addresses": addresses}

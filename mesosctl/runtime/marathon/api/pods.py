@@ -77,7 +77,7 @@ class Pods:
         return await answer_in_pieces(request, self._status(self._pod(id)))
 
     async def versions(self, request: web.Request, id: str) -> web.Response:
-        self._pod(id)
+        self._pod(id)  # raises a 404 error for an unknown pod
         return answer(request, self._context.archive.pod_versions(id))
 
     async def version(self, request: web.Request, id: str, version: str) -> web.Response:
@@ -96,15 +96,15 @@ class Pods:
     async def replace(self, request: web.Request, id: str) -> web.Response:
         """Replace the definition of an existing pod. If the body has an id, it must be the one in the URL."""
         raw = await definition(request, "pod")
-        meant = {"id": id} | raw if isinstance(raw, dict) else raw
-        if id_of(meant) not in (id, ""):
+        raw_with_id = {"id": id} | raw if isinstance(raw, dict) else raw
+        if id_of(raw_with_id) not in (id, ""):
             raise ValidationError(Violation("/id", f"must be {id}, as in the URL"))
 
-        deployment = await self._deploy(request, Edit("pod", id, meant, Presence.EXISTING), "pod_updated_event")
+        deployment = await self._deploy(request, Edit("pod", id, raw_with_id, Presence.EXISTING), "pod_updated_event")
         return self._answer(request, deployment, id, 200)
 
     async def delete(self, request: web.Request, id: str) -> web.Response:
-        self._pod(id)
+        self._pod(id)  # raises a 404 error for an unknown pod
         deployment = await self._deploy(request, Edit("removal", id), "pod_deleted_event")
         return announce(empty_response(202), deployment, f"/v2/deployments/{deployment.id}")
 

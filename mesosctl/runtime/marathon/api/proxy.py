@@ -102,12 +102,12 @@ class Proxy:
         async def lead(request: web.Request, handler: Handler) -> web.StreamResponse:
             leadership = self._leadership
             path = route_path(request)
-            own = path == "/" or path.startswith(_OWN)
+            is_local_path = path == "/" or path.startswith(_OWN)
 
             while True:
-                if not own:
+                if not is_local_path:
                     await self._settle()
-                if own or leadership.serves:
+                if is_local_path or leadership.serves:
                     response = await handler(request)
                     if leadership.ready and not response.prepared:
                         response.headers[LEADER] = f"{self._scheme}://{leadership.own}"
@@ -116,11 +116,13 @@ class Proxy:
                 leader = leadership.leader or ""
                 try:
                     return await self._send_while_it_leads(request, leader)
-                except _LeaderAbsentError:  # it has not seen the request, which its successor can therefore get
+                except _LeaderAbsentError:
+                    # The leader has not seen the request, so it is safe to send it to a successor.
                     if not await _soon(partial(self._is_replaced, leader)):
                         raise ApiError(502, "Connection to leader refused.") from None
                 except TimeoutError:
-                    if request.method not in ("GET", "HEAD"):  # the old leader may have made the change
+                    # The leader was replaced. Only reads are repeated, because it may already have made a change.
+                    if request.method not in ("GET", "HEAD"):
                         raise ApiError(504, "Connection to leader timed out.") from None
 
         return lead
@@ -130,21 +132,21 @@ class Proxy:
 
         A leader that hangs would never respond.
         """
-        limit = asyncio.timeout(None)
-        self._waiting[limit] = leader
+        timeout = asyncio.timeout(None)
+        self._waiting[timeout] = leader
         try:
-            async with limit:
+            async with timeout:
                 return await self._send_on(request, leader)
         finally:
-            del self._waiting[limit]
+            del self._waiting[timeout]
 
     def _follow(self) -> None:
         """Forget the negotiated TLS settings, and abort the requests that are waiting for a former leader."""
         self._agreed = None
-        now = self._leadership.leader
-        for limit, leader in self._waiting.items():
-            if now not in (None, leader) and not limit.expired():
-                limit.reschedule(0)
+        current_leader = self._leadership.leader
+        for timeout, leader in self._waiting.items():
+            if current_leader not in (None, leader) and not timeout.expired():
+                timeout.reschedule(0)
 
     async def _settle(self) -> None:
         """Wait until this Marathon or another one leads. Raise a 503 error if none does within `WAIT_SECONDS`."""
@@ -172,8 +174,8 @@ class Proxy:
         # The leader compares the `Origin` header with the host that the client asked for.
         headers.add(FORWARDED_HOST, request.headers.get(hdrs.HOST, ""))
         headers[CLIENT] = voucher(request)
-        forwarded = [*request.headers.getall(_FORWARDED_FOR, []), request.remote or ""]
-        headers[_FORWARDED_FOR] = ",".join(address for address in forwarded if address)
+        forwarded_for = [*request.headers.getall(_FORWARDED_FOR, []), request.remote or ""]
+        headers[_FORWARDED_FOR] = ",".join(address for address in forwarded_for if address)
 
         data = await request.read() if request.body_exists else None
         if data is not None:
@@ -242,12 +244,12 @@ class Proxy:
 
 async def _soon(condition: Callable[[], bool]) -> bool:
     """Wait up to `WAIT_SECONDS` for the condition to become true, and return whether it did."""
-    left = WAIT_SECONDS
+    seconds_left = WAIT_SECONDS
     while not condition():
-        if left <= 0:
+        if seconds_left <= 0:
             return False
         await asyncio.sleep(POLL_SECONDS)
-        left -= POLL_SECONDS
+        seconds_left -= POLL_SECONDS
     return True
 
 

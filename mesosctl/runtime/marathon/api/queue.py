@@ -50,8 +50,8 @@ class Queue:
 
     async def reset(self, request: web.Request) -> web.Response:
         """Handle `DELETE /v2/queue/{id}/delay`, which resets the backoff delay of an app in the queue."""
-        id, slash, what = request.match_info["path"].rpartition("/")
-        if not slash or what != "delay":
+        id, slash, last_segment = request.match_info["path"].rpartition("/")
+        if not slash or last_segment != "delay":
             raise web.HTTPNotFound
 
         id = absolute(id)
@@ -66,7 +66,7 @@ class Queue:
 
 def _view(item: QueueItem, with_offers: bool) -> Json:
     """Return the JSON of one queue item: the app, the number of waiting instances, the delay, and the offers seen."""
-    left = max(0.0, item.delayed_until - time.time())
+    delay_left = max(0.0, item.delayed_until - time.time())
     summary: Json = {
         "processedOffersCount": item.processed,
         "unusedOffersCount": item.unused,
@@ -81,7 +81,7 @@ def _view(item: QueueItem, with_offers: bool) -> Json:
     view = {
         **_definition(item.app),
         "count": item.count,
-        "delay": {"timeLeftSeconds": int(left), "overdue": left <= 0},
+        "delay": {"timeLeftSeconds": int(delay_left), "overdue": delay_left <= 0},
         "since": version_text(item.since),
         "processedOffersSummary": summary,
     }

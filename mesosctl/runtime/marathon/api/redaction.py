@@ -42,11 +42,13 @@ async def redact_answers(request: web.Request, handler: Handler) -> web.StreamRe
     if response.headers.popall(hdrs.CONTENT_ENCODING, None):
         body = await asyncio.to_thread(gzip.decompress, body)
 
-    answer = body_response(request, await redacted(bytes(body), login), response.content_type, response.status)
+    redacted_response = body_response(
+        request, await redacted(bytes(body), login), response.content_type, response.status
+    )
     for name, value in response.headers.items():
         if name != hdrs.CONTENT_LENGTH:
-            answer.headers.setdefault(name, value)
-    return answer
+            redacted_response.headers.setdefault(name, value)
+    return redacted_response
 
 
 async def redacted(json: bytes, login: LoginEntry) -> bytes:

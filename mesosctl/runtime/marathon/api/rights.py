@@ -169,13 +169,13 @@ async def authorize(request: web.Request, handler: Handler) -> web.StreamRespons
     if login := limited_login(request):
         route = route_of(request)
         # Without a route, the request only gets a 404 or 405 response, which any reader may see.
-        kinds = RIGHTS.get(route.name, ADMIN) if route else READ
-        if login.kind not in kinds:
+        allowed_kinds = RIGHTS.get(route.name, ADMIN) if route else READ
+        if login.kind not in allowed_kinds:
             raise ApiError(403, f"Login '{login.name}' ({login.kind}) may not {request.method} {request.path}")
 
-        if route and kinds == DEPLOY and APP in route.parameters:
+        if route and allowed_kinds == DEPLOY and APP in route.parameters:
             require_own(request, [absolute(route.parameters[APP])])
-        if route and kinds == DEPLOY and "job" in route.parameters:
+        if route and allowed_kinds == DEPLOY and "job" in route.parameters:
             require_own(request, [job_path(route.parameters["job"])])
     return await handler(request)
 
@@ -191,13 +191,13 @@ def require_own(request: web.Request, ids: Collection[str]) -> None:
 
     Ids that the request's path does not already show are also added to its line in the audit log.
     """
-    if unnamed := [id for id in ids if not request.path.endswith(id) and f"{id}/" not in request.path]:
-        describe(request, target=f"{request.path} ({', '.join(unnamed)})")
+    if ids_not_in_path := [id for id in ids if not request.path.endswith(id) and f"{id}/" not in request.path]:
+        describe(request, target=f"{request.path} ({', '.join(ids_not_in_path)})")
 
     login = limited_login(request)
-    if login and (foreign := [id for id in ids if login.kind != "deploy" or not login.covers(id)]):
-        own = " or ".join(login.groups)
-        raise ForbiddenChange(login, [Violation("/id", f"{id} is not in {own}") for id in foreign])
+    if login and (foreign_ids := [id for id in ids if login.kind != "deploy" or not login.covers(id)]):
+        own_groups = " or ".join(login.groups)
+        raise ForbiddenChange(login, [Violation("/id", f"{id} is not in {own_groups}") for id in foreign_ids])
 
 
 def require_own_secret(request: web.Request, name: str) -> None:
@@ -208,9 +208,9 @@ def require_own_secret(request: web.Request, name: str) -> None:
 
 def foreign_secrets(login: LoginEntry, names: Iterable[tuple[str, str]]) -> list[Violation]:
     """Return a violation for each secret outside the login's groups. `names` has pairs of a field's path and a name."""
-    own = " or ".join(login.groups)
+    own_groups = " or ".join(login.groups)
     return [
-        Violation(path, f"the secret {name} is not in {own}")
+        Violation(path, f"the secret {name} is not in {own_groups}")
         for path, name in names
         if not login.covers(secret_group(name))
     ]
@@ -254,11 +254,11 @@ def require_own_vips(request: web.Request, old: RunSpec | None, new: RunSpec) ->
     """Raise ForbiddenChange if a definition gains a VIP (a virtual service address) outside the caller's groups."""
     login = limited_login(request)
     if login and (foreign := list(foreign_vips(old, new, login.covers))):
-        own = " or ".join(login.groups)
+        own_groups = " or ".join(login.groups)
         violations = [
             Violation(
                 f"{port_field(new, vip.port_index)}/labels",
-                f"the VIP {vip.path} is not in {own}",
+                f"the VIP {vip.path} is not in {own_groups}",
                 fix=f"use a path such as {new.id}:{vip.port}",
             )
             for vip in foreign
@@ -280,10 +280,12 @@ def privileges_for(login: LoginEntry, spec: RunSpec, users: TaskUsers) -> list[V
     If each group has its own Unix account, the tasks must use that one. Only a user who may change all groups may also
     use the accounts that groups share.
     """
-    default, own = users.default(spec.id), users.of_group(spec.id)
-    if own is None:
-        return privileges(spec, default)
-    return privileges(spec, default, (own, users.shared, NOBODY) if login.covers("/") else (own,))
+    default_account, group_account = users.default(spec.id), users.of_group(spec.id)
+    if group_account is None:
+        return privileges(spec, default_account)
+    return privileges(
+        spec, default_account, (group_account, users.shared, NOBODY) if login.covers("/") else (group_account,)
+    )
 
 
 def _foreign_groups(login: LoginEntry, old: Group, new: Group) -> list[str]:
@@ -293,7 +295,7 @@ def _foreign_groups(login: LoginEntry, old: Group, new: Group) -> list[str]:
     def is_changed(id: str) -> bool:
         # A parent of the login's own group is created and removed along with it. That is allowed, so a missing parent
         # counts as one without dependencies.
-        is_parent = any(below(id, own) for own in login.groups)
+        is_parent = any(below(id, own_group) for own_group in login.groups)
         absent = () if is_parent else None
         return before.get(id, absent) != after.get(id, absent)
 
