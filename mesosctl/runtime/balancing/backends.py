@@ -1,4 +1,8 @@
-"""A backend of HAProxy: a route, and the tasks that get its traffic."""
+"""Describes an HAProxy backend, and chooses the tasks that get its traffic.
+
+Each backend serves one route, which is one published port of a Marathon app. The app's tasks are the route's upstreams.
+The ingress and the service for DNS names and virtual IPs both use this module.
+"""
 
 from __future__ import annotations
 
@@ -7,11 +11,14 @@ from typing import NamedTuple
 from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
 
 ServerSlot = tuple[str, int] | None
-"""The address of a task, or None if the slot is free."""
+"""The host and port of the task in one of a backend's `server` lines, or None if the slot is free."""
 
 
 class ProxyBackend(NamedTuple):
-    """The tasks behind a route, in a fixed number of slots, which the runtime API can fill and empty."""
+    """A route and the tasks that serve it.
+
+    The tasks occupy a fixed number of server slots, which HAProxy's runtime API can fill and empty without a reload.
+    """
 
     route: IngressRoute
     is_public: bool
@@ -23,15 +30,19 @@ class ProxyBackend(NamedTuple):
 
 
 def backend_name(route: IngressRoute) -> str:
-    """Ids contain no underscore, so names are unique."""
+    """Return the name of a route's backend, such as `shop_web:0` for the first port of `/shop/web`.
+
+    The name is unique, because app ids cannot contain underscores.
+    """
     return f"{route.app[1:].replace('/', '_')}:{route.index}"
 
 
 def usable(upstreams: tuple[Upstream, ...], in_use: set[str]) -> list[Upstream]:
-    """Return the tasks that get requests: the ready ones, and those in use whose health is unknown.
+    """Return the tasks that should get requests. `in_use` has the ids of the tasks that get requests now.
 
-    If there are none, all unreachable tasks get them. Agents are lost one after another, so keeping only those in use
-    would send an app's whole load to its last task.
+    A task qualifies if it is ready, or if its health is unknown and it is already in use. If none qualifies, all
+    unreachable tasks are returned, even those not in use. Agents are lost one after another, so keeping only the tasks
+    in use would send an app's whole load to its last task.
     """
     serving = [
         upstream

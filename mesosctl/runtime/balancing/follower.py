@@ -1,7 +1,11 @@
-"""Follows a route of Marathon that waits for changes, on whichever of its hosts answers.
+"""Long-polls an endpoint of Marathon, and fails over to another Marathon server when the one in use stops answering.
 
-A leader that hangs closes no connection, and cannot be told from a slow one. So while an answer is overdue, the other
-Marathons are asked who leads. They hold that question until there is a leader that answers.
+The ingress and the service for DNS names subclass `MarathonFollower` to learn about changes of apps and tasks. Each
+answer has a digest, which the next request sends back so that Marathon waits until something has changed.
+
+A Marathon leader that hangs does not close its connections, so it looks just like a slow one. While an answer is
+overdue, the follower therefore asks the other servers who the leader is. They delay their reply until there is a leader
+that responds.
 """
 
 from __future__ import annotations
@@ -26,11 +30,14 @@ T = TypeVar("T")
 _TIMEOUT = aiohttp.ClientTimeout(total=30, sock_connect=2, sock_read=10)
 _LEADER = "X-Marathon-Leader"
 FIRST_ANSWER_SECONDS = 0.5
+"""After this time, the first answer is overdue. Marathon normally sends it at once."""
 NEXT_ANSWER_SECONDS = 5.5
-"""When an answer is overdue. Marathon gives the first one at once, and waits five seconds for a change after that."""
+"""After this time, a later answer is overdue. Marathon waits up to five seconds for a change."""
 
 
 class MarathonAccess(Protocol):
+    """The settings for reaching Marathon: the servers' URLs, credentials as `name:password`, and CAs as PEM."""
+
     @property
     def marathons(self) -> tuple[str, ...]: ...
     @property
@@ -45,14 +52,17 @@ class MarathonConnection(NamedTuple):
 
 
 class _NewLeaderError(Exception):
-    """The Marathon at `url` reaches a new leader, while the one in use does not answer."""
+    """The Marathon server in use does not answer, and the one at `url` reports a new leader."""
 
     def __init__(self, url: str) -> None:
         self.url = url
 
 
 class MarathonFollower(ABC):
+    """The base class for polling one endpoint of Marathon. A subclass implements `_poll`."""
+
     def __init__(self, access: Callable[[], MarathonAccess], what: str, retry_seconds: float) -> None:
+        """`access` returns the current settings. `what` is the word for the polled data in log messages."""
         self._access = access
         self._what = what
         self._retry_seconds = retry_seconds
@@ -65,6 +75,7 @@ class MarathonFollower(ABC):
         self._is_failing = False
 
     async def follow(self) -> None:
+        """Poll Marathon forever. After an error, continue with the next server in the list."""
         url = ""
         while True:
             access = self._access()
@@ -82,13 +93,13 @@ class MarathonFollower(ABC):
 
     @abstractmethod
     async def _poll(self, session: aiohttp.ClientSession, url: str, digest: str) -> str:
-        """Wait for an answer that differs from the one with this digest ("": none yet), and return its digest.
+        """Wait for an answer that differs from the one with `digest`, process it, and return its digest.
 
-        It is cancelled if there is a new leader meanwhile.
+        `digest` is empty for the first request. The call is cancelled if a new leader is found meanwhile.
         """
 
     async def _next_answer(self, session: aiohttp.ClientSession, url: str, path: str, digest: str, kind: type[T]) -> T:
-        """The request of `_poll`."""
+        """Send one long-poll request for `path`, and return the answer decoded as `kind`. A helper for `_poll`."""
         async with session.get(f"{url}{path}", params={"after": digest}, raise_for_status=True) as response:
             answer = msgspec.json.decode(await response.read(), type=kind)
         if not digest:
@@ -96,7 +107,7 @@ class MarathonFollower(ABC):
         return answer
 
     async def _follow_at(self, access: MarathonAccess, url: str) -> None:
-        """Follow one Marathon until the settings change."""
+        """Poll the Marathon server at `url` until the settings change or an error is raised."""
         others = [other for other in access.marathons if other != url]
         async with self._session(access) as session:
             self.connection = MarathonConnection(session, url)
@@ -111,10 +122,14 @@ class MarathonFollower(ABC):
     async def _poll_while_it_leads(
         self, session: aiohttp.ClientSession, url: str, digest: str, others: list[str]
     ) -> str:
-        """Raises _NewLeaderError, and what `_poll` raises."""
+        """Run `_poll` once and return the new digest, while watching the servers `others` for a new leader.
+
+        Raises _NewLeaderError if one of them reports a new leader first. Errors of `_poll` are passed on.
+        """
         patience = NEXT_ANSWER_SECONDS if digest else FIRST_ANSWER_SECONDS
         poll = asyncio.create_task(self._poll(session, url, digest))
         lookouts = {asyncio.create_task(self._new_leader(session, other, patience)): other for other in others}
+
         tasks = [poll, *lookouts]
         try:
             ended, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -122,6 +137,7 @@ class MarathonFollower(ABC):
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
+
         if poll in ended:
             return poll.result()
         lookout = ended.pop()
@@ -129,7 +145,7 @@ class MarathonFollower(ABC):
         raise _NewLeaderError(lookouts[lookout])
 
     async def _new_leader(self, session: aiohttp.ClientSession, url: str, patience: float) -> str:
-        """After `patience` seconds, ask the Marathon at `url` until a new leader answers. Returns that leader."""
+        """Wait `delay` seconds, then keep asking the server at `url` for the leader. Return it once it has changed."""
         pause = patience
         while True:
             await asyncio.sleep(pause)
@@ -140,7 +156,9 @@ class MarathonFollower(ABC):
                 if leader not in (None, self._leader):
                     return leader
                 if response.status < 500:
-                    pause = NEXT_ANSWER_SECONDS  # the leader is only slow, and every host's questions would add to that
+                    # The leader is only slow. Ask less often, because frequent requests from every host would add to
+                    # its load.
+                    pause = NEXT_ANSWER_SECONDS
 
     def _session(self, access: MarathonAccess) -> aiohttp.ClientSession:
         login = {"Authorization": f"Basic {b64encode(access.login.encode()).decode()}"} if access.login else {}
@@ -152,10 +170,12 @@ class MarathonFollower(ABC):
     async def _note_leader(
         self, session: aiohttp.ClientSession, context: object, request: aiohttp.TraceRequestEndParams
     ) -> None:
+        """Remember the leader that a poll's response header reports. aiohttp calls this after every request."""
         if not request.url.path.endswith("/v2/leader"):
             self._leader = request.response.headers.get(_LEADER, self._leader)
 
     def _failed(self, url: str, error: Exception) -> None:
+        """Store an error in `trouble`. Only the first of consecutive failures is logged."""
         reason = f"status {error.status}" if isinstance(error, aiohttp.ClientResponseError) else str(error)
         self.trouble = f"cannot follow Marathon at {url}: {reason or 'no answer in time'}"
         if not self._is_failing:

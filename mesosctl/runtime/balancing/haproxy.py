@@ -1,5 +1,9 @@
-"""The HAProxy process, in master-worker mode: a reload hands the listening sockets to a new worker, and the old one
-finishes its connections."""
+"""Starts, reloads, controls and stops an HAProxy process, for the ingress and for virtual IPs.
+
+HAProxy runs in master-worker mode. On a reload, the master hands the listening sockets to a new worker, while the old
+worker finishes its open connections. This module talks to the master and to the current worker through two Unix sockets
+in the run directory.
+"""
 
 from __future__ import annotations
 
@@ -16,18 +20,24 @@ from mesosctl.runtime.atomic_files import write_atomically
 
 START_SECONDS = 60
 STOP_SECONDS = 20
-"""How long open connections may take at a shutdown."""
+"""How long open connections get to finish when HAProxy is stopped."""
 _MASTER, _WORKER = "master.sock", "worker.sock"
 _POLL_SECONDS = 0.02
 _GLANCE_SECONDS = 1.0
-"""A worker that fails to start may leave a connection to its socket unanswered."""
+"""The timeout for probing a new worker. One that fails to start may never answer a connection to its socket."""
 _MOST_DESCRIPTORS = 2**20
 _COMMANDS_A_LINE = 20
 _NOT_LOADED = "HAProxy did not load its configuration; its messages are in the log"
 _MASTER_LINE = re.compile(r"(?m)^(\d+) +master +(?:\d+ +)?(\d+) +(?:\[failed|\d+d)")
-"""Of `show proc`: the process id, up to 2.4 a relative one, the count of reloads, and then failures or the uptime."""
+"""Matches the master's line in the output of `show proc`, and captures its pid and its number of reloads.
+
+The columns are the pid, the type, a relative pid (up to HAProxy 2.4), the reloads, and the failures or the uptime.
+"""
 _DOWN_SERVER = re.compile(r"(?m)^\d+ (\S+) \d+ (\S+) \S+ 0 ")
-"""A line of `show servers state`: the backend's id and name, the server's id, name and address, and its state."""
+"""Matches a server that is down in the output of `show servers state`, and captures its backend and its name.
+
+The columns are the backend's id and name, the server's id, name and address, and its state.
+"""
 
 
 class HaproxyError(Exception):
@@ -38,22 +48,25 @@ class _Processes(NamedTuple):
     """The master's answer to `show proc`."""
 
     reloads: int
-    """How often it has begun one."""
+    """How many reloads the master has begun."""
     workers: list[int]
-    """Process ids, also of old workers and of one that is still starting."""
+    """The pids of all workers, including old ones and one that is still starting."""
 
 
 def connection_limit() -> str:
-    """Lines for the section `global`.
+    """Return the lines for HAProxy's `global` section that set `maxconn` from the limit on open files.
 
-    Left to itself, HAProxy reserves a descriptor for the check of every slot, though few run at a time. So more apps
-    would leave fewer connections, and at last it would not start. A connection takes two descriptors.
+    By default, HAProxy reserves a descriptor for the health check of every server slot, although few checks run at a
+    time. More apps would then leave fewer connections, until HAProxy refused to start. Each connection needs two
+    descriptors.
     """
     descriptors = min(resource.getrlimit(resource.RLIMIT_NOFILE)[1], _MOST_DESCRIPTORS)
     return f"  maxconn {descriptors * 2 // 5}\n  no strict-limits"
 
 
 class HaproxyPlace(Protocol):
+    """The settings that locate the HAProxy program, and the directory for its configuration and sockets."""
+
     @property
     def haproxy(self) -> str: ...
     @property
@@ -61,6 +74,8 @@ class HaproxyPlace(Protocol):
 
 
 class Haproxy:
+    """One HAProxy master process with its workers. The first `load` starts it."""
+
     def __init__(self, settings: HaproxyPlace) -> None:
         self._program = settings.haproxy
         self._folder = Path(settings.run_dir)
@@ -74,22 +89,24 @@ class Haproxy:
         return self._process is not None and self._process.returncode is not None
 
     async def objection(self, configuration: str) -> str:
-        """Why HAProxy refuses a configuration; "" if it is valid."""
+        """Have HAProxy validate a configuration. Return its error message, or "" if the configuration is valid."""
         candidate = self._folder / "candidate.cfg"
         candidate.write_text(configuration)
         check = await asyncio.create_subprocess_exec(
             self._program, "-c", "-f", candidate, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT
         )
         output = (await check.communicate())[0].decode(errors="replace")
+
         if check.returncode == 0:
             return ""
         alert = re.search(r"\[ALERT\].*? : (.*)", output)
         return alert[1] if alert else f"exit status {check.returncode}"
 
     async def load(self, configuration: str) -> None:
-        """Start or reload, and wait until the new worker serves. Raises HaproxyError; the previous one then continues.
+        """Start or reload HAProxy with a configuration, and wait until the new worker serves it.
 
-        The configuration must have a stats socket at `worker.sock`.
+        The configuration must define a stats socket at `worker.sock`. Raises HaproxyError if loading fails, in which
+        case the previous worker keeps running.
         """
         write_atomically(self._file, configuration.encode())
         try:
@@ -100,13 +117,15 @@ class Haproxy:
             raise HaproxyError(f"HAProxy did not load its configuration within {START_SECONDS} seconds") from None
 
     async def tell(self, commands: Sequence[str]) -> None:
-        """Run commands of the runtime API, also in old workers, whose clients may send one more request.
+        """Run commands of HAProxy's runtime API in every worker.
 
-        Raises HaproxyError if the current worker refuses one.
+        Old workers get them too, because their clients may still send one more request. Raises HaproxyError only if the
+        current worker does not answer or rejects a command.
         """
         processes = await self._processes()
         if not processes or self._worker not in processes.workers:
             raise HaproxyError("HAProxy does not answer")
+
         for worker in processes.workers:
             for start in range(0, len(commands), _COMMANDS_A_LINE):
                 batch = commands[start : start + _COMMANDS_A_LINE]
@@ -117,12 +136,12 @@ class Haproxy:
                     raise HaproxyError(f"HAProxy's runtime API: {errors[0]}")
 
     async def failed_servers(self) -> set[tuple[str, str]]:
-        """The servers that are down, as backend and name. Those of free slots are too."""
+        """Return (backend name, server name) for each server that is down. Free slots count as down too."""
         table = await self._ask(_WORKER, "show servers state") or ""
         return set(_DOWN_SERVER.findall(table))
 
     async def stop(self) -> None:
-        """Stop accepting connections, and let the open ones finish."""
+        """Stop HAProxy gracefully, and terminate it if its connections are still open after `STOP_SECONDS`."""
         if not self._process or self.has_exited:
             return
         self._process.send_signal(signal.SIGUSR1)
@@ -134,7 +153,7 @@ class Haproxy:
             await self._process.wait()
 
     async def _begin_load(self) -> _Processes:
-        """Returns what ran before."""
+        """Start HAProxy, or signal it to reload. Return its reload count and workers from before that."""
         if not self._process:
             master = f"{self._folder}/{_MASTER},mode,600"
             self._process = await asyncio.create_subprocess_exec(self._program, "-W", "-S", master, "-f", self._file)
@@ -144,10 +163,13 @@ class Haproxy:
         return before
 
     async def _new_worker(self, before: _Processes) -> int:
-        """From 3.1 on, the master lists a worker before that has read the configuration, and ignores signals meanwhile.
+        """Wait until a worker that is not in `before` is serving, and return its pid.
 
-        So only the worker's own answer counts. 2.4 does not count failed reloads, but every version has then begun
-        one more reload, and has no new worker.
+        Being listed by the master is not enough. From HAProxy 3.1 on, the master lists a worker before the worker has
+        read the configuration, and ignores signals during that time. So the worker itself must answer.
+
+        Raises HaproxyError if the reload failed. HAProxy 2.4 does not count failed reloads, so a failure is recognized
+        in a way that works in every version: the reload count has gone up, but there is no new worker.
         """
         while True:
             await asyncio.sleep(_POLL_SECONDS)
@@ -155,11 +177,13 @@ class Haproxy:
             new = set(present.workers) - set(before.workers)
             if not new and present.reloads > before.reloads:
                 raise HaproxyError(_NOT_LOADED)
+
             worker = _process_id(await self._ask(_WORKER, "show info", _GLANCE_SECONDS)) if new else None
             if worker in new and _process_id(await self._ask(_MASTER, f"@!{worker} show info")) == worker:
                 return worker
 
     async def _answering_master(self) -> _Processes:
+        """Wait until the master answers, and return its process list. Raises HaproxyError if it has exited."""
         while not (processes := await self._processes()):
             if self.has_exited:
                 raise HaproxyError(_NOT_LOADED)
@@ -167,7 +191,7 @@ class Haproxy:
         return processes
 
     async def _processes(self) -> _Processes | None:
-        """None while the master starts or reloads."""
+        """Ask the master for its process list. Return None while it is starting or reloading."""
         table = await self._ask(_MASTER, "show proc") or ""
         master = _MASTER_LINE.search(table)
         if not (master and self._process and int(master[1]) == self._process.pid):
@@ -175,7 +199,9 @@ class Haproxy:
         return _Processes(int(master[2]), [int(pid) for pid in re.findall(r"(?m)^(\d+) +worker", table)])
 
     async def _ask(self, socket_name: str, line: str, seconds: float = 10) -> str | None:
-        """None if there is no answer."""
+        """Send a line to the master's or the worker's socket, and return the reply, or None if there is none in
+        time.
+        """
         try:
             async with asyncio.timeout(seconds):
                 reader, writer = await asyncio.open_unix_connection(self._folder / socket_name)
@@ -188,6 +214,6 @@ class Haproxy:
 
 
 def _process_id(info: str | None) -> int | None:
-    """From the answer to `show info`."""
+    """Return the pid in the output of `show info`, or None if it has none."""
     line = re.search(r"(?m)^Pid: (\d+)$", info or "")
     return int(line[1]) if line else None

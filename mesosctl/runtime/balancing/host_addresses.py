@@ -1,8 +1,9 @@
-"""Decides at which IP address the ingress and the names service reach a host that Marathon gives by name.
+"""Resolves the host name of a task, as Marathon reports it, to the IP address that load balancers and DNS should use.
 
-Debian resolves a host's own name to 127.0.1.1, often in addition to its real address. Tasks are not reached there as
-they are from other hosts: Docker's proxy accepts every connection, even if nothing listens in the container, and a
-program that binds the real address refuses it. So the real address is preferred.
+The ingress and the service for DNS names need this because Debian resolves a host's own name to 127.0.1.1, often in
+addition to its real address. Tasks behave differently on that loopback address. Docker's proxy accepts every connection
+there, even if nothing listens in the container, and a program that binds the real address refuses it. So the real
+address is preferred.
 """
 
 from __future__ import annotations
@@ -16,7 +17,10 @@ from typing import NamedTuple
 
 class HostAddresses(NamedTuple):
     preferred: str
-    """A loopback address only if no other is known. IPv4 comes first, because bridge containers have only that."""
+    """The address to use. It is a loopback address only if no other is known.
+
+    IPv4 is preferred to IPv6, because containers on a bridge network have only IPv4.
+    """
     loopback: frozenset[str] = frozenset()
     """The other addresses of the name that are loopback addresses. Only this host's own name has any."""
 

@@ -1,4 +1,8 @@
-"""Which task has which server slot of a backend, and the commands of HAProxy's runtime API that change it."""
+"""Assigns an app's tasks to the server slots of an HAProxy backend, and builds the commands that update the slots.
+
+A backend is configured with more `server` lines (slots `s0`, `s1`, …) than the app has tasks. When tasks come and go,
+HAProxy's runtime API can then fill and empty the slots without a reload.
+"""
 
 from __future__ import annotations
 
@@ -11,22 +15,31 @@ _FEWEST_SLOTS, _MOST_SPARE_SLOTS = 8, 256
 
 
 def assign_slots(route: IngressRoute, present: Sequence[ServerSlot]) -> tuple[ServerSlot, ...]:
-    """Tasks keep their slots. There are enough for a rolling upgrade, which then needs no reload."""
+    """Return the slots for a route's current tasks, given the backend's slots so far (`present`).
+
+    A task keeps its slot, and new tasks take free ones. The number of slots never shrinks. It is doubled until there is
+    room for twice the app's instances (within a limit), so that a rolling upgrade needs no reload.
+    """
     addresses = {(upstream.host, upstream.port) for upstream in route.upstreams}
     size = len(present) or _FEWEST_SLOTS
     while size < max(len(addresses), min(2 * route.instances, _MOST_SPARE_SLOTS)):
         size *= 2
     if size == len(present) and addresses == set(filter(None, present)):
         return tuple(present)
+
     new = iter(sorted(addresses.difference(present)))
     widened = (*present, *[None] * (size - len(present)))
     return tuple(slot if slot in addresses else next(new, None) for slot in widened)
 
 
 def slot_commands(old: ProxyBackend | None, new: ProxyBackend) -> list[str]:
-    """Additions come first, so that a backend is not empty in between."""
+    """Return the runtime API commands that change the slots of `old` into those of `new`.
+
+    Additions come before removals, so that the backend is not empty in between.
+    """
     if old is None or old.slots == new.slots:
         return []
+
     additions, removals = [], []
     for number, (before, after) in enumerate(zip(old.slots, new.slots, strict=False)):
         server = f"set server {new.name}/s{number}"
@@ -38,6 +51,9 @@ def slot_commands(old: ProxyBackend | None, new: ProxyBackend) -> list[str]:
 
 
 def failed_slots(backend: ProxyBackend, failed_servers: Collection[tuple[str, str]]) -> set[tuple[str, int]]:
-    """The addresses of a backend's tasks that HAProxy has taken out. See `Haproxy.failed_servers`."""
+    """Return the addresses of a backend's tasks that HAProxy has marked as down.
+
+    `failed_servers` is the result of `Haproxy.list_down_servers`.
+    """
     name = backend.name
     return {slot for number, slot in enumerate(backend.slots) if slot and (name, f"s{number}") in failed_servers}

@@ -1,4 +1,8 @@
-"""The files that the ingress and the names keep: their status, and Marathon's last answer for the next start."""
+"""Helpers for the JSON files that the ingress and the service for DNS names keep on their host.
+
+Each service writes a status file for other programs to read. It also stores Marathon's last answer, which it reads back
+after a restart.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,7 @@ log = logging.getLogger(__name__)
 T = TypeVar("T")
 
 STATUS_FILE = "status.json"
-"""In the service's `run_dir`. `mesosctl status` reads it."""
+"""The name of the status file in the service's `run_dir`. `mesosctl status` reads it."""
 
 
 class StatusWriter:
@@ -33,7 +37,10 @@ class StatusWriter:
 
 
 def read_stored(file: Path, kind: type[T], what: str) -> T | None:
-    """What the previous run has stored; None if there is nothing readable. `what` names it in the warning."""
+    """Return the content of a file that the service stored earlier, or None if it is missing or unreadable.
+
+    An unreadable file is logged as a warning, in which `what` describes its content.
+    """
     try:
         return msgspec.json.decode(file.read_bytes(), type=kind)
     except FileNotFoundError:

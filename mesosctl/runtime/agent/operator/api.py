@@ -1,6 +1,8 @@
-"""Serves POST `/api/v1`: reads a call, runs the function for its type, and writes the answer.
+"""Serves the agent's operator API, `POST /api/v1`.
 
-Status codes and messages are those of Apache Mesos (src/slave/http.cpp, src/slave/validation.cpp).
+Each request carries a `Call` message. This module decodes and validates the call, dispatches it to the handler for its
+type, and writes the response. The status codes and error messages are those of Apache Mesos (src/slave/http.cpp,
+src/slave/validation.cpp).
 """
 
 from __future__ import annotations
@@ -29,9 +31,9 @@ FUNCTIONS: Mapping[Call.Type, Function] = {
     **reads.FUNCTIONS,
     **nested.FUNCTIONS,
 }
-"""The function for each type of call. Each module of this package has a table `FUNCTIONS` with its part."""
+"""The handler for each type of call. Each module of this package contributes its own table `FUNCTIONS`."""
 STREAMING: Mapping[Call.Type, Streaming] = {**nested.STREAMING}
-"""The functions for calls whose request or answer is a stream. Other calls may not be streamed."""
+"""The handlers of calls whose request or response is a stream. No other call may be streamed."""
 OF_EXECUTORS = {*nested.FUNCTIONS, *nested.STREAMING}
 """The calls that executors may make with their tokens."""
 _OPTIONAL = frozenset({Call.Type.GET_CONTAINERS, Call.Type.PRUNE_IMAGES})
@@ -46,6 +48,9 @@ class AgentOperatorApi:
         return [web.post("/api/v1", self.handle)]
 
     async def handle(self, request: web.Request) -> web.StreamResponse:
+        """Decode, authorize and validate a call, and return its handler's response. Raises Refusal for an HTTP
+        error.
+        """
         headers = request.headers
         media = agent_media(
             headers.get(hdrs.CONTENT_TYPE),
@@ -57,17 +62,22 @@ class AgentOperatorApi:
         call = await anext(calls, None)
         if call is None:
             raise Refusal(400, "Received EOF while reading request body")
+
         admit_call(request, call, call.type)
         if problem := problem_of_call(call, call.type, _OPTIONAL):
             raise Refusal(400, f"Failed to validate agent::Call: {problem}")
+
         context = self._context.of(request)
         is_executor = bool(context.caller and context.caller.container_id)
         if is_executor and call.type not in OF_EXECUTORS:
             raise Refusal(403, "403 Forbidden.")
         if call.type in OF_EXECUTORS and (is_executor or context.caller is None):
-            describe(request, changes=False)  # the default executor makes these calls for every check of a task
+            # Do not audit these calls as changes: the default executor makes them for every check of a task.
+            describe(request, changes=False)
+
         if streaming := STREAMING.get(call.type) if call.type else None:
             return await streaming(context, call, Exchange(request, media, calls))
+
         if media.content is MediaType.RECORDIO:
             raise Refusal(415, f"Streaming 'Content-Type' {media.content} is not supported for {call.type} call")
         if media.accept is MediaType.RECORDIO:
@@ -79,7 +89,7 @@ class AgentOperatorApi:
 
 
 async def _calls(request: web.Request, media: AgentMedia) -> AsyncIterator[Call]:
-    """Read the calls of a request: one, or those of a stream. Raises DecodeError and Refusal."""
+    """Yield the single call of a request, or each call if the body is a stream. Raises DecodeError and Refusal."""
     if media.message_content is None:
         yield await read_message(request, Call, media.content)
         return

@@ -1,4 +1,4 @@
-"""Arguments and results of the functions that answer operators' calls."""
+"""The types that the handlers of the agent's operator API (`POST /api/v1`) receive and return."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class AgentContext:
-    """The agent and its surroundings, and what the caller may do."""
+    """The parts of the agent that a handler works with, and the caller's identity and permissions."""
 
     agent: Agent
     flags: Mapping[str, str]
@@ -39,7 +39,7 @@ class AgentContext:
     nested: NestedContainers
     usage: Usage
     docker_sessions: DockerSessions | None = None
-    """None without the docker containerizer."""
+    """None if the Docker containerizer is not enabled."""
     permit: Permit = ANYTHING
     """What the caller may do."""
     caller: Principal | None = None
@@ -50,13 +50,13 @@ class AgentContext:
         return authorized_view(self.agent, self.permit)
 
     def of(self, request: web.Request) -> AgentContext:
-        """Return the context of one request."""
+        """Return a copy of this context with the identity and permissions of the request's caller."""
         return replace(self, permit=permit_of(request), caller=principal_of(request))
 
 
 @dataclass(frozen=True)
 class Exchange:
-    """The request of a streaming call, for functions that write the answer themselves."""
+    """The HTTP request of a streaming call, whose handler writes the response itself."""
 
     request: web.Request
     media: AgentMedia
@@ -65,7 +65,11 @@ class Exchange:
 
 
 Answer = Response | int
-"""A message, or the status (200, 202) of an empty answer."""
+"""What a handler returns: a response message, or the HTTP status (200, 202) of an empty response."""
 Function = Callable[[AgentContext, Call], Answer | Awaitable[Answer]]
-"""Gets a call whose own field is set, unless its type needs none. Raises Refusal."""
+"""The handler of an ordinary call. It raises Refusal for an HTTP error.
+
+The call has been validated, so the field with its arguments is set, unless its type needs none.
+"""
 Streaming = Callable[[AgentContext, Call, Exchange], Awaitable[web.StreamResponse]]
+"""The handler of a call whose request or response is a stream."""

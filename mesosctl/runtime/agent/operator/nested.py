@@ -1,4 +1,10 @@
-"""Answers calls about nested and standalone containers: launch, wait, kill, remove, attach."""
+"""Handles the calls of the agent's operator API that launch, wait for, kill, remove and attach to containers.
+
+A nested container runs within another container, and a standalone container has no parent. A session is a nested
+container that lasts only as long as its client stays connected, as for `mesos task exec`. The handlers check the
+caller's permissions, leave the work to `agent/nested/`, and turn its errors into HTTP errors (`Refusal`). The tables at
+the end of the file map call types to handlers.
+"""
 
 from __future__ import annotations
 
@@ -45,15 +51,18 @@ async def _launch(context: AgentContext, call: Call) -> Answer:
 
 
 async def _start(context: AgentContext, launch: LaunchCall | None, *, session: bool = False) -> bool:
+    """Check the caller's permissions and start a container. Return False if it already exists. Raises Refusal."""
     assert launch is not None
     action = "launch_nested_container_sessions" if session else "launch_nested_containers"
     check_launch(context.agent, context.permit, context.caller, launch.container_id, launch.command, action)
+
     command, container = launch.command or CommandInfo(), launch.container
     if context.permit.is_limited:
         user = context.nested.user_in(launch.container_id)
         check_entry(context.agent, context.permit, launch.container_id, user)
         if command.user not in (None, user):
             raise context.permit.refusal(f"run commands as a user other than the task's, '{user}'")
+
     try:
         if session and (docker := _docker_around(context, launch.container_id)):
             return await docker.launch(launch.container_id, command, container)
@@ -67,7 +76,10 @@ async def _start(context: AgentContext, launch: LaunchCall | None, *, session: b
 
 
 def _docker_around(context: AgentContext, container_id: ContainerID) -> DockerSessions | None:
-    """Return who runs a session with this id, if it belongs in a Docker container. Raises LaunchError."""
+    """Return the agent's `DockerSessions` if a session with this id would run in a Docker container, else None.
+
+    Raises LaunchError if it would, but the agent has no Docker containerizer.
+    """
     running = context.agent.registry.find_container(root_of(container_id).value)
     if container_id.parent is None or running is None or not in_docker(running[1].info.container):
         return None
@@ -77,12 +89,13 @@ def _docker_around(context: AgentContext, container_id: ContainerID) -> DockerSe
 
 
 def _keeper(context: AgentContext, container_id: ContainerID) -> NestedContainers | DockerSessions:
+    """Return the object that manages a container: `DockerSessions` for its sessions, otherwise `NestedContainers`."""
     docker = context.docker_sessions
     return docker if docker and docker.has(container_id) else context.nested
 
 
 def _own_limits(launch: LaunchCall) -> Holding | None:
-    """Return the limits of a container that does not share its parent's. Raises ResourcesError."""
+    """Return the resource limits for a new container, or None if it shares its parent's. Raises ResourcesError."""
     linux = launch.container.linux_info if launch.container else None
     if not isinstance(launch, Call.LaunchContainer) or linux is None or linux.share_cgroups:
         return None
@@ -90,13 +103,16 @@ def _own_limits(launch: LaunchCall) -> Holding | None:
 
 
 async def _wait(context: AgentContext, call: Call) -> Answer:
+    """Wait until a container has exited, and respond with its exit status."""
     wait = call.wait_nested_container or call.wait_container
     assert wait is not None
     _check(context, wait.container_id, "wait_nested_containers", "wait_standalone_containers")
+
     try:
         status = await _keeper(context, wait.container_id).wait(wait.container_id)
     except NotFoundError as error:
         raise Refusal(404, str(error)) from None
+
     if call.wait_nested_container:
         nested = Response.WaitNestedContainer(exit_status=status)
         return Response(type=Response.Type.WAIT_NESTED_CONTAINER, wait_nested_container=nested)
@@ -128,11 +144,13 @@ def _remove(context: AgentContext, call: Call) -> Answer:
 
 
 async def _session(context: AgentContext, call: Call, exchange: Exchange) -> web.StreamResponse:
-    """Start a container, send its output, and kill it when the client disconnects."""
+    """Start a session, stream its output to the client, and kill it when the client disconnects."""
     launch = call.launch_nested_container_session
     assert launch is not None
+    # Record the app and the container in the request's audit entry.
     if running := context.agent.registry.find_container(root_of(launch.container_id).value):
         describe(exchange.request, target=f"{app_of(running[1]) or running[1].id} {name_of(launch.container_id)}")
+
     if not await _start(context, launch, session=True):
         return empty_response(202)
     try:
@@ -149,23 +167,30 @@ async def _attach_output(context: AgentContext, call: Call, exchange: Exchange) 
 
 
 async def _attach_input(context: AgentContext, call: Call, exchange: Exchange) -> web.StreamResponse:
+    """Copy the client's stream to a container's input, until the stream ends or the container exits.
+
+    The first call of the stream identifies the container. Only one client may be attached to the input at a time.
+    """
     attach = call.attach_container_input
     assert attach is not None
     if exchange.media.content is not MediaType.RECORDIO:
         raise Refusal(415, "Expecting 'Content-Type' to be application/recordio for ATTACH_CONTAINER_INPUT call")
     if attach.type is not Call.AttachContainerInput.Type.CONTAINER_ID or attach.container_id is None:
         raise Refusal(400, "Expecting 'attach_container_input.container_id' to be present")
+
     _check(context, attach.container_id, "attach_containers_input")
     switchboard, ended = _attachable(context, attach.container_id)
     if switchboard.input_taken:
         raise Refusal(409, "Multiple input connections are not allowed")
     switchboard.input_taken = True
     log_now(exchange.request)
+
     reading = asyncio.create_task(_read_input(switchboard, exchange))
     try:
         ended.add_done_callback(lambda _: reading.cancel())
         await asyncio.wait([reading])
-        with contextlib.suppress(ConnectionError):  # the client has left
+        # A ConnectionError only means that the client has disconnected. Other errors of the reader are raised.
+        with contextlib.suppress(ConnectionError):
             if not reading.cancelled():
                 reading.result()
     finally:
@@ -177,11 +202,13 @@ async def _attach_input(context: AgentContext, call: Call, exchange: Exchange) -
 
 
 async def _read_input(switchboard: Audience, exchange: Exchange) -> None:
+    """Pass each remaining message of the request to the container: input data, end of input, or a terminal size."""
     async for call in exchange.rest:
         attach = call.attach_container_input
         message = attach.process_io if attach and attach.type is Call.AttachContainerInput.Type.PROCESS_IO else None
         if message is None:
             raise Refusal(400, "Expecting 'attach_container_input.process_io' to be present")
+
         if message.type is ProcessIO.Type.DATA and message.data and message.data.type is ProcessIO.Data.Type.STDIN:
             if message.data.data:
                 await switchboard.write(message.data.data)
@@ -192,16 +219,24 @@ async def _read_input(switchboard: Audience, exchange: Exchange) -> None:
 
 
 def _check(context: AgentContext, container_id: ContainerID, action: str, standalone: str | None = None) -> None:
+    """Raise Refusal (403) unless the caller may perform the ACL action `action` on a container.
+
+    For a standalone container, the action `standalone` is checked instead, if it is given.
+    """
     check_container(context.agent, context.permit, context.caller, container_id, action, standalone)
     if context.permit.is_limited:
         check_entry(context.agent, context.permit, container_id, context.nested.user_in(container_id))
 
 
 def _attachable(context: AgentContext, container_id: ContainerID) -> tuple[Audience, asyncio.Future[int | None]]:
-    """Return the input and output of a container, and its end."""
+    """Return the input and output of a container, and a future that resolves when it exits.
+
+    Raises Refusal if the container does not exist or cannot be attached to.
+    """
     if (docker := context.docker_sessions) and docker.has(container_id):
         session = docker.find(container_id)
         return session, session.ended
+
     try:
         container = context.nested.find(container_id)
     except NotFoundError as error:
@@ -212,9 +247,10 @@ def _attachable(context: AgentContext, container_id: ContainerID) -> tuple[Audie
 
 
 async def _send_output(context: AgentContext, container_id: ContainerID, exchange: Exchange) -> web.StreamResponse:
-    """Send the output of a container as records, until it has ended."""
+    """Stream a container's output as RecordIO records, with heartbeats, until it exits or the client disconnects."""
     switchboard, _ = _attachable(context, container_id)
     log_now(exchange.request)
+
     media = exchange.media
     message_media = media.message_accept or media.accept
     headers: dict[str, str] = {hdrs.CONTENT_TYPE: media.accept.value}
@@ -222,6 +258,7 @@ async def _send_output(context: AgentContext, container_id: ContainerID, exchang
         headers["Message-Content-Type"] = media.message_accept.value
     response = web.StreamResponse(headers=headers)
     response.enable_chunked_encoding()
+
     with contextlib.suppress(ConnectionError):
         await response.prepare(exchange.request)
         interval = parse_duration(context.flags["http_heartbeat_interval"])

@@ -1,4 +1,8 @@
-"""Answers calls that read the state of an agent: GET_STATE, GET_TASKS, GET_CONTAINERS and so on."""
+"""Handles the read-only calls of the agent's operator API: GET_STATE, GET_TASKS, GET_CONTAINERS and so on.
+
+The handlers convert the agent's records of frameworks, executors and tasks into the response messages of Mesos. A
+response lists only what the caller is allowed to see. `FUNCTIONS`, at the end, maps call types to handlers.
+"""
 
 from __future__ import annotations
 
@@ -48,17 +52,18 @@ def get_agent(context: AgentContext, call: Call) -> Response:
 
 
 def get_operations(context: AgentContext, call: Call) -> Response:
-    """Always empty: operations finish as soon as they arrive."""
+    """Return an empty list, because this agent completes each operation as soon as it arrives."""
     return Response(type=_Type.GET_OPERATIONS, get_operations=CommonResponse.GetOperations())
 
 
 def get_resource_providers(context: AgentContext, call: Call) -> Response:
-    """Always empty: this agent has no resource providers."""
+    """Return an empty list, because this agent has no resource providers."""
     providers = Response.GetResourceProviders()
     return Response(type=_Type.GET_RESOURCE_PROVIDERS, get_resource_providers=providers)
 
 
 async def get_containers(context: AgentContext, call: Call) -> Response:
+    """List the executors' containers with their resource usage, and on request the nested and standalone ones."""
     asked = call.get_containers or Call.GetContainers()
     seen = list(_seen(context))
     executors = map(_of_executor, seen, await statistics(seen, context.usage))
@@ -67,7 +72,7 @@ async def get_containers(context: AgentContext, call: Call) -> Response:
 
 
 async def _others(context: AgentContext, asked: Call.GetContainers) -> list[_Container]:
-    """Return the nested and standalone containers that the call asks for."""
+    """Return the running nested and standalone containers that the call asks for and the caller may see."""
     others = [
         nested
         for nested in context.nested.running()
@@ -75,6 +80,7 @@ async def _others(context: AgentContext, asked: Call.GetContainers) -> list[_Con
     ]
     if not others:
         return []
+
     now = context.clock.now()
     used = await asyncio.to_thread(usages_of_processes, [nested.pid for nested in others])
     return [
@@ -135,6 +141,7 @@ def _executors(agent: Agent) -> Response.GetExecutors:
 
 
 def _tasks(agent: Agent) -> Response.GetTasks:
+    """Return the agent's tasks, grouped by stage. Only live executors contribute queued and launched tasks."""
     living, everyone = list(_living(agent)), [*_living(agent), *_ended(agent)]
     return Response.GetTasks(
         queued_tasks=_task_messages(living, lambda executor: executor.queued.values()),
@@ -147,6 +154,7 @@ def _tasks(agent: Agent) -> Response.GetTasks:
 def _task_messages(
     executors: Iterable[ExecutorRecord], of: Callable[[ExecutorRecord], Iterable[TaskRecord]]
 ) -> tuple[Task, ...]:
+    """Return a message for each task that `tasks_of` selects from each executor."""
     return listed(lambda each: _task(*each), ((task, executor) for executor in executors for task in of(executor)))
 
 
@@ -161,7 +169,7 @@ def _living(agent: Agent) -> Iterator[ExecutorRecord]:
 
 
 def _ended(agent: Agent) -> Iterator[ExecutorRecord]:
-    """Iterate over the executors whose container is gone, also those of completed frameworks."""
+    """Yield the executors whose container is gone, including those of completed frameworks."""
     yield from (executor for _, executor in agent.registry.executors() if executor.state is ExecutorState.TERMINATED)
     for framework in (*agent.registry.frameworks.values(), *agent.registry.completed_frameworks.values()):
         yield from framework.completed

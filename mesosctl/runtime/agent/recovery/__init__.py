@@ -1,11 +1,12 @@
-"""Recovery: a starting agent continues as the previous one, whose executors are still running.
+"""Recovery: after a restart, the agent takes over the executors and tasks that its previous process left running.
 
-1. `take_over` reads the checkpoints (`checkpoint_reader`) and checks that the flags still fit them (`compatibility`).
-2. `Agent.recover` puts the tasks back into the task registry (`restore`) and watches their executors (`adopt`).
+1. `take_over` reads the checkpoints (`checkpoint_reader`), and checks that the agent's current flags are compatible
+   with them (`compatibility`).
+2. `Agent.recover` puts the tasks back into the task registry (`restore_registry`) and watches their executors.
 3. `kill_orphans` kills the processes that belong to no executor (`processes`).
 
-Until then `RecoveryGate` keeps clients waiting. What is written down, and when, is in `agent/checkpoint.py` and
-`agent/journal.py`.
+`RecoveryGate` holds back HTTP clients until this is done. `agent/checkpoint.py` and `agent/journal.py` describe what
+the agent checkpoints, and when.
 """
 
 from mesosctl.runtime.agent.recovery.checkpoint_reader import (

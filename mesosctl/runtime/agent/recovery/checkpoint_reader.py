@@ -1,14 +1,15 @@
-"""Reads the checkpoints of the previous agent (see `agent/checkpoint.py`) and restores the task registry from them.
+"""Reads the checkpoints that the agent wrote before it restarted, and rebuilds the task registry from them.
 
-That agent may have been killed at any moment, but did nothing visible before it was in its journal. So each run of an
-executor is found in one of three states:
+The checkpoints are files in `work_dir/meta`; `agent/checkpoint.py` describes their layout. The previous agent process
+may have been killed at any moment, but it recorded every action in its journal before carrying it out. So each run
+(one container of an executor) is found in one of three states:
 
-    without a pid    its launch was decided, and its process may or may not exist
-    with a pid       it was started, and may have ended since
-    completed        it has a sentinel, and is only read for the list of completed tasks
+    without a pid    the agent had decided to launch it; its process may or may not exist
+    with a pid       it was started, and may have exited since
+    completed        it has a sentinel file, and is read only for the list of completed tasks
 
-A task's state follows from its updates. Those without an acknowledgement are sent again, so a framework may get an
-update twice, but misses none.
+A task's state is derived from its status updates. Updates that were never acknowledged are sent again, so a framework
+may get an update twice, but never misses one.
 """
 
 from __future__ import annotations
@@ -59,11 +60,13 @@ _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 
 
 class RecoveryError(Exception):
-    """This agent cannot continue as the previous one. The message says why, and what to do."""
+    """The agent cannot take over the state of its previous process. The message says why, and what to do."""
 
 
 @dataclass
 class RecoveredTask:
+    """A checkpointed task, with its status updates and the uuids of those that were acknowledged."""
+
     info: TaskInfo
     statuses: list[TaskStatus] = field(default_factory=list)
     acknowledged: set[bytes] = field(default_factory=set)
@@ -77,10 +80,13 @@ class RecoveredRun:
     container_id: str
     run: RunInfo
     forked: Forked | None
+    """The executor's process. None if no pid was checkpointed."""
     completed: bool
     tasks: list[RecoveredTask]
     changed: float
-    """When its checkpoint last changed, in seconds since the epoch: for a completed run, when it ended."""
+    """When the run's checkpoint last changed, in seconds since the epoch. For a completed run, that is when it
+    ended.
+    """
     address: ExecutorAddress | None = None
 
 
@@ -92,14 +98,15 @@ class RecoveredFramework:
 
 @dataclass
 class RecoveredState:
-    """All that the previous agent left."""
+    """Everything that was read from the previous agent's checkpoints."""
 
     info: AgentInfo | None
-    """What it was registered as. None if there was none, or this agent must be a new one."""
+    """The previous agent's registration. None if there was none, or if this agent must register as a new one."""
     frameworks: list[RecoveredFramework]
     resources: tuple[Resource, ...]
+    """The checkpointed reservations and persistent volumes."""
     rebooted: bool
-    """Whether the host was: then no executor is running any more."""
+    """Whether the host has been rebooted since then. If so, no executor is running any more."""
     starts: int = 0
     """How many agents ran on this work directory before."""
     errors: int = 0
@@ -107,31 +114,40 @@ class RecoveredState:
 
 
 def find(work_dir: str, *, strict: bool, boot_id: str | None = None, completed: int | None = None) -> RecoveredState:
-    """Read the checkpoints. An unreadable one is an error if `strict`, otherwise it is skipped with a warning.
+    """Read the checkpoints in a work directory, and record this start of the agent and the host's boot id.
 
-    Only the newest `completed` runs of a framework are read, or all: there may be thousands.
-    Raises RecoveryError, OSError, and UnknownFormatError before anything is changed.
+    With `strict`, an unreadable checkpoint raises RecoveryError; otherwise it is skipped with a warning. `completed`
+    limits how many of each framework's newest completed runs are read, since there may be thousands. None reads all.
+
+    Also raises OSError. If the data have an unknown format, UnknownFormatError is raised before anything is changed.
     """
     meta = Path(work_dir, META)
     reader = _CheckpointReader(meta, strict, completed)
-    # This file also has the format. It is read first, so that a later release's data are refused untouched.
+
+    # The file that counts starts also holds the format version. It is read first, so that the data of a later release
+    # are refused without being touched.
     starts = reader.starts()
+
     boot_id = boot_id or _BOOT_ID.read_text().strip()
     file = meta / BOOT_ID
     before = file.read_text().strip() if file.exists() else boot_id
     rebooted = before != boot_id
     write_durably(meta / STARTS, b"%d" % (starts + 1))
+
     folder = meta / LATEST
-    # The files lag behind the journal. Without a replay, the newest tasks would be unknown, and be killed.
+    # The checkpoint files lag behind the journal. Without a replay, the newest tasks would be unknown and get killed.
     if folder.exists():
         try:
             replay(folder.resolve())
         except JournalError as error:
             reader.complain(str(error))
-    if rebooted or not file.exists():  # written last: if that fails, the next start still sees the reboot
+
+    # The boot id is written last, so that the next start still detects the reboot if this one fails before.
+    if rebooted or not file.exists():
         if rebooted:
             log.info("This host was rebooted: its previous tasks are gone")
         write_durably(file, boot_id.encode())
+
     resources = reader.optional(meta / RESOURCES, tuple[Resource, ...]) or ()
     if not folder.exists():
         return RecoveredState(info=None, frameworks=[], resources=resources, rebooted=rebooted, starts=starts)
@@ -149,7 +165,11 @@ def forget(work_dir: str) -> None:
 
 
 def restore(registry: TaskRegistry, recovered: RecoveredState) -> list[tuple[FrameworkRecord, ExecutorRecord]]:
-    """Fill the task registry. Returns the executors that had not completed, as if all their containers still ran."""
+    """Put the recovered frameworks, executors, tasks and unacknowledged updates into the task registry.
+
+    Return each executor that had not completed, with its framework. This does not check whether their containers are
+    still running.
+    """
     executors = []
     for framework in recovered.frameworks:
         record = registry.framework(framework.info)
@@ -159,11 +179,13 @@ def restore(registry: TaskRegistry, recovered: RecoveredState) -> list[tuple[Fra
                 _add_task(executor, task)
                 if not run.completed:
                     registry.updates.recover(record.info_id, task.statuses, task.acknowledged)
+
             if run.completed:
                 record.completed.append(executor)
             else:
                 registry.enter(record, executor)
                 executors.append((record, executor))
+
         registry.retire_framework_if_idle(record)
     return executors
 
@@ -184,16 +206,18 @@ def _executor_record(run: RecoveredRun) -> ExecutorRecord:
 
 
 def _add_task(executor: ExecutorRecord, recovered: RecoveredTask) -> None:
+    """Add a recovered task to its executor's launched, terminated or completed tasks, depending on its last status."""
     task = TaskRecord(recovered.info)
     for status in recovered.statuses:
         task.add(status)
+
     last = task.status()
     if last.state not in TERMINAL:
         executor.launched[task.id] = task
     elif last.uuid in recovered.acknowledged or executor.state is ExecutorState.TERMINATED:
         executor.completed.append(task)
     else:
-        # The framework may not know of the end yet, so the task is kept until it acknowledges that.
+        # The framework may not know yet that the task has ended, so it is kept until that update is acknowledged.
         executor.terminated[task.id] = task
 
 
@@ -202,6 +226,8 @@ class _UnreadableError(Exception):
 
 
 class _CheckpointReader:
+    """Reads the files below `meta`. An unreadable one raises RecoveryError if `strict`, and is counted otherwise."""
+
     def __init__(self, meta: Path, strict: bool, completed: int | None) -> None:
         self._meta = meta
         self._strict = strict
@@ -209,7 +235,10 @@ class _CheckpointReader:
         self.errors = 0
 
     def complain(self, problem: str) -> None:
-        """Report an unreadable checkpoint. Skipping one can cost running tasks, so the operator must ask for that."""
+        """Raise RecoveryError for an unreadable checkpoint or, if not strict, log and count it.
+
+        Skipping a checkpoint can lose running tasks, so the operator must explicitly allow it.
+        """
         if self._strict:
             raise RecoveryError(
                 f"Cannot read a checkpoint: {problem}\nStart with --no-strict to skip unreadable checkpoints; "
@@ -219,7 +248,7 @@ class _CheckpointReader:
         log.warning("Skipping an unreadable checkpoint: %s", problem)
 
     def starts(self) -> int:
-        """Read how many agents there were. Raises UnknownFormatError."""
+        """Return how often an agent has started in this work directory. Raises UnknownFormatError."""
         path = self._meta / STARTS
         try:
             return read_counter(path.read_bytes(), str(path)) if path.exists() else 0
@@ -228,7 +257,7 @@ class _CheckpointReader:
             return 0
 
     def optional(self, path: Path, type_: type[T]) -> T | None:
-        """Read a file. None if there is no such file, or it cannot be read."""
+        """Decode a file. Return None if it is missing, or if it is unreadable and may be skipped."""
         try:
             return _decode(path, type_) if path.exists() else None
         except _UnreadableError as error:
@@ -245,6 +274,7 @@ class _CheckpointReader:
             yield RecoveredFramework(info, list(self._runs(framework_folder)))
 
     def _runs(self, framework: Path) -> Iterator[RecoveredRun]:
+        """Yield all of a framework's runs that have not completed, and then the newest of the completed ones."""
         live: list[Path] = []
         ended: list[tuple[float, Path]] = []
         for executor in _folders(framework / "executors"):
@@ -253,6 +283,7 @@ class _CheckpointReader:
                     ended.append((os.stat(run).st_mtime, run))
                 else:
                     live.append(run)
+
         ended.sort(reverse=True)
         for run_folder in live:
             yield from self._run(run_folder, completed=False)
@@ -277,6 +308,7 @@ class _CheckpointReader:
             self.complain(str(error))
 
     def _tasks(self, folder: Path) -> Iterator[RecoveredTask]:
+        """Yield the tasks of the run in `folder`, each with its status updates and acknowledgements."""
         for task_folder in _folders(folder / "tasks"):
             try:
                 task = RecoveredTask(_decode(task_folder / TASK_INFO, TaskInfo))
@@ -309,10 +341,14 @@ def _decode(path: Path, type_: type[T]) -> T:
 
 
 def _lines(path: Path) -> list[Update | Acknowledgement]:
-    """Read the lines of `task.updates`. If the last one is cut off it was never durable, and is removed."""
+    """Return the records in a `task.updates` file.
+
+    An incomplete last line is cut off the file. It was never written durably, so nothing depends on it.
+    """
     decoder = msgspec.json.Decoder(Update | Acknowledgement)
     if not path.exists():
         return []
+
     content = path.read_bytes()
     whole = content.rfind(b"\n") + 1
     # The next record would be appended to the fragment, and make the file unreadable.
@@ -320,6 +356,7 @@ def _lines(path: Path) -> list[Update | Acknowledgement]:
         log.warning("%s: the last record is truncated", path)
         with path.open("r+b") as file:
             file.truncate(whole)
+
     lines = content[:whole].split(b"\n")[:-1]
     try:
         return [decoder.decode(line) for line in lines]

@@ -1,7 +1,13 @@
-"""Checks whether an agent may keep its id after its flags have changed: `--reconfiguration_policy`.
+"""Checks whether a restarted agent may keep its id although its host name, port, resources or attributes have changed.
 
-`equal` and `additive` are the policies of Apache Mesos (src/slave/compatibility.cpp), except for resources that the
-agent detects itself: in Mesos, a resized disk keeps an agent from starting. The default, `any`, is our own.
+The flag `--reconfiguration_policy` decides:
+
+    equal       nothing may change
+    additive    resources and attributes may be added, but nothing may be taken away
+    any         every change is allowed (the default, which Apache Mesos does not have)
+
+`equal` and `additive` work as in Apache Mesos (src/slave/compatibility.cpp), except for resources that the agent
+detects by itself. In Mesos, a resized disk keeps an agent from starting. Here the agent keeps the previous amount.
 """
 
 from __future__ import annotations
@@ -22,13 +28,16 @@ log = logging.getLogger(__name__)
 
 
 def keep_found(given: str | None, policy: str, previous: AgentInfo, current: AgentInfo) -> AgentInfo:
-    """Keep the previous amounts of detected resources, those that `given`, the flag `--resources`, does not name.
+    """Return `current` with the auto-detected resources set back to their amounts in `previous`.
 
-    Tasks hold them, even if the host has changed since. With the policy `additive` the host's gains are added.
+    A resource is auto-detected if `resources_flag`, the value of `--resources`, does not list it. Running tasks hold
+    the previous amounts, even if the host has changed since. With the policy `additive`, a resource that has grown gets
+    its new amount.
     """
     before, now = Resources.of(previous.resources), Resources.of(current.resources)
     names = Resources.parse(given or "").names()
     kept = now.filter(lambda kind: kind.name in names)
+
     for name in now.names():
         if name in names:
             continue
@@ -45,20 +54,26 @@ def keep_found(given: str | None, policy: str, previous: AgentInfo, current: Age
             else "without --reconfiguration_policy it would offer less",
         )
         kept += old
+
     return msgspec.structs.replace(current, resources=kept.messages())
 
 
 def incompatible(policy: str, previous: AgentInfo, current: AgentInfo) -> str | None:
-    """Say why `current` may not take over from `previous`, or None if it may. The ids are not compared."""
+    """Return why `policy` forbids the change from `previous` to `current`, or None if it is allowed.
+
+    The agent ids are not compared.
+    """
     if policy == ANY:
         return None
     return _different(previous, current) if policy == EQUAL else _less(previous, current)
 
 
 def _different(previous: AgentInfo, current: AgentInfo) -> str | None:
+    """Return a message that lists all differences between two agent descriptions, or None if there are none."""
     before, now = _comparable(previous), _comparable(current)
     if before == now and _attributes(previous) == _attributes(current):
         return None
+
     changes = [f"{name}: {_text(before[name])} -> {_text(now[name])}" for name in before if before[name] != now[name]]
     if _attributes(previous) != _attributes(current):
         names = (_json(attributes_view(info.attributes)) for info in (previous, current))
@@ -85,10 +100,12 @@ def _text(value: object) -> str:
 
 
 def _attributes(info: AgentInfo) -> list[bytes]:
+    """Return the attributes in a form that can be compared regardless of their order."""
     return sorted(msgspec.json.encode(attribute) for attribute in info.attributes)
 
 
 def _less(previous: AgentInfo, current: AgentInfo) -> str | None:
+    """Return a message about the first change that is not purely an addition, or None if there is none."""
     refused = "Configuration change not permitted under `additive` policy: "
     if previous.hostname != current.hostname:
         return f"{refused}Hostname changed from {previous.hostname} to {current.hostname}"
@@ -96,12 +113,14 @@ def _less(previous: AgentInfo, current: AgentInfo) -> str | None:
         return f"{refused}Port changed from {previous.port} to {current.port}"
     if previous.domain and previous.domain != current.domain:
         return f"{refused}Domain changed from {_json(previous.domain)} to {_json(current.domain)}"
+
     have = dict(Resources.of(current.resources).items())
     for kind, amount in Resources.of(previous.resources).items():
         if kind not in have:
             return f"{refused}Resource not found: {kind.name}"
         if not covers(have[kind], amount):
             return f"{refused}{_decreased(kind.name, amount, have[kind])}"
+
     attributes = {attribute.name: attribute for attribute in current.attributes}
     for attribute in previous.attributes:
         if problem := _changed(attribute, attributes.get(attribute.name)):
@@ -117,6 +136,7 @@ def _decreased(name: str, before: Amount, now: Amount) -> str:
 
 
 def _changed(before: Attribute, now: Attribute | None) -> str | None:
+    """Return how an attribute was removed or changed, or None if it is unchanged or its ranges have only grown."""
     if now is None:
         return f"Couldn't find attribute {_json(before)}"
     if now.type is not before.type:

@@ -1,4 +1,4 @@
-"""Keeps clients and executors waiting until the agent has recovered."""
+"""HTTP middleware that holds back clients and executors while a restarted agent is still recovering its tasks."""
 
 from __future__ import annotations
 
@@ -16,14 +16,15 @@ _LATE = "/api/v1"
 
 
 class RecoveryGate:
-    """Answers requests with 503 until it is opened.
+    """Answers requests with 503 until `open` is called, except those for health, version, metrics and the like.
 
-    Calls of `/api/v1` wait instead: the default executor uses them to wait for the end of its tasks, and one of an
-    earlier release, which may still be running, would take a 503 for that end.
+    Requests to the operator API (`/api/v1`) are delayed instead. The default executor uses that API to wait for its
+    tasks to exit. An executor of an earlier release may still be running, and would mistake a 503 for the exit of its
+    task.
     """
 
     def __init__(self, prefix: str) -> None:
-        """`prefix`: an optional prefix of all paths."""
+        """`prefix` is an optional prefix of all paths, which is ignored when they are matched."""
         self._opened = asyncio.Event()
         self._prefix = prefix
 
@@ -38,7 +39,9 @@ class RecoveryGate:
                 await self._opened.wait()
             if self._opened.is_set() or path.startswith(_ALWAYS):
                 return await handler(request)
-            # Executors knock until the gate opens. Nobody has been asked for a login, and nothing was attempted.
+
+            # Executors retry until the gate opens. Do not audit that as a change: the caller has not been
+            # authenticated, and nothing was attempted.
             describe(request, changes=False)
             raise Refusal(503, "Agent has not finished recovery")
 

@@ -1,7 +1,8 @@
-"""Finds the processes that the previous agent left running, and kills those that belong to no executor.
+"""Finds the processes that the agent left running when it restarted, and kills those that belong to no executor.
 
-A process belongs to the sandbox that MESOS_DIRECTORY in its environment names. An executor that the fork server started
-has the fork server's environment in /proc (see proc(5)): it belongs to the sandbox that it works in.
+A process is matched to its executor by its sandbox directory, which is normally in the environment variable
+MESOS_DIRECTORY. Executors that were forked by the fork server (a helper that starts them quickly) are the exception.
+For them, /proc shows the fork server's environment (see proc(5)), so their working directory is used instead.
 """
 
 from __future__ import annotations
@@ -22,10 +23,14 @@ log = logging.getLogger(__name__)
 
 
 def find_pids(found: RecoveredState) -> None:
-    """Fill in the ids of executors that were started just before the previous agent ended, and are not checkpointed."""
+    """Find and record the pids of executors that were started too shortly before the agent exited to be checkpointed.
+
+    Such an executor is recognized as the session leader that runs in its sandbox.
+    """
     runs = [run for framework in found.frameworks for run in framework.runs if not run.completed and not run.forked]
     if not runs or found.rebooted:
         return
+
     leaders = {directory: process.pid for process, directory in sandboxed() if process.pid == process.session}
     for run in runs:
         if pid := leaders.get(run.run.directory):
@@ -33,7 +38,7 @@ def find_pids(found: RecoveredState) -> None:
 
 
 def kill_orphans(work_dir: str, adopted: Iterable[str]) -> None:
-    """Kill the processes in the sandboxes of this work directory, except in those that are `adopted`."""
+    """Kill all processes in the sandboxes of this work directory, except in the sandbox directories `adopted`."""
     prefix = f"{Path(work_dir, 'slaves')}/"
     kept = set(adopted)
     for process, directory in sandboxed():
@@ -44,7 +49,7 @@ def kill_orphans(work_dir: str, adopted: Iterable[str]) -> None:
 
 
 def sandboxed() -> Iterator[tuple[Process, str]]:
-    """Return all processes that run in a sandbox, with its directory."""
+    """Yield each process of the host that runs in a sandbox, with the sandbox's directory."""
     for process in processes():
         with suppress(OSError):
             if directory := _directory(process.pid):
@@ -52,6 +57,7 @@ def sandboxed() -> Iterator[tuple[Process, str]]:
 
 
 def _directory(pid: int) -> str | None:
+    """Return the sandbox directory of a process, or None if it has none. Raises OSError."""
     folder = Path("/proc", str(pid))
     if directory := sandbox_of(pid):
         return directory

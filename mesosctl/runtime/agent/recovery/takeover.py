@@ -1,16 +1,19 @@
-"""Decides whether a starting agent may continue as the previous one, by its flags and the checkpoints.
+"""Decides whether a starting agent keeps the id and the tasks of the agent that last used its work directory.
 
-    no previous agent                   it registers as a new one
-    the flags fit                       it keeps the id, and the tasks unless the host was rebooted
-    they do not fit, after a reboot     it registers as a new one
-    they do not fit, without a reboot   it refuses to start
+It compares its flags with what that agent checkpointed. `--reconfiguration_policy` defines which changes are
+compatible (see `compatibility`).
 
-`--reconfiguration_policy` says what fits (see `compatibility`). Invariants:
+    no previous agent                     register as a new agent
+    compatible flags                      keep the id, and also the tasks unless the host was rebooted
+    incompatible flags, after a reboot    register as a new agent
+    incompatible flags, no reboot         refuse to start
+
+Two rules always hold:
 
 - A change of flags that the tasks cannot survive is refused here, before any process is killed. The operator can still
   start the agent with the previous flags.
-- Reservations and volumes belong to the work directory, not to the id. A new agent inherits them, so they are checked
-  against its flags too.
+- Reservations and volumes belong to the work directory, not to the agent id. A new agent inherits them, so they are
+  checked against its flags too.
 """
 
 from __future__ import annotations
@@ -38,10 +41,11 @@ _WAYS_OUT = (
 
 
 def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
-    """Read what the previous agent left. `info` describes this agent by its flags.
+    """Read the previous agent's checkpoints, check them against the flags, and return the state to recover.
 
-    The result has no `info` if this agent must register as a new one. Raises RecoveryError, OSError, and ValueError if
-    the flags are wrong.
+    `info` describes this agent as its flags configure it. In the result, `info` has the previous agent's id, or is None
+    if this agent must register as a new one. Raises RecoveryError if the agent must not start, ValueError for invalid
+    flags, and OSError.
     """
     for name, value, known in (
         ("recover", flags.recover, (RECONNECT, CLEANUP, SHUTDOWN)),
@@ -51,9 +55,11 @@ def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
             raise ValueError(f"Unknown option for '{name}' flag {value}. It can be: {', '.join(known)}")
     if not 0 <= flags.executor_reregistration_timeout <= MAX_REREGISTRATION_SECONDS:
         raise ValueError("Expected --executor_reregistration_timeout to be not more than 15secs")
+
     recovered = find(flags.work_dir, strict=flags.strict, completed=flags.max_completed_executors_per_framework)
     if flags.recover != RECONNECT and recovered.info:
-        info = recovered.info  # it only ends the tasks, which no change of flags should prevent
+        # This start only shuts the tasks down, which no change of flags should prevent.
+        info = recovered.info
     elif flags.reconfiguration_policy == ANY:
         _require_disks(info, recovered)
         _require_port(info, recovered)
@@ -63,8 +69,10 @@ def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
         _require_reserved(info, recovered)
     if recovered.info is None:
         return recovered
+
     problem = incompatible(flags.reconfiguration_policy, recovered.info, info)
-    # The reboot has ended all tasks, so a refusal would protect nothing, and keep the host out of the cluster.
+    # The reboot has already ended all tasks. Refusing to start would protect nothing, and would keep the host out of
+    # the cluster.
     if problem and recovered.rebooted:
         log.warning("Falling back to recover as a new agent due to error: %s", problem)
         forget(flags.work_dir)
@@ -72,13 +80,14 @@ def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
     if problem:
         # A new agent would kill the running tasks as orphans.
         raise RecoveryError(f"{problem}\n{_WAYS_OUT}")
-    # An executor whose pid was not yet written down would otherwise count as never started, and be killed.
+
+    # An executor whose pid was not checkpointed yet would otherwise count as never started, and be killed.
     find_pids(recovered)
     return replace(recovered, info=msgspec.structs.replace(info, id=recovered.info.id))
 
 
 def _require_disks(info: AgentInfo, recovered: RecoveredState) -> None:
-    """Raise RecoveryError if a persistent volume is on a disk that the flags no longer have.
+    """Raise RecoveryError if a persistent volume is on a disk that is no longer among the agent's resources.
 
     That disk may be unmounted, and a database would then find its volume empty.
     """
@@ -91,7 +100,7 @@ def _require_disks(info: AgentInfo, recovered: RecoveredState) -> None:
 
 
 def _require_port(info: AgentInfo, recovered: RecoveredState) -> None:
-    """Raise RecoveryError if the port changes under running executors, which know only the previous one."""
+    """Raise RecoveryError if the agent's port has changed while executors are running. They only know the old port."""
     if recovered.info is None or recovered.rebooted or recovered.info.port == info.port:
         return
     if any(not run.completed for framework in recovered.frameworks for run in framework.runs):
@@ -102,6 +111,7 @@ def _require_port(info: AgentInfo, recovered: RecoveredState) -> None:
 
 
 def _require_reserved(info: AgentInfo, recovered: RecoveredState) -> None:
+    """Raise RecoveryError if the agent's resources do not cover the checkpointed reservations and volumes."""
     try:
         with_checkpointed(info.resources, recovered.resources)
     except ResourcesError as error:
