@@ -44,9 +44,9 @@ def usable(upstreams: tuple[Upstream, ...], in_use: set[str]) -> list[Upstream]:
     unreachable tasks are returned, even those not in use. Agents are lost one after another, so keeping only the tasks
     in use would send an app's whole load to its last task.
     """
-    serving = [
-        upstream
-        for upstream in upstreams
-        if upstream.state == "ready" or (upstream.state == "unknown" and upstream.task in in_use)
-    ]
+    serving: list[Upstream] = []
+    for upstream in upstreams:
+        keeps_its_traffic = upstream.state == "unknown" and upstream.task in in_use
+        if upstream.state == "ready" or keeps_its_traffic:
+            serving.append(upstream)
     return serving or [upstream for upstream in upstreams if upstream.state == "unreachable"]

@@ -67,11 +67,11 @@ class MarathonFollower(ABC):
         self._what = what
         self._retry_seconds = retry_seconds
         self.trouble = "no answer from Marathon yet"
-        """Why the last answer may be out of date."""
+        """Why the last answer may be out of date. Empty if nothing is wrong."""
         self.connection: MarathonConnection | None = None
-        """The one in use, while it is open."""
+        """The connection to the Marathon server in use, or None while there is none."""
         self._leader: str | None = None
-        """The Marathon that gave the last answer, directly or through another one."""
+        """The Marathon leader that produced the last answer, possibly through another server."""
         self._is_failing = False
 
     async def follow(self) -> None:
@@ -126,27 +126,29 @@ class MarathonFollower(ABC):
 
         Raises _NewLeaderError if one of them reports a new leader first. Errors of `_poll` are passed on.
         """
-        patience = NEXT_ANSWER_SECONDS if digest else FIRST_ANSWER_SECONDS
+        overdue_after = NEXT_ANSWER_SECONDS if digest else FIRST_ANSWER_SECONDS
         poll = asyncio.create_task(self._poll(session, url, digest))
-        lookouts = {asyncio.create_task(self._new_leader(session, other, patience)): other for other in others}
+        leader_watches = {
+            asyncio.create_task(self._new_leader(session, other, overdue_after)): other for other in others
+        }
 
-        tasks = [poll, *lookouts]
+        tasks = [poll, *leader_watches]
         try:
-            ended, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+            done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         finally:
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
 
-        if poll in ended:
+        if poll in done:
             return poll.result()
-        lookout = ended.pop()
-        self._leader = lookout.result()
-        raise _NewLeaderError(lookouts[lookout])
+        watch = done.pop()
+        self._leader = watch.result()
+        raise _NewLeaderError(leader_watches[watch])
 
-    async def _new_leader(self, session: aiohttp.ClientSession, url: str, patience: float) -> str:
+    async def _new_leader(self, session: aiohttp.ClientSession, url: str, delay: float) -> str:
         """Wait `delay` seconds, then keep asking the server at `url` for the leader. Return it once it has changed."""
-        pause = patience
+        pause = delay
         while True:
             await asyncio.sleep(pause)
             pause = self._retry_seconds

@@ -82,7 +82,7 @@ class Haproxy:
         self._file = self._folder / "haproxy.cfg"
         self._process: asyncio.subprocess.Process | None = None
         self._worker: int | None = None
-        """The process id of the one that serves the last configuration."""
+        """The pid of the worker that serves the most recently loaded configuration."""
 
     @property
     def has_exited(self) -> bool:
@@ -173,13 +173,13 @@ class Haproxy:
         """
         while True:
             await asyncio.sleep(_POLL_SECONDS)
-            present = await self._answering_master()
-            new = set(present.workers) - set(before.workers)
-            if not new and present.reloads > before.reloads:
+            processes = await self._answering_master()
+            new_workers = set(processes.workers) - set(before.workers)
+            if not new_workers and processes.reloads > before.reloads:
                 raise HaproxyError(_NOT_LOADED)
 
-            worker = _process_id(await self._ask(_WORKER, "show info", _GLANCE_SECONDS)) if new else None
-            if worker in new and _process_id(await self._ask(_MASTER, f"@!{worker} show info")) == worker:
+            worker = _process_id(await self._ask(_WORKER, "show info", _GLANCE_SECONDS)) if new_workers else None
+            if worker in new_workers and _process_id(await self._ask(_MASTER, f"@!{worker} show info")) == worker:
                 return worker
 
     async def _answering_master(self) -> _Processes:

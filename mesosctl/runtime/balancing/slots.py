@@ -27,9 +27,9 @@ def assign_slots(route: IngressRoute, present: Sequence[ServerSlot]) -> tuple[Se
     if size == len(present) and addresses == set(filter(None, present)):
         return tuple(present)
 
-    new = iter(sorted(addresses.difference(present)))
+    new_addresses = iter(sorted(addresses.difference(present)))
     widened = (*present, *[None] * (size - len(present)))
-    return tuple(slot if slot in addresses else next(new, None) for slot in widened)
+    return tuple(slot if slot in addresses else next(new_addresses, None) for slot in widened)
 
 
 def slot_commands(old: ProxyBackend | None, new: ProxyBackend) -> list[str]:

@@ -80,8 +80,12 @@ def _docker_around(context: AgentContext, container_id: ContainerID) -> DockerSe
 
     Raises LaunchError if it would, but the agent has no Docker containerizer.
     """
-    running = context.agent.registry.find_container(root_of(container_id).value)
-    if container_id.parent is None or running is None or not in_docker(running[1].info.container):
+    framework_and_executor = context.agent.registry.find_container(root_of(container_id).value)
+    if (
+        container_id.parent is None
+        or framework_and_executor is None
+        or not in_docker(framework_and_executor[1].info.container)
+    ):
         return None
     if context.docker_sessions is None:
         raise LaunchError("This agent has no docker containerizer")
@@ -262,13 +266,13 @@ async def _send_output(context: AgentContext, container_id: ContainerID, exchang
     with contextlib.suppress(ConnectionError):
         await response.prepare(exchange.request)
         interval = parse_duration(context.flags["http_heartbeat_interval"])
-        beating = keep_running(lambda: _beat(response, message_media, interval))
+        heartbeats = keep_running(lambda: _beat(response, message_media, interval))
         try:
             async with contextlib.aclosing(switchboard.output()) as records:
                 async for record in records:
                     await response.write(frame(encode(record, message_media)))
         finally:
-            beating.cancel()
+            heartbeats.cancel()
         await response.write_eof()
     return response
 

@@ -64,32 +64,32 @@ def get_resource_providers(context: AgentContext, call: Call) -> Response:
 
 async def get_containers(context: AgentContext, call: Call) -> Response:
     """List the executors' containers with their resource usage, and on request the nested and standalone ones."""
-    asked = call.get_containers or Call.GetContainers()
-    seen = list(_seen(context))
-    executors = map(_of_executor, seen, await statistics(seen, context.usage))
-    listing = Response.GetContainers((*executors, *await _others(context, asked)))
+    options = call.get_containers or Call.GetContainers()
+    visible_executors = list(_seen(context))
+    executor_containers = map(_of_executor, visible_executors, await statistics(visible_executors, context.usage))
+    listing = Response.GetContainers((*executor_containers, *await _others(context, options)))
     return Response(type=_Type.GET_CONTAINERS, get_containers=listing)
 
 
-async def _others(context: AgentContext, asked: Call.GetContainers) -> list[_Container]:
+async def _others(context: AgentContext, options: Call.GetContainers) -> list[_Container]:
     """Return the running nested and standalone containers that the call asks for and the caller may see."""
-    others = [
-        nested
-        for nested in context.nested.running()
-        if (asked.show_nested if nested.id.parent else asked.show_standalone) and _sees(context, nested.id)
-    ]
-    if not others:
+    containers = []
+    for nested in context.nested.running():
+        is_requested = options.show_nested if nested.id.parent else options.show_standalone
+        if is_requested and _sees(context, nested.id):
+            containers.append(nested)
+    if not containers:
         return []
 
     now = context.clock.now()
-    used = await asyncio.to_thread(usages_of_processes, [nested.pid for nested in others])
+    usage_by_pid = await asyncio.to_thread(usages_of_processes, [nested.pid for nested in containers])
     return [
         _Container(
             container_id=nested.id,
             container_status=ContainerStatus(container_id=nested.id, executor_pid=nested.pid),
-            resource_statistics=replace(used.get(nested.pid, ResourceStatistics(timestamp=now)), timestamp=now),
+            resource_statistics=replace(usage_by_pid.get(nested.pid, ResourceStatistics(timestamp=now)), timestamp=now),
         )
-        for nested in others
+        for nested in containers
     ]
 
 
@@ -107,7 +107,7 @@ def _seen(context: AgentContext) -> Iterator[ExecutorRecord]:
     return (executor for executor in running(context.agent) if sees_container(context.agent, context.permit, executor))
 
 
-def _of_executor(executor: ExecutorRecord, used: ResourceStatistics) -> _Container:
+def _of_executor(executor: ExecutorRecord, usage: ResourceStatistics) -> _Container:
     container_id = ContainerID(executor.container_id)
     return _Container(
         framework_id=executor.info.framework_id,
@@ -115,7 +115,7 @@ def _of_executor(executor: ExecutorRecord, used: ResourceStatistics) -> _Contain
         executor_name=executor.info.name or "",
         container_id=container_id,
         container_status=ContainerStatus(container_id=container_id, executor_pid=executor.pid),
-        resource_statistics=used,
+        resource_statistics=usage,
     )
 
 
@@ -142,20 +142,22 @@ def _executors(agent: Agent) -> Response.GetExecutors:
 
 def _tasks(agent: Agent) -> Response.GetTasks:
     """Return the agent's tasks, grouped by stage. Only live executors contribute queued and launched tasks."""
-    living, everyone = list(_living(agent)), [*_living(agent), *_ended(agent)]
+    live_executors, all_executors = list(_living(agent)), [*_living(agent), *_ended(agent)]
     return Response.GetTasks(
-        queued_tasks=_task_messages(living, lambda executor: executor.queued.values()),
-        launched_tasks=_task_messages(living, lambda executor: executor.launched.values()),
-        terminated_tasks=_task_messages(everyone, lambda executor: executor.terminated.values()),
-        completed_tasks=_task_messages(everyone, lambda executor: executor.completed),
+        queued_tasks=_task_messages(live_executors, lambda executor: executor.queued.values()),
+        launched_tasks=_task_messages(live_executors, lambda executor: executor.launched.values()),
+        terminated_tasks=_task_messages(all_executors, lambda executor: executor.terminated.values()),
+        completed_tasks=_task_messages(all_executors, lambda executor: executor.completed),
     )
 
 
 def _task_messages(
-    executors: Iterable[ExecutorRecord], of: Callable[[ExecutorRecord], Iterable[TaskRecord]]
+    executors: Iterable[ExecutorRecord], tasks_of: Callable[[ExecutorRecord], Iterable[TaskRecord]]
 ) -> tuple[Task, ...]:
     """Return a message for each task that `tasks_of` selects from each executor."""
-    return listed(lambda each: _task(*each), ((task, executor) for executor in executors for task in of(executor)))
+    return listed(
+        lambda pair: _task(*pair), ((task, executor) for executor in executors for task in tasks_of(executor))
+    )
 
 
 def _state(agent: Agent) -> Response.GetState:

@@ -129,31 +129,31 @@ def find(work_dir: str, *, strict: bool, boot_id: str | None = None, completed: 
     starts = reader.starts()
 
     boot_id = boot_id or _BOOT_ID.read_text().strip()
-    file = meta / BOOT_ID
-    before = file.read_text().strip() if file.exists() else boot_id
-    rebooted = before != boot_id
+    boot_id_file = meta / BOOT_ID
+    previous_boot_id = boot_id_file.read_text().strip() if boot_id_file.exists() else boot_id
+    rebooted = previous_boot_id != boot_id
     write_durably(meta / STARTS, b"%d" % (starts + 1))
 
-    folder = meta / LATEST
+    agent_folder = meta / LATEST
     # The checkpoint files lag behind the journal. Without a replay, the newest tasks would be unknown and get killed.
-    if folder.exists():
+    if agent_folder.exists():
         try:
-            replay(folder.resolve())
+            replay(agent_folder.resolve())
         except JournalError as error:
             reader.complain(str(error))
 
     # The boot id is written last, so that the next start still detects the reboot if this one fails before.
-    if rebooted or not file.exists():
+    if rebooted or not boot_id_file.exists():
         if rebooted:
             log.info("This host was rebooted: its previous tasks are gone")
-        write_durably(file, boot_id.encode())
+        write_durably(boot_id_file, boot_id.encode())
 
     resources = reader.optional(meta / RESOURCES, tuple[Resource, ...]) or ()
-    if not folder.exists():
+    if not agent_folder.exists():
         return RecoveredState(info=None, frameworks=[], resources=resources, rebooted=rebooted, starts=starts)
-    folder = folder.resolve()
-    info = reader.optional(folder / AGENT_INFO, AgentInfo)
-    frameworks = [] if info is None else list(reader.frameworks(folder))
+    agent_folder = agent_folder.resolve()
+    info = reader.optional(agent_folder / AGENT_INFO, AgentInfo)
+    frameworks = [] if info is None else list(reader.frameworks(agent_folder))
     return RecoveredState(
         info=info, frameworks=frameworks, resources=resources, rebooted=rebooted, starts=starts, errors=reader.errors
     )
@@ -172,21 +172,21 @@ def restore(registry: TaskRegistry, recovered: RecoveredState) -> list[tuple[Fra
     """
     executors = []
     for framework in recovered.frameworks:
-        record = registry.framework(framework.info)
+        framework_record = registry.framework(framework.info)
         for run in sorted(framework.runs, key=lambda run: run.changed):
             executor = _executor_record(run)
             for task in run.tasks:
                 _add_task(executor, task)
                 if not run.completed:
-                    registry.updates.recover(record.info_id, task.statuses, task.acknowledged)
+                    registry.updates.recover(framework_record.info_id, task.statuses, task.acknowledged)
 
             if run.completed:
-                record.completed.append(executor)
+                framework_record.completed.append(executor)
             else:
-                registry.enter(record, executor)
-                executors.append((record, executor))
+                registry.enter(framework_record, executor)
+                executors.append((framework_record, executor))
 
-        registry.retire_framework_if_idle(record)
+        registry.retire_framework_if_idle(framework_record)
     return executors
 
 
@@ -222,7 +222,7 @@ def _add_task(executor: ExecutorRecord, recovered: RecoveredTask) -> None:
 
 
 class _UnreadableError(Exception):
-    pass
+    """A checkpoint file cannot be read or decoded."""
 
 
 class _CheckpointReader:
@@ -350,14 +350,14 @@ def _lines(path: Path) -> list[Update | Acknowledgement]:
         return []
 
     content = path.read_bytes()
-    whole = content.rfind(b"\n") + 1
+    complete_length = content.rfind(b"\n") + 1
     # The next record would be appended to the fragment, and make the file unreadable.
-    if whole < len(content):
+    if complete_length < len(content):
         log.warning("%s: the last record is truncated", path)
         with path.open("r+b") as file:
-            file.truncate(whole)
+            file.truncate(complete_length)
 
-    lines = content[:whole].split(b"\n")[:-1]
+    lines = content[:complete_length].split(b"\n")[:-1]
     try:
         return [decoder.decode(line) for line in lines]
     except (msgspec.MsgspecError, UnicodeDecodeError) as error:

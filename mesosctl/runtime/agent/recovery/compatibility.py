@@ -27,7 +27,7 @@ POLICIES = (ANY, EQUAL, ADDITIVE)
 log = logging.getLogger(__name__)
 
 
-def keep_found(given: str | None, policy: str, previous: AgentInfo, current: AgentInfo) -> AgentInfo:
+def keep_found(resources_flag: str | None, policy: str, previous: AgentInfo, current: AgentInfo) -> AgentInfo:
     """Return `current` with the auto-detected resources set back to their amounts in `previous`.
 
     A resource is auto-detected if `resources_flag`, the value of `--resources`, does not list it. Running tasks hold
@@ -35,16 +35,18 @@ def keep_found(given: str | None, policy: str, previous: AgentInfo, current: Age
     its new amount.
     """
     before, now = Resources.of(previous.resources), Resources.of(current.resources)
-    names = Resources.parse(given or "").names()
-    kept = now.filter(lambda kind: kind.name in names)
+    configured_names = Resources.parse(resources_flag or "").names()
+    kept = now.filter(lambda kind: kind.name in configured_names)
 
     for name in now.names():
-        if name in names:
+        if name in configured_names:
             continue
         old, new = before.named(name), now.named(name)
-        if not old or old == new or (policy == ADDITIVE and new.contains(old)):
+        may_use_new_amount = not old or old == new or (policy == ADDITIVE and new.contains(old))
+        if may_use_new_amount:
             kept += new
             continue
+
         log.warning(
             "This host now has %s. The agent keeps the %s that it registered with; %s",
             new,
@@ -106,25 +108,25 @@ def _attributes(info: AgentInfo) -> list[bytes]:
 
 def _less(previous: AgentInfo, current: AgentInfo) -> str | None:
     """Return a message about the first change that is not purely an addition, or None if there is none."""
-    refused = "Configuration change not permitted under `additive` policy: "
+    prefix = "Configuration change not permitted under `additive` policy: "
     if previous.hostname != current.hostname:
-        return f"{refused}Hostname changed from {previous.hostname} to {current.hostname}"
+        return f"{prefix}Hostname changed from {previous.hostname} to {current.hostname}"
     if previous.port != current.port:
-        return f"{refused}Port changed from {previous.port} to {current.port}"
+        return f"{prefix}Port changed from {previous.port} to {current.port}"
     if previous.domain and previous.domain != current.domain:
-        return f"{refused}Domain changed from {_json(previous.domain)} to {_json(current.domain)}"
+        return f"{prefix}Domain changed from {_json(previous.domain)} to {_json(current.domain)}"
 
-    have = dict(Resources.of(current.resources).items())
+    current_amounts = dict(Resources.of(current.resources).items())
     for kind, amount in Resources.of(previous.resources).items():
-        if kind not in have:
-            return f"{refused}Resource not found: {kind.name}"
-        if not covers(have[kind], amount):
-            return f"{refused}{_decreased(kind.name, amount, have[kind])}"
+        if kind not in current_amounts:
+            return f"{prefix}Resource not found: {kind.name}"
+        if not covers(current_amounts[kind], amount):
+            return f"{prefix}{_decreased(kind.name, amount, current_amounts[kind])}"
 
     attributes = {attribute.name: attribute for attribute in current.attributes}
     for attribute in previous.attributes:
         if problem := _changed(attribute, attributes.get(attribute.name)):
-            return f"{refused}{problem}"
+            return f"{prefix}{problem}"
     return None
 
 

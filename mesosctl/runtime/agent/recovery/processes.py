@@ -22,13 +22,13 @@ from mesosctl.runtime.process.processes import Process, processes, sandbox_of, s
 log = logging.getLogger(__name__)
 
 
-def find_pids(found: RecoveredState) -> None:
+def find_pids(recovered: RecoveredState) -> None:
     """Find and record the pids of executors that were started too shortly before the agent exited to be checkpointed.
 
     Such an executor is recognized as the session leader that runs in its sandbox.
     """
-    runs = [run for framework in found.frameworks for run in framework.runs if not run.completed and not run.forked]
-    if not runs or found.rebooted:
+    runs = [run for framework in recovered.frameworks for run in framework.runs if not run.completed and not run.forked]
+    if not runs or recovered.rebooted:
         return
 
     leaders = {directory: process.pid for process, directory in sandboxed() if process.pid == process.session}
@@ -61,6 +61,9 @@ def _directory(pid: int) -> str | None:
     folder = Path("/proc", str(pid))
     if directory := sandbox_of(pid):
         return directory
-    if not {MODULE.encode(), OLD_MODULE.encode()}.isdisjoint(folder.joinpath("cmdline").read_bytes().split(b"\0")):
+
+    arguments = folder.joinpath("cmdline").read_bytes().split(b"\0")
+    is_from_fork_server = MODULE.encode() in arguments or OLD_MODULE.encode() in arguments
+    if is_from_fork_server:
         return str(folder.joinpath("cwd").readlink())
     return None
