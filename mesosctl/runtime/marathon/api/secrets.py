@@ -1,4 +1,9 @@
-"""`/v2/secrets`: sets, lists, rolls back and removes secrets. No route reads a value."""
+"""The handlers of `/v2/secrets` in Marathon's REST API, which set, list, roll back and remove secrets.
+
+A secret is a value, such as a password, that Marathon gives to the tasks of the apps and jobs that refer to it by name.
+It is stored "sealed", which means encrypted. No route returns a value. Responses only give a secret's status: when it
+was changed, and who uses it.
+"""
 
 from __future__ import annotations
 
@@ -44,12 +49,12 @@ from mesosctl.shared.marathon_model.validation_limits import room_for_one_more
 
 @dataclass(slots=True)
 class _Uses:
-    """What refers to one secret."""
+    """The definitions that refer to one secret, and the launches of the current tasks that use it."""
 
     specs: list[RunSpec] = field(default_factory=list)
     launches: list[SecretLaunch] = field(default_factory=list)
     jobs: set[str] = field(default_factory=set)
-    """The paths of those `specs` that stand for jobs."""
+    """The ids of those `specs` that represent jobs."""
 
 
 class SecretRoutes:
@@ -64,17 +69,23 @@ class SecretRoutes:
         return routes_below(PATH, patterns, first="secret")
 
     async def index(self, request: web.Request) -> web.Response:
+        """Respond with the status of each secret in the groups that the caller may change."""
         login, sealed = limited_login(request), self._context.marathon.secrets.sealed
         if not self._context.setup.secrets:
             raise ApiError(422, SECRETS_OFF)
+
         names = sorted(name for name in sealed if login is None or login.covers(secret_group(name)))
         uses = self._uses()
         return answer(request, SecretList(tuple(self._status(name, uses[name]) for name in names)))
 
     async def put(self, request: web.Request, path: str) -> web.Response:
+        """Set a secret's value, or roll it back to its previous value, and respond with its status once it is
+        stored.
+        """
         name, store = _name(request, path), self._context.marathon.secrets
         update = await read_body(request, _update)
         before, uses = store.sealed.get(name), self._uses()[name]
+
         try:
             if update.rollback is None:
                 sealed = self._with_value(request, name, _value(update), uses)
@@ -82,41 +93,56 @@ class SecretRoutes:
                 sealed = self._rolled_back(request, name, update.rollback, uses)
         except UnavailableSecretError as error:
             raise ApiError(422, str(error)) from None
+
+        # The status is computed before waiting, because another request could change the secret meanwhile.
         stored = self._store(request, name, sealed)
         status = self._status(name, uses)
         await stored
         return answer(request, status, 200 if before else 201)
 
     async def remove(self, request: web.Request, path: str) -> web.Response:
+        """Delete a secret, and respond with its last status. If it is in use, this requires `?force=true`."""
         name = _name(request, path)
         self._existing(name)
         status = self._status(name, self._uses()[name])
         if status.used_by and not flag(request, "force"):
             message = f"Secret '{name}' is used by {', '.join(status.used_by)}. Override with '?force=true'."
             raise ApiError(409, message, usedBy=status.used_by)
+
         await self._store(request, name, None)
         return answer(request, status)
 
     def _with_value(self, request: web.Request, name: str, value: bytes, uses: _Uses) -> SealedSecret:
-        """What to store, if the secret may get this value. Raises UnavailableSecretError too."""
+        """Check that the secret may get this value, and return the sealed secret to store.
+
+        Raise ValidationError if there would be too many secrets, or if an environment variable would get a value that
+        is not text. Raise ApiError if the old value cannot be decrypted now and would be lost, unless the request has
+        `?force=true`. Sealing can also raise UnavailableSecretError.
+        """
         store, limits = self._context.marathon.secrets, self._context.flags.limits
         if name not in store.sealed and (excess := room_for_one_more(TOTAL_SECRETS, len(store.sealed), limits)):
             raise ValidationError(*excess)
+
         sealed = store.changed(name, value, uses.launches, self._context.marathon.now, caller(request))
         if name in store.sealed and (problem := store.problem(name)) and not flag(request, "force"):
             raise ApiError(409, f"Replacing it would lose a value that may be recoverable: {problem}")
+
         ids = sorted({spec.id for spec in uses.specs if is_variable(spec, name)})
         if ids and not is_text(value):
             raise ValidationError(Violation("/value", f"must be text, because it is a variable of {', '.join(ids)}"))
         return sealed
 
     def _rolled_back(self, request: web.Request, name: str, undone: str, uses: _Uses) -> SealedSecret:
-        """What to store in order to undo the change of that time. Raises UnavailableSecretError too."""
+        """Return the sealed secret to store in order to undo the change that was made at the time `undone_at`.
+
+        That must be the secret's latest change, or ApiError is raised. Sealing can also raise UnavailableSecretError.
+        """
         current = self._existing(name)
         if current.is_rollback and current.previous and version_text(current.previous.changed) == undone:
             return current  # the client has missed the answer, and asks again
         if version_text(current.changed) != undone:
             raise ApiError(409, f"Secret '{name}' has been changed again, at {version_text(current.changed)}")
+
         value = self._context.marathon.secrets.previous_value(name)
         if value is None:
             raise ApiError(409, f"Secret '{name}' has no previous value")
@@ -129,7 +155,9 @@ class SecretRoutes:
         return sealed
 
     def _store(self, request: web.Request, name: str, sealed: SealedSecret | None) -> Awaitable[None]:
-        """Make the change at once. The result waits until it is safe."""
+        """Apply the change immediately, and return an awaitable that finishes once it is stored. None deletes the
+        secret.
+        """
         writer, changes = self._context.writer, [SecretChanged(name, sealed)]
         writer.check(changes)
         writer.persist(changes, lambda: None)
@@ -137,15 +165,21 @@ class SecretRoutes:
         return writer.flush()
 
     def _uses(self) -> defaultdict[str, _Uses]:
-        """By the name of a secret. An instance may run an earlier version, to which a cancelled deployment returns."""
+        """Return what uses each secret, by the secret's name: apps, pods, jobs and their current instances.
+
+        Instances count by themselves, because one may run an earlier version of its app, to which a cancelled
+        deployment would return.
+        """
         marathon, uses = self._context.marathon, defaultdict[str, _Uses](_Uses)
         for spec in marathon.specs.values():
             for _, name in secret_sources(spec):
                 uses[name].specs.append(spec)
+
         for spec in marathon.secrets.more_users():
             for _, name in secret_sources(spec):
                 uses[name].specs.append(spec)
                 uses[name].jobs.add(spec.id)
+
         for instance in marathon.instances():
             if (task := instance.task) and instance.goal is Goal.RUNNING:
                 for _, name in secret_sources(instance.app):
@@ -155,6 +189,7 @@ class SecretRoutes:
         return uses
 
     def _status(self, name: str, uses: _Uses) -> SecretStatus:
+        """Return a secret's status: when it was changed, what uses it, and which apps run with which of its values."""
         store = self._context.marathon.secrets
         sealed = store.sealed[name]
         users, previous = users_of(sealed, uses.launches), None
@@ -164,6 +199,7 @@ class SecretRoutes:
                 changed_by=sealed.previous.by,
                 running=tuple(sorted(users.on_previous)),
             )
+
         return SecretStatus(
             name=name,
             changed_at=version_text(sealed.changed),
@@ -179,6 +215,7 @@ class SecretRoutes:
 
 
 def _name(request: web.Request, path: str) -> str:
+    """Return the name of the secret in the URL's path. Raise ModelError if it is invalid, or not the caller's."""
     if problem := secret_name_problem(path):
         raise ValidationError(Violation("/name", problem))
     require_own_secret(request, secret_name(path))
@@ -186,11 +223,15 @@ def _name(request: web.Request, path: str) -> str:
 
 
 def _update(body: bytes) -> SecretUpdate:
-    """Raises ApiError, without the parser's message, which may quote the body."""
+    """Parse the body of a PUT, which must have exactly one of `value`, `base64` and `rollback`.
+
+    Raise ApiError otherwise. The error leaves out the parser's message, which might quote the secret.
+    """
     try:
         update = msgspec.json.decode(body, type=SecretUpdate)
     except (msgspec.MsgspecError, ValueError, RecursionError):
         update = SecretUpdate()
+
     given = [part for part in (update.value, update.base64, update.rollback) if part is not None]
     if len(given) != 1:
         raise ApiError(400, "Invalid JSON", details='Send {"value": TEXT}, {"base64": TEXT} or {"rollback": TIME}')
@@ -198,6 +239,7 @@ def _update(body: bytes) -> SecretUpdate:
 
 
 def _value(update: SecretUpdate) -> bytes:
+    """Return the new value as bytes. Raise a 413 error if it is too large."""
     value = update.base64 or (update.value or "").encode()
     if len(value) > MAX_SECRET_BYTES:
         raise ApiError(413, f"A secret may have at most {MAX_SECRET_BYTES // 1024} KiB")

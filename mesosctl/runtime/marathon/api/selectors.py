@@ -1,6 +1,8 @@
-"""Label selectors of `/v2/apps?label=`: `name`, `name==value`, `name!=value`, `name in (a, b)`, `name notin (a, b)`.
+"""Parses the label selectors with which `/v2/apps?label=` filters Marathon's apps.
 
-If there are several, separated by commas, all of them must match. A backslash escapes the next character.
+A condition has one of the forms `name`, `name==value`, `name!=value`, `name in (a, b)` and `name notin (a, b)`. Each of
+them requires that the app has the label. A selector is one or more conditions, separated by commas, all of which must
+match. A backslash escapes the next character.
 """
 
 from __future__ import annotations
@@ -11,6 +13,7 @@ from collections.abc import Callable, Mapping
 from mesosctl.runtime.marathon.api.errors import ApiError
 
 Selector = Callable[[Mapping[str, str]], bool]
+"""A function that takes an app's labels, and returns whether they match."""
 
 _WORD = r"(?:[-A-Za-z0-9_./]|\\.)+"
 _ONE = re.compile(
@@ -20,7 +23,7 @@ _ONE = re.compile(
 
 
 def selector(text: str) -> Selector:
-    """Whether a selector matches some labels. Raises ApiError."""
+    """Return a function that tells whether labels match the selector. Raise a 400 error if it is malformed."""
     conditions: list[Selector] = []
     at = 0
     while at < len(text):
@@ -33,6 +36,7 @@ def selector(text: str) -> Selector:
 
 
 def _one(match: re.Match[str]) -> Selector:
+    """Return the test for one condition that `_CONDITION` has matched."""
     name = _plain(match["name"])
     if match["same"]:
         value, wanted = _plain(match["value"]), match["same"] == "=="

@@ -1,4 +1,8 @@
-"""The web application: all endpoints, errors, authentication, and forwarding to the leader."""
+"""Assembles Marathon's REST API and web UI into one aiohttp application.
+
+It registers the routes of all handler classes, and puts the middlewares in order: among others, those for the audit
+log, error responses, authentication, forwarding to the leader, and authorization.
+"""
 
 from __future__ import annotations
 
@@ -67,8 +71,11 @@ _PARTS = (
 
 
 def application(context: Context, proxy: Proxy) -> web.Application:
+    """Return the aiohttp application, with all routes, middlewares and response hooks."""
     flags, origins = context.flags, Origins(context.flags)
     browsers = BrowserCheck((flags.hostname,), flags.browser_hosts, origins.allowed)
+
+    # A request passes through the middlewares in order. The outer ones come before authentication.
     outer = [
         origins.middleware(),
         context.traffic.middleware(),
@@ -78,9 +85,11 @@ def application(context: Context, proxy: Proxy) -> web.Application:
     ]
     inner = [limit_length(MAX_BODY_BYTES), negotiated, proxy.middleware(), authorize, redact_answers]
     middlewares = [*outer, _limit(flags), authentication(flags), *inner]
+
     app = web.Application(middlewares=middlewares, client_max_size=MAX_BODY_BYTES)
     app[LIMITS] = flags.limits
     app.on_response_prepare.extend([uncached, origins.announce, warn_of_unknown_fields])
+
     for part in _PARTS:
         app.router.add_routes(part(context).routes())
     app.router.add_routes([*page.routes(), routing_table_route()])
@@ -89,7 +98,7 @@ def application(context: Context, proxy: Proxy) -> web.Application:
 
 
 def _limit(flags: MarathonFlags) -> Middleware:
-    """Apply `--http_max_concurrent_requests`."""
+    """Return a middleware that refuses requests beyond `--http_max_concurrent_requests` with status 503."""
     most = flags.http_max_concurrent_requests
     running = 0
 

@@ -1,6 +1,8 @@
-"""`/v2/set-aside`: the stored items that Marathon cannot act on.
+"""The handlers of `/v2/set-aside` in Marathon's REST API, which list the stored items that Marathon cannot act on.
 
-Apps, pods and jobs are changed or deleted by their usual routes. A record that cannot be read is deleted here.
+Marathon "sets aside" an app, a pod or a job whose stored definition is defective or causes exceptions, so that it does
+not affect the others. It can still be changed or deleted through its usual routes. A record in the store that cannot be
+read at all is set aside too, and can only be deleted here.
 """
 
 from __future__ import annotations
@@ -25,9 +27,11 @@ class SetAsideRoutes:
         return answer(request, SetAsideItems(tuple(items)))
 
     async def delete(self, request: web.Request) -> web.Response:
+        """Delete the unreadable record whose key is in `?record=`."""
         key, writer = request.query.get("record", ""), self._context.writer
         if key not in writer.archive.unreadable:
             raise ApiError(404, f"No record '{key}' is set aside; pass ?record= with an id from GET /v2/set-aside")
+
         writer.write({key: None}, lambda: None)
         await writer.flush()
         return web.Response(status=204)

@@ -1,4 +1,8 @@
-"""`?embed=apps.taskStats`: statistics of an app's tasks, by version and by start time."""
+"""Counts an app's tasks by state and health, and computes their lifetimes, for Marathon's REST API.
+
+The counts appear in an app's JSON as `tasksRunning` and so on. With `?embed=apps.taskStats`, the JSON also has
+statistics for subsets of the tasks, which are chosen by their version and their start time.
+"""
 
 from __future__ import annotations
 
@@ -17,11 +21,12 @@ STAGED = frozenset({Condition.PROVISIONED, Condition.STAGING, Condition.STARTING
 
 
 def counts(marathon: Marathon, instances: Sequence[Instance]) -> dict[str, int]:
-    """The numbers that are also shown as `tasksStaged`, `tasksRunning` and so on."""
+    """Return the fields `tasksStaged`, `tasksRunning`, `tasksHealthy` and `tasksUnhealthy` for these instances."""
     return {f"tasks{name.capitalize()}": number for name, number in _counts_by_state(marathon, instances).items()}
 
 
 def statistics(marathon: Marathon, app: App, instances: Sequence[Instance]) -> Json:
+    """Return an app's `taskStats`, which has the statistics of each of four subsets of its tasks that is not empty."""
     scaled_at = seconds(app.versionInfo.lastScalingAt) if app.versionInfo else 0.0
     latest = config_version(app)
     subsets = {
@@ -36,6 +41,7 @@ def statistics(marathon: Marathon, app: App, instances: Sequence[Instance]) -> J
 
 
 def _subset_statistics(marathon: Marathon, instances: Sequence[Instance]) -> Json:
+    """Return the counts by state of these instances, and the average and median lifetime of their started tasks."""
     view: Json = {"counts": _counts_by_state(marathon, instances)}
     now = time.time()
     lifetimes = [
@@ -60,7 +66,10 @@ def _counts_by_state(marathon: Marathon, instances: Sequence[Instance]) -> dict[
 
 
 def _health(marathon: Marathon, instance: Instance) -> bool | None:
-    """As in Marathon, these counts show an instance as unhealthy even if its check fails in the grace period."""
+    """Return whether the instance counts as healthy, or None if that is not known.
+
+    As in the original Marathon, it counts as unhealthy even if its health check only fails during the grace period.
+    """
     healthy = marathon.healthy(instance)
     if healthy is None and any(result and not result.alive for result in marathon.health(instance)):
         return False

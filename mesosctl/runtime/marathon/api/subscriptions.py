@@ -1,4 +1,8 @@
-"""`/v2/eventSubscriptions`: the URLs that events are posted to, which the store keeps."""
+"""The handlers of `/v2/eventSubscriptions` in Marathon's REST API, which list, add and remove webhooks.
+
+Marathon posts its events to each of these callback URLs, and keeps the list in its store. The endpoint only works if
+Marathon was started with `--event_subscriber http_callback`.
+"""
 
 from __future__ import annotations
 
@@ -33,14 +37,17 @@ class Subscriptions:
         return await self._changed(request, url, "unsubscribe_event")
 
     async def _changed(self, request: web.Request, url: str, kind: str) -> web.Response:
+        """Store the changed list of URLs, publish an event of the type `kind`, and respond with that event."""
         context = self._context
         context.writer.write(context.archive.subscribers_are(context.callbacks.urls), lambda: None)
         await context.writer.flush()
+
         event = {"clientIp": request.remote or "", "callbackUrl": url}
         context.bus.say(kind, **event)
         return answer(request, {**event, "eventType": kind})
 
     def _url(self, request: web.Request) -> str:
+        """Return the URL in `?callbackUrl=`. Raise ApiError if it is not an HTTP(S) URL, or if callbacks are off."""
         self._required()
         url = request.query.get("callbackUrl", "")
         if not url.startswith(("http://", "https://")):
@@ -52,6 +59,8 @@ class Subscriptions:
         return url
 
     def _required(self) -> None:
-        _ = self._context.marathon  # only the leader has them
+        """Raise ApiError unless this Marathon is the leader and has HTTP callbacks enabled."""
+        # Reading this property raises unless this Marathon leads. Only the leader has the subscriptions.
+        _ = self._context.marathon
         if self._context.flags.event_subscriber != HTTP_CALLBACK:
             raise ApiError(400, "http event callback system is not running on this Marathon instance")

@@ -1,4 +1,9 @@
-"""`/ping`, `/metrics`, `/v2/info`, `/v2/login`, `/v2/leader`, `/v2/plugins`, `/v2/schemas`: about this Marathon."""
+"""The handlers in Marathon's REST API that are about the server itself, and not about an app.
+
+They serve `/ping`, `/v2/info`, `/v2/login`, `/v2/leader`, `/v2/plugins` and `/v2/schemas`, and the metrics, both as
+JSON and for Prometheus. Metrics have the names that the original Marathon uses, which is why some look like Java
+classes.
+"""
 
 from __future__ import annotations
 
@@ -61,6 +66,7 @@ class System:
         return web.Response(text="pong", content_type="text/plain")
 
     async def metrics(self, request: web.Request) -> web.Response:
+        """Respond with the gauges and counters, in the JSON format of the original Marathon."""
         gauges = {name: {"value": value} for name, value in self._gauges().items()}
         counters = {name: {"count": value} for name, value in self._counters().items()}
         timers = {_REQUESTS: {"count": counters.pop(_REQUESTS)["count"]}}
@@ -68,6 +74,7 @@ class System:
         return answer(request, {"version": "4.0.0", "gauges": gauges, "counters": counters, **others})
 
     async def prometheus(self, request: web.Request) -> web.Response:
+        """Respond with the metrics in Prometheus' text format. The leader adds those of each app, pod and job."""
         exposition = Exposition()
         for kind, values in (("gauge", self._gauges()), ("counter", self._counters())):
             for name, value in values.items():
@@ -77,6 +84,10 @@ class System:
         return web.Response(body=exposition.text().encode(), headers={hdrs.CONTENT_TYPE: CONTENT_TYPE})
 
     async def info(self, request: web.Request) -> web.Response:
+        """Respond with this Marathon's version, the current leader, and its configuration.
+
+        `?embed=setup` and `?embed=masterUrl` add these fields. Credentials are removed from the ZooKeeper URL.
+        """
         context, flags = self._context, self._context.flags
         framework_id = context.archive.framework_id if context.core else None
         config = {
@@ -100,7 +111,8 @@ class System:
             "mesos_leader_ui_url": flags.mesos_leader_ui_url or (context.master and context.master.page),
             "features": list(flags.features),
         }
-        # The name that a master announces may be known only within the cluster.
+
+        # `masterUrl` is offered because the host name in `mesos_leader_ui_url` may only resolve within the cluster.
         embeds = {"setup": context.setup, "masterUrl": context.master and str(context.master.url.origin())}
         return answer(
             request,
@@ -125,7 +137,10 @@ class System:
         )
 
     async def login(self, request: web.Request) -> web.Response:
-        """The caller, so that the page offers only what it may do. None if Marathon asks for no login."""
+        """Respond with the caller's name, kind and groups, so that the web UI offers only what they may do.
+
+        `login` is null if Marathon does not require authentication.
+        """
         login = login_of(request)
         return answer(request, {"login": login and {"name": login.name, "kind": login.kind, "groups": login.groups}})
 
@@ -136,14 +151,22 @@ class System:
         return answer(request, {"leader": leader})
 
     async def abdicate(self, request: web.Request) -> web.Response:
+        """Give up the leadership, so that a new leader is elected.
+
+        `?backup=` and `?restore=` take `file://` URLs. The next leader first backs up the store to the one, and then
+        restores it from the other.
+        """
         if not self._context.leadership.ready:
             raise ApiError(404, "There is no leader")
+
         backup, restore = _file(request, "backup"), _file(request, "restore")
+        # If both are the same file, the next leader will write it first, so there is nothing to check yet.
         if restore is not None and restore != backup:
             await _check_backup(restore)
         if backup is not None or restore is not None:
             self._context.writer.hand_over(backup, restore)
             await self._context.writer.flush()
+
         self._context.leadership.abdicate()
         return answer(request, {"message": "Leadership abdicated"})
 
@@ -151,6 +174,7 @@ class System:
         return answer(request, {"plugins": []})
 
     async def schema(self, request: web.Request) -> web.Response:
+        """Respond with the JSON Schema of an app's definition."""
         return answer(request, msgspec.json.schema(AppForm))
 
     def _counters(self) -> dict[str, int]:
@@ -162,11 +186,13 @@ class System:
         }
 
     def _gauges(self) -> dict[str, float]:
+        """Return the gauges by name. Only the leader has those about apps, tasks and deployments."""
         leads = self._context.core is not None
         gauges: dict[str, float] = {
             "service.mesosphere.marathon.uptime": round((time.monotonic() - self._started) * 1000),
             "service.mesosphere.marathon.leader": leads,
         }
+
         if leads:
             marathon = self._context.marathon
             tasks = counts(marathon, tasks_of(marathon))
@@ -177,13 +203,15 @@ class System:
                 "service.mesosphere.marathon.group.count": sum(1 for _ in walk(marathon.root)),
                 f"{_UPDATES}.processing": min(1, self._context.updates),
                 f"{_UPDATES}.queued": max(0, self._context.updates - 1),
-                f"{_STATUSES}.processing": 0,  # statuses are handled as they come
+                # Status updates are handled as they arrive, so none is ever in progress or queued.
+                f"{_STATUSES}.processing": 0,
                 f"{_STATUSES}.queued": 0,
                 "service.mesosphere.marathon.deployment.count": len(marathon.deployments),
                 "service.mesosphere.marathon.task.staged.count": tasks["tasksStaged"],
                 "service.mesosphere.marathon.task.running.count": tasks["tasksRunning"],
                 "service.mesosphere.marathon.queue.count": sum(item.count for item in marathon.queue()),
             }
+
             diagnoses = marathon.diagnoses()
             stuck = {
                 app_diagnosis.deploying.id
@@ -191,13 +219,17 @@ class System:
                 if app_diagnosis.deploying and app_diagnosis.deploying.stuck
             }
             gauges["service.mesosphere.marathon.deployment.stuck.count"] = len(stuck)
+
             statuses = Counter(diagnosis.status for diagnosis in diagnoses)
             gauges |= {f"service.mesosphere.marathon.status.{status}.count": statuses[status] for status in AppStatus}
         return gauges
 
 
 async def _check_backup(path: str) -> None:
-    """Refuse a file that the next leader would refuse, while the client still listens. Raises ValidationError."""
+    """Raise ValidationError if the file is not a backup that can be restored.
+
+    The next leader would refuse it too, but by then the client could no longer be told.
+    """
     try:
         await asyncio.to_thread(read_backup, path)
     except OSError:
@@ -207,10 +239,14 @@ async def _check_backup(path: str) -> None:
 
 
 def _file(request: web.Request, name: str) -> str | None:
-    """The path in a parameter that names a file. Raises ValidationError."""
+    """Return the path in the `file:///` URL of a query parameter, or None if the parameter is absent.
+
+    Raise ValidationError if it is any other kind of URL.
+    """
     text = request.query.get(name)
     if text is None:
         return None
+
     url = urlsplit(text)
     path = unquote(url.path)
     if url.scheme != "file" or url.netloc or path.endswith("/") or "\0" in path or url.query:
@@ -219,6 +255,7 @@ def _file(request: web.Request, name: str) -> str | None:
 
 
 def _add_workloads(exposition: Exposition, core: Marathon) -> None:
+    """Add the metrics of individual apps, pods and jobs: their problems, their alert conditions, and the jobs' runs."""
     for diagnosis in core.diagnoses():
         labels = {"id": diagnosis.id, "kind": diagnosis.kind}
         if diagnosis.cause:
@@ -228,6 +265,7 @@ def _add_workloads(exposition: Exposition, core: Marathon) -> None:
         alert_metrics.add(exposition, alert_metrics.of_urls(diagnosis.urls), **labels)
         if app := core.apps.get(diagnosis.id):
             alert_metrics.add(exposition, alert_metrics.of_orders(core.serving.failed_orders(app)), **labels)
+
     add_metrics(core.jobs, exposition)
     for id, job in core.jobs.jobs.items():
         alert_metrics.add(exposition, alert_metrics.of_job(job, core.jobs.state(id), core.now), id=id)

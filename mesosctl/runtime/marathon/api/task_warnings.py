@@ -1,4 +1,9 @@
-"""Warnings about lost work and data that only an app's tasks reveal, not its definition."""
+"""Warnings that an app may lose data or work, which its tasks reveal and its definition does not.
+
+There are two. An app with persistent volumes may run a Docker image that declares a `VOLUME` which none of them covers.
+And tasks may have been killed because they did not exit within their grace period. Marathon's API shows both in an
+app's overview, and the first in a dry run too.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +21,7 @@ _COVER = "if that is data, mount a persistent volume at exactly that path"
 
 
 def task_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
+    """Yield the warnings for the overview of an app or a pod."""
     for path in uncovered_volumes(spec, marathon.instances(spec.id)):
         message = f"no volume covers the image's VOLUME {path}, so {_LOST}"
         yield AppWarning(code=WarningCode.UNCOVERED_VOLUME, message=message, fix=_COVER)
@@ -23,16 +29,18 @@ def task_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
 
 
 def foreseen_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[Finding]:
-    """Those that a dry run can give for a new definition."""
+    """Yield the warnings that a dry run can give for a new definition, which are those about uncovered volumes."""
     for path in uncovered_volumes(spec, marathon.instances(spec.id)):
         message = f"do not cover the image's VOLUME {path}, so {_LOST}"
         yield Finding(Code.UNCOVERED_VOLUME, spec.id, "/container/volumes", message, _COVER)
 
 
 def _forced_ends(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
+    """Yield one warning if tasks have been killed for exceeding their grace period since the app last changed."""
     history = marathon.history.of(spec.id)
     changed = max((event.at for event in history.changes if event.kind != EventKind.DEPLOYED), default=0.0)
     kills = [event for event in history.incidents if event.kind == EventKind.GRACE_EXCEEDED and event.at >= changed]
+
     if kills:
         others = sum(event.count for event in kills) - 1
         message = f"an {kills[-1].message}" + (f", like {others} more" if others else "")

@@ -1,4 +1,7 @@
-"""`/v2/tasks`: lists all tasks, as JSON or as a table for the scripts of load balancers, and kills tasks."""
+"""The handlers of `/v2/tasks` in Marathon's REST API, which list the tasks of all apps and kill tasks by id.
+
+The list is available as JSON, and as a plain-text table that the scripts of load balancers read.
+"""
 
 from __future__ import annotations
 
@@ -20,11 +23,12 @@ from mesosctl.runtime.marathon.core.structs import Condition, Instance
 from mesosctl.shared.marathon_model import App, InvalidJson, PortMapping, Violation
 
 _TASK_ID = re.compile(r".+[._][^._]+", re.DOTALL)
-"""Well-formed ids of unknown tasks are ignored: the tasks may have ended."""
+"""The form of a task's id. An unknown id of this form is ignored and not refused, since the task may have exited."""
 _STATUSES = {
     "running": frozenset({Condition.RUNNING}),
     "staging": frozenset({Condition.PROVISIONED, Condition.STAGING}),
 }
+"""The conditions of instances that each value of `?status=` selects."""
 
 
 class Tasks:
@@ -35,9 +39,13 @@ class Tasks:
         return [web.get("/v2/tasks", self.list), web.post("/v2/tasks/delete", self.kill)]
 
     async def list(self, request: web.Request) -> web.Response:
+        """Respond with all tasks: as a table if the client prefers plain text, or else as JSON, filtered by
+        `?status=`.
+        """
         marathon = self._context.marathon
         if wants_text(request):
             return await table(marathon, [app for _, app in sorted(marathon.apps.items())])
+
         wanted = [*request.query.getall("status", []), *request.query.getall("status[]", [])]
         conditions = frozenset[Condition]().union(*(_STATUSES.get(status, frozenset()) for status in wanted))
 
@@ -49,10 +57,16 @@ class Tasks:
         return await long_answer(self._context, request, view)
 
     async def kill(self, request: web.Request) -> web.Response:
+        """Kill the tasks whose `ids` are in the request's body, and respond with them once the change is stored.
+
+        With `?scale=true`, their apps are scaled down, and the response describes that deployment instead. With
+        `?wipe=true`, the reservations of the instances are removed too.
+        """
         marathon = self._context.marathon
         scale, wipe = flag(request, "scale"), flag(request, "wipe")
         if scale and wipe:
             raise ApiError(400, "You cannot use scale and wipe at the same time.")
+
         sent = await body(request)
         ids = sent.get("ids") if isinstance(sent, dict) else None
         if not isinstance(ids, list):
@@ -62,6 +76,7 @@ class Tasks:
                 raise InvalidJson(Violation(f"/ids({index})", "error.expected.jsstring"))
             if not _TASK_ID.fullmatch(id):
                 raise ApiError(400, f"Invalid task id {id}")
+
         instances = list({instance.id: instance for instance in map(marathon.instance_of, ids) if instance}.values())
         views = [task_view(marathon, instance) for instance in instances if instance.task and instance.agent]
         deployment = TreeAdmission(self._context, request).kill(instances, scale=scale, wipe=wipe)
@@ -70,20 +85,23 @@ class Tasks:
 
 
 async def table(marathon: Marathon, apps: Iterable[App]) -> web.Response:
-    """A line for each port of each app: its id, the service port, and the addresses of this port in all running tasks.
+    """Return a plain-text response with a line for each port of each app.
 
-    An app without ports gets one line with the hosts of its tasks.
+    A line has the app's id, the service port, and the address of that port in every running task. An app without ports
+    gets one line with the hosts of its tasks.
     """
     lines = await Later(partial(_lines, marathon), apps).written(lambda entries: "".join(map(str, entries)).encode())
     return web.Response(text=b"".join(lines).decode(), content_type="text/plain")
 
 
 def _lines(marathon: Marathon, app: App) -> str:
+    """Return one app's lines of the table, with tabs between the columns."""
     name = app.id.strip("/").replace("/", "_")
     running = [instance for instance in tasks_of(marathon, app.id) if instance.condition is Condition.RUNNING]
     if not app.service_ports:
         hosts = "".join(f"{instance.agent.host} " for instance in running if instance.agent)
         return f"{name}\t \t{hosts}\n"
+
     lines = []
     for index, port in enumerate(app.service_ports):
         ends = "".join(f"{end}\t" for instance in running if (end := _end(instance, index)))
@@ -92,8 +110,10 @@ def _lines(marathon: Marathon, app: App) -> str:
 
 
 def _end(instance: Instance, index: int) -> str | None:
-    """The address of a task's port with this index: on the host, or on the task's own address if it has no host
-    port."""
+    """Return `HOST:PORT` for the task's port with this index, or None if it has no address.
+
+    That is the agent's host name and the host port. Without a host port, it is the container's own address and port.
+    """
     task, agent = instance.task, instance.agent
     if task is None or agent is None or index >= len(task.ports):
         return None

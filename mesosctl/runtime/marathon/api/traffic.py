@@ -1,4 +1,4 @@
-"""Counts requests, and the bytes of requests and answers, since this Marathon was started."""
+"""Counts the requests to Marathon's API and their bytes since the process started, for `/metrics`."""
 
 from __future__ import annotations
 
@@ -7,12 +7,16 @@ from aiohttp.typedefs import Handler, Middleware
 
 
 class Traffic:
+    """The number of requests, and the bytes of request bodies `read` and of response bodies `written`."""
+
     def __init__(self) -> None:
         self.requests = 0
         self.read = 0
         self.written = 0
 
     def middleware(self) -> Middleware:
+        """Return the middleware that does the counting. The bytes of streamed responses are not counted."""
+
         @web.middleware
         async def count(request: web.Request, handler: Handler) -> web.StreamResponse:
             self.requests += 1

@@ -1,7 +1,10 @@
-"""What the definition of an app or pod may contain if its author must not become root on a host.
+"""Finds the fields of an app or a pod that would let its author become root on a host.
 
-`_OPEN` lists the harmless fields, `_Review` judges those that depend on their value. Any other field must have its
-default, so a field that the model gains is closed until it is listed here.
+`rights.py` applies these rules to users who are not admins. They work as an allowlist: `_ALLOWED_FIELDS` lists the
+fields that such a user may set, and `_PrivilegeReview` checks those that are only harmless with certain values. Every
+other field must have its default. So a field that is added to the model needs an admin until it is listed here.
+
+The module also limits how far such a user may let a task exceed the memory that it requests.
 """
 
 from __future__ import annotations
@@ -20,12 +23,12 @@ from mesosctl.shared.marathon_model import RunSpec, Violation, app, pod
 from mesosctl.shared.marathon_model.volume_changes import defined_sizes
 
 BURST = 4
-"""How many times its `mem` a task may use by `resourceLimits`."""
+"""The highest memory limit that `resourceLimits` may set, as a multiple of the task's `mem`."""
 _CONFINE = "needs a user and the Docker parameter security-opt=no-new-privileges"
 _STEERING = re.compile(r"LD_|MESOS_|LIBPROCESS_|GCONV_PATH|BASH_ENV|PYTHON(?!UNBUFFERED$)")
-"""Variables that steer the loader, a shell or the executor."""
+"""Matches environment variables that change the behaviour of the dynamic loader, a shell or the executor."""
 _NETWORK = re.compile(r"(?!host$|[0-9a-f]+$)[\w.-]+")
-"""Docker also accepts `container:NAME`, and the id of the host's network."""
+"""Matches a plain network name. Docker would also accept `host`, `container:NAME`, or the host network's id."""
 _REMOTE = ("http://", "https://", "ftp://")
 _ADMIN = "needs an admin"
 
@@ -82,25 +85,32 @@ _OPEN: dict[type, str] = {
     pod.Scheduling: "backoff upgrade placement killSelection unreachableStrategy",
     pod.VolumeMount: "name mountPath readOnly",
 }
-"""Commands of checks are harmless: they run as the task's user, or in its container."""
+"""The fields of each struct that a user who is not an admin may set, separated by spaces.
+
+The commands of checks are harmless, because they run as the task's user or inside its container.
+"""
 
 
 def privileges(spec: RunSpec, task_user: str | None, accounts: Sequence[str | None] = ()) -> list[Violation]:
-    """The fields of a definition that could make its author root.
+    """Return a violation for each field of the definition that could make its author root.
 
-    `task_user` is its default account. `accounts` are those that it may run as; by default that one and `nobody`.
+    `task_user` is the Unix account that the tasks get by default. `accounts` are those that they may run as; if it is
+    empty, these are `task_user` and `nobody`.
     """
     return list(_Review(spec, task_user, accounts or (task_user, NOBODY)).of(spec, ""))
 
 
 def can_be_kept_from_root(spec: app.App) -> bool:
-    """Check whether agents may choose an app's user. On the host's network an id is an identity, and files are fetched
-    by an account of the host."""
+    """Return whether the agents may choose the user that an app's container runs as, in order to avoid root.
+
+    That is possible only for a Docker app that does not use the host's network and fetches no files. On the host's
+    network, a user id is also an identity on the host. And files are fetched by an account of the host.
+    """
     return spec.container is not None and spec.container.type == "DOCKER" and spec.network != "host" and not spec.fetch
 
 
 class _Memory(NamedTuple):
-    """In MB."""
+    """The memory that a task requests and the most that it could use, in MB, with the field that allows it."""
 
     field: str
     request: float
@@ -108,7 +118,10 @@ class _Memory(NamedTuple):
 
 
 def lifted_memory(old: RunSpec | None, new: RunSpec) -> Iterator[Violation]:
-    """Where a task could use far more memory than is set aside for it. What the stored definition has may stay."""
+    """Yield a violation for each task that could use far more memory than is set aside for it.
+
+    A limit is tolerated if the stored definition, `old`, already has an excessive one that is at least as high.
+    """
     tolerated = max((memory.ceiling for memory in _lifted(old)), default=0.0) if old else 0.0
     for memory in _lifted(new):
         if memory.ceiling > tolerated:
@@ -118,6 +131,7 @@ def lifted_memory(old: RunSpec | None, new: RunSpec) -> Iterator[Violation]:
 
 
 def _lifted(spec: RunSpec) -> Iterator[_Memory]:
+    """Yield the memory limit of each task that has no limit at all, or one above `BURST` times its `mem`."""
     if isinstance(spec, app.App):
         tasks = [("", spec.mem, spec.resourceLimits)]
         if spec.mem < 1:  # to Docker, 0 means unlimited
@@ -125,6 +139,7 @@ def _lifted(spec: RunSpec) -> Iterator[_Memory]:
     else:
         numbered = enumerate(spec.containers)
         tasks = [(f"/containers({index})", part.resources.mem, part.resourceLimits) for index, part in numbered]
+
     for path, request, limits in tasks:
         limit = limits.mem if limits else None
         ceiling = math.inf if limit == "unlimited" else float(limit or request)
@@ -133,10 +148,16 @@ def _lifted(spec: RunSpec) -> Iterator[_Memory]:
 
 
 class _Review:
+    """Walks through one definition, and finds the fields that are not allowed or have a dangerous value.
+
+    The `_check_…` methods yield pairs of a field's name and the problem with it.
+    """
+
     def __init__(self, spec: RunSpec, task_user: str | None, accounts: Sequence[str | None]) -> None:
         self._spec = spec
         self._task_user = None if task_user == "root" else task_user
         self._accounts = dict.fromkeys(name for name in accounts if name and name != "root")
+
         container = spec.container if isinstance(spec, app.App) else None
         docker = container.docker if container and container.type == "DOCKER" else None
         self._in_docker = docker is not None
@@ -145,6 +166,7 @@ class _Review:
         self._root_inside = self._in_docker and not self._never_root and is_root_inside(bool(spec.user), parameters)
 
     def of(self, value: object, path: str) -> Iterator[Violation]:
+        """Yield the violations in a value and in everything nested in it. `path` is its place in the definition."""
         if isinstance(value, tuple):
             for index, item in enumerate(value):
                 yield from self.of(item, f"{path}({index})")
@@ -153,6 +175,7 @@ class _Review:
                 yield from self.of(item, f"{path}({key})")
         elif isinstance(value, msgspec.Struct):
             yield from (Violation(f"{path}/{name}", problem) for name, problem in self._values(value))
+
             open_fields = _OPEN.get(type(value), "").split()
             for name in value.__struct_fields__:
                 item = getattr(value, name)
@@ -162,7 +185,7 @@ class _Review:
                     yield Violation(f"{path}/{name}", _ADMIN)
 
     def _values(self, part: msgspec.Struct) -> Iterator[tuple[str, str]]:
-        """The open fields of one part whose values are not harmless, and why."""
+        """Check the values of one struct's allowed fields, without descending into nested structs."""
         match part:
             case app.App():
                 return self._app_values(part)
@@ -174,18 +197,20 @@ class _Review:
                 return self._nested_values(part)
 
     def _app_values(self, spec: app.App) -> Iterator[tuple[str, str]]:
+        """Check an app's user, its environment variables and its use of the host's network."""
         if self._never_root:
             if (spec.user or "").partition(":")[0] in ("root", "0"):
                 yield "user", f"root {_ADMIN}; use one of the image's accounts, or UID:GID"
         elif spec.user or not self._in_docker:
             yield from self._user(spec.user or self._task_user)
+
         if not self._in_docker:
             yield from _variables("env", spec.env)
         if self._root_inside and spec.network == "host":
             yield "networks", f"the host's network {_CONFINE}; or use container/bridge"
 
     def _pod_values(self, spec: pod.Pod) -> Iterator[tuple[str, str]]:
-        # Otherwise the pod's user is judged with a container that inherits it.
+        # If any container inherits the pod's user, that user is checked with the container instead.
         if spec.user and all(container.user for container in spec.containers):
             yield from self._user(spec.user)
         yield from _variables("environment", spec.environment)
@@ -195,6 +220,7 @@ class _Review:
         yield from _variables("environment", container.environment)
 
     def _nested_values(self, part: msgspec.Struct) -> Iterator[tuple[str, str]]:
+        """Check a smaller part of a definition, such as a Docker parameter, a volume, a URI to fetch or a network."""
         match part:
             case app.Container() if part.docker and not self._in_docker:
                 yield "type", "must be DOCKER for an image"
@@ -210,7 +236,8 @@ class _Review:
                 yield "uri", _CONFINE
             case app.Network(name=str(name)) if not _NETWORK.fullmatch(name):
                 yield "name", _ADMIN
-            # The agent would follow links in another volume. The model keeps the files of secrets out of those.
+            # With a slash, the path could lead into another volume, where the agent would follow symbolic links. The
+            # files of secrets are exempt, because the model's validation keeps them out of other volumes.
             case pod.VolumeMount() if "/" in part.mountPath and not self._is_secret(part):
                 yield "mountPath", "must be a name in the sandbox, without a slash"
 
@@ -224,7 +251,9 @@ class _Review:
         return stays_in_sandbox(host_path) and PurePosixPath(host_path).parts[:1] in names
 
     def _is_moved_volume(self, mount: app.AppVolume) -> bool:
-        """Whether a mount only gives a whole persistent volume another name in the sandbox, which is a link."""
+        """Return whether a mount only gives a whole persistent volume another name in the sandbox, as a symbolic
+        link.
+        """
         is_name = "/" not in mount.containerPath and mount.containerPath not in (".", "..")
         return is_name and mount.mode == "RW" and mount.hostPath in defined_sizes(self._spec)
 
@@ -243,7 +272,8 @@ def _variables(field: str, variables: dict[str, Any]) -> Iterator[tuple[str, str
 
 
 def _default(struct: type[msgspec.Struct], name: str) -> object:
-    """The default of a field, or NODEFAULT."""
+    """Return the default value of a struct's field, or `msgspec.NODEFAULT` if it has none."""
+    # msgspec lists defaults only for the last fields, so the two tuples are matched from their ends.
     defaults = dict(zip(struct.__struct_fields__[::-1], struct.__struct_defaults__[::-1], strict=False))
     default = defaults.get(name, msgspec.NODEFAULT)
     return default.factory() if hasattr(default, "factory") else default

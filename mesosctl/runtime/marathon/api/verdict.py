@@ -1,4 +1,10 @@
-"""`/v2/verdict`: the dry run of a change. `marathon_model/answers/verdict.py` describes request and answer."""
+"""The handler of `/v2/verdict` in Marathon's REST API, which does a dry run of a change.
+
+The client sends definitions of apps, pods, groups and jobs. They go through the same checks as a real change
+(`admission.py` and `job_admission.py`), but nothing is stored. The response, the "verdict", says what would change, and
+lists all refusals and warnings. `mesosctl/shared/marathon_model/answers/verdict.py` defines the request and the
+response.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +30,7 @@ from mesosctl.shared.marathon_model.review import ChangeReview
 from mesosctl.shared.marathon_model.single_instance import warn_of_lost_host, warn_of_second_copy
 
 MOST_REQUESTS = 5000
-"""Groups, pods and jobs in one dry run. Each is as much work as a real request."""
+"""The most groups, pods and jobs in one dry run. Each of them is as much work as a real request."""
 
 
 class VerdictRoutes:
@@ -35,6 +41,7 @@ class VerdictRoutes:
         return [web.post(PATH, self.judge)]
 
     async def judge(self, request: web.Request) -> web.Response:
+        """Do a dry run of the change in the request's body, and respond with the verdict."""
         describe(request, changes=False)
         try:
             change = msgspec.convert(await body(request), Change)
@@ -43,8 +50,10 @@ class VerdictRoutes:
         if len(change.groups) + len(change.pods) + len(change.jobs) > MOST_REQUESTS:
             message = f"a dry run takes at most {MOST_REQUESTS} groups, pods and jobs"
             raise ValidationError(Violation("/", message, Code.OVER_LIMIT, "split the change"))
+
         review = ChangeReview(self._services(), self._instances_with_volumes)
         await self._rehearse_tree(request, change, review)
+
         jobs, presence = JobAdmission(self._context, request), Presence.NEW if change.create_only else Presence.ANY
         for raw in change.jobs:
             jobs.rehearse(raw, presence, review)
@@ -52,24 +61,38 @@ class VerdictRoutes:
         return answer(request, review.verdict())
 
     async def _rehearse_tree(self, request: web.Request, change: Change, review: ChangeReview) -> None:
+        """Do a dry run of the changes to apps, pods and groups, and record the outcome in `review`.
+
+        The change is split into the requests that would really make it, and each starts from the tree of groups that
+        the one before has left. Then the warnings that depend on the cluster's present state are added.
+        """
         admission = TreeAdmission(self._context, request, force=change.force)
         old = new = self._context.marathon.root
         restarted: set[str] = set()
+
         for edits in requests_of(change):
             rehearsed = await admission.rehearse(new, edits, review)
             new = rehearsed.root
             restarted.update(rehearsed.restarted)
             await _pause(request)
         await asyncio.to_thread(review.compare, old, new, restarted)
+
+        # Would the new instances of restarted apps find room?
         if not review.refusals:
             specs = [spec for id in sorted(restarted) if (spec := find_spec(new, id))]
             review.warnings += await lack_of_room(self._context, request.headers.get(hdrs.AUTHORIZATION), specs)
+
+        # Would data be written outside the persistent volumes?
         for id in sorted({*touched(old, new), *restarted}):
             if spec := find_spec(new, id):
                 review.warnings += foreseen_warnings(self._context.marathon, spec)
+
+        # What would the loss of a host do to an app that must run only once?
         for id in sorted({*touched(old, new), *restarted, *map(id_of, change.apps)}):
             if spec := find_spec(new, id):
                 review.warnings += warn_of_lost_host(find_spec(old, id), spec)
+
+        # Could a restart start a second copy of a task that still runs on an unreachable host?
         for id in sorted(restarted):
             if (spec := find_spec(new, id)) and spec.instances and (hosts := self._awaited_hosts(id)):
                 review.warnings.append(warn_of_second_copy(id, hosts))
@@ -91,6 +114,7 @@ class VerdictRoutes:
         return sum(instance.reservation is not None for instance in self._context.marathon.instances(spec.id))
 
     def _services(self) -> ClusterServices:
+        """Return what the review must know about the cluster: its ingress, its DNS names, and its kind of Mesos."""
         marathon = self._context.marathon
         unreported = IngressFacts() if marathon.has_ingress else None
         return ClusterServices(
@@ -101,7 +125,10 @@ class VerdictRoutes:
 
 
 async def _pause(request: web.Request) -> None:
-    """Let others be answered, as they are between real requests, and give up if nobody waits for the verdict."""
+    """Let the event loop serve other clients, as it would between real requests.
+
+    Raise ApiError if the client has disconnected, so that the dry run is abandoned.
+    """
     await asyncio.sleep(0)
     if request.transport is None:
         raise ApiError(400, "The client has closed the connection")

@@ -1,4 +1,8 @@
-"""Apps and tasks as clients read them: definitions, and the state of their instances."""
+"""Builds the JSON in which Marathon's REST API shows apps and their tasks.
+
+An app's JSON is its definition, plus optional parts about its current state, such as task counts or the tasks
+themselves. A client asks for these parts with the query parameter `embed`; the constants below are their names.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +43,10 @@ _STATES = {
 
 
 def embeds(wanted: Collection[str]) -> set[str]:
-    """The names in `?embed=apps.tasks` and so on. Clients give them any of `_PREFIXES`, or none."""
+    """Return the optional parts that these values of `?embed=` ask for, including the parts that they imply.
+
+    A value may have any of `_PREFIXES`, as in `apps.tasks`, or none.
+    """
     embedded = {name.removeprefix(next(filter(name.startswith, _PREFIXES), "")) for name in wanted}
     if FAILURES in embedded:
         embedded |= {LAST_FAILURE, TASKS, COUNTS, DEPLOYMENTS}
@@ -51,21 +58,29 @@ def embeds(wanted: Collection[str]) -> set[str]:
 
 
 def has_task(instance: Instance) -> bool:
-    """Whether clients see the instance among the tasks. A reservation is enough."""
+    """Return whether the API lists this instance among the tasks of apps.
+
+    Instances of pods are never listed. An instance that has a reservation is listed even without a task.
+    """
     if isinstance(instance.app, Pod) or instance.agent is None:
         return False
     return instance.reservation is not None or (instance.task is not None and instance.condition in _STATES)
 
 
 def tasks_of(marathon: Marathon, app_id: str | None = None) -> list[Instance]:
+    """Return the instances that the API shows as tasks, of one app or of all apps."""
     return [instance for instance in marathon.instances(app_id) if has_task(instance)]
 
 
 def app_view(context: Context, app: App, embed: Collection[str]) -> Json:
-    """The tasks of a large app are a `Later`."""
+    """Return an app's definition as JSON, with the optional parts that `embed` lists.
+
+    If the app has many tasks, their list is lazy (a `Later`).
+    """
     marathon = context.marathon
     view = app_json(app)
     instances = tasks_of(marathon, app.id)
+
     if COUNTS in embed:
         view |= counts(marathon, instances)
     if TASKS in embed:
@@ -84,10 +99,15 @@ def app_view(context: Context, app: App, embed: Collection[str]) -> Json:
 
 
 def task_view(marathon: Marathon, instance: Instance) -> Json:
+    """Return the JSON of an instance's task: where it runs, its state and times, and the results of its checks.
+
+    `has_task` must be true for the instance.
+    """
     task, agent = instance.task, instance.agent
     assert agent is not None  # has_task
     addresses = dict.fromkeys(task.addresses) if task else ()
     volumes = instance.reservation.volumes if instance.reservation else ()
+
     view: Json = {
         "appId": instance.app_id,
         "host": agent.host,
@@ -100,6 +120,7 @@ def task_view(marathon: Marathon, instance: Instance) -> Json:
         "version": instance.app.version,
         "localVolumes": [_local_volume(instance.app_id, volume) for volume in volumes],
     }
+
     if task:
         view["stagedAt"] = version_text(task.staged_at)
     if task and task.started_at is not None:
@@ -108,6 +129,7 @@ def task_view(marathon: Marathon, instance: Instance) -> Json:
         view["region"] = agent.region
     if agent.zone is not None:
         view["zone"] = agent.zone
+
     results = [health_view(instance, result) for result in marathon.health(instance) if result]
     if results:
         view["healthCheckResults"] = results
@@ -128,6 +150,7 @@ def health_view(instance: Instance, result: HealthResult) -> Json:
         "consecutiveFailures": result.consecutive_failures,
         "instanceId": instance.id,
     }
+
     for name, at in (
         ("firstSuccess", result.first_success),
         ("lastSuccess", result.last_success),
@@ -141,7 +164,7 @@ def health_view(instance: Instance, result: HealthResult) -> Json:
 
 
 def check_view(check: CheckStatusInfo) -> Json:
-    """The latest result of an app's `check`."""
+    """Return the JSON of the latest result of an app's `check`, which may be an HTTP, TCP or command check."""
     view: Json = {}
     if check.http and check.http.status_code is not None:
         view["http"] = {"statusCode": check.http.status_code}
@@ -153,7 +176,7 @@ def check_view(check: CheckStatusInfo) -> Json:
 
 
 def readiness_view(result: Any) -> Json:
-    """A `ReadinessResult` of the core."""
+    """Return the JSON of the result of a readiness check. `result` is a `ReadinessResult` from Marathon's core."""
     view: Json = {"name": result.name, "taskId": result.task_id, "ready": result.ready}
     if result.status is not None:
         view["lastResponse"] = {
