@@ -103,7 +103,7 @@ class SecretRoutes:
     async def remove(self, request: web.Request, path: str) -> web.Response:
         """Delete a secret, and respond with its last status. If it is in use, this requires `?force=true`."""
         name = _name(request, path)
-        self._existing(name)
+        self._existing(name)  # raises a 404 error for an unknown secret
         status = self._status(name, self._uses()[name])
         if status.used_by and not flag(request, "force"):
             message = f"Secret '{name}' is used by {', '.join(status.used_by)}. Override with '?force=true'."
@@ -127,20 +127,22 @@ class SecretRoutes:
         if name in store.sealed and (problem := store.problem(name)) and not flag(request, "force"):
             raise ApiError(409, f"Replacing it would lose a value that may be recoverable: {problem}")
 
-        ids = sorted({spec.id for spec in uses.specs if is_variable(spec, name)})
-        if ids and not is_text(value):
-            raise ValidationError(Violation("/value", f"must be text, because it is a variable of {', '.join(ids)}"))
+        ids_using_variable = sorted({spec.id for spec in uses.specs if is_variable(spec, name)})
+        if ids_using_variable and not is_text(value):
+            raise ValidationError(
+                Violation("/value", f"must be text, because it is a variable of {', '.join(ids_using_variable)}")
+            )
         return sealed
 
-    def _rolled_back(self, request: web.Request, name: str, undone: str, uses: _Uses) -> SealedSecret:
+    def _rolled_back(self, request: web.Request, name: str, undone_at: str, uses: _Uses) -> SealedSecret:
         """Return the sealed secret to store in order to undo the change that was made at the time `undone_at`.
 
         That must be the secret's latest change, or ApiError is raised. Sealing can also raise UnavailableSecretError.
         """
         current = self._existing(name)
-        if current.is_rollback and current.previous and version_text(current.previous.changed) == undone:
-            return current  # the client has missed the answer, and asks again
-        if version_text(current.changed) != undone:
+        if current.is_rollback and current.previous and version_text(current.previous.changed) == undone_at:
+            return current  # The client has missed the response, and repeats its request.
+        if version_text(current.changed) != undone_at:
             raise ApiError(409, f"Secret '{name}' has been changed again, at {version_text(current.changed)}")
 
         value = self._context.marathon.secrets.previous_value(name)
@@ -232,8 +234,8 @@ def _update(body: bytes) -> SecretUpdate:
     except (msgspec.MsgspecError, ValueError, RecursionError):
         update = SecretUpdate()
 
-    given = [part for part in (update.value, update.base64, update.rollback) if part is not None]
-    if len(given) != 1:
+    given_parts = [part for part in (update.value, update.base64, update.rollback) if part is not None]
+    if len(given_parts) != 1:
         raise ApiError(400, "Invalid JSON", details='Send {"value": TEXT}, {"base64": TEXT} or {"rollback": TIME}')
     return update
 

@@ -25,13 +25,13 @@ _ONE = re.compile(
 def selector(text: str) -> Selector:
     """Return a function that tells whether labels match the selector. Raise a 400 error if it is malformed."""
     conditions: list[Selector] = []
-    at = 0
-    while at < len(text):
-        match = _ONE.match(text, at)
+    position = 0
+    while position < len(text):
+        match = _ONE.match(text, position)
         if match is None:
             raise ApiError(400, f"Can not parse label selector query: {text}")
         conditions.append(_one(match))
-        at = match.end()
+        position = match.end()
     return lambda labels: all(condition(labels) for condition in conditions)
 
 
@@ -39,12 +39,12 @@ def _one(match: re.Match[str]) -> Selector:
     """Return the test for one condition that `_CONDITION` has matched."""
     name = _plain(match["name"])
     if match["same"]:
-        value, wanted = _plain(match["value"]), match["same"] == "=="
-        return lambda labels: name in labels and (labels[name] == value) is wanted
+        value, must_match = _plain(match["value"]), match["same"] == "=="
+        return lambda labels: name in labels and (labels[name] == value) is must_match
     if match["set"]:
         values = {_plain(word.strip()) for word in match["values"].split(",")}
-        wanted = match["set"] == "in"
-        return lambda labels: name in labels and (labels[name] in values) is wanted
+        must_match = match["set"] == "in"
+        return lambda labels: name in labels and (labels[name] in values) is must_match
     return lambda labels: name in labels
 
 

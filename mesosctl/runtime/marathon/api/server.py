@@ -90,8 +90,8 @@ def application(context: Context, proxy: Proxy) -> web.Application:
     app[LIMITS] = flags.limits
     app.on_response_prepare.extend([uncached, origins.announce, warn_of_unknown_fields])
 
-    for part in _PARTS:
-        app.router.add_routes(part(context).routes())
+    for handler_class in _PARTS:
+        app.router.add_routes(handler_class(context).routes())
     app.router.add_routes([*page.routes(), routing_table_route()])
     app.router.register_resource(TolerantPaths(app.router))
     return app
@@ -99,14 +99,14 @@ def application(context: Context, proxy: Proxy) -> web.Application:
 
 def _limit(flags: MarathonFlags) -> Middleware:
     """Return a middleware that refuses requests beyond `--http_max_concurrent_requests` with status 503."""
-    most = flags.http_max_concurrent_requests
+    max_concurrent = flags.http_max_concurrent_requests
     running = 0
 
     @web.middleware
     async def limit(request: web.Request, handler: Handler) -> web.StreamResponse:
         nonlocal running
-        if most is not None and running >= most:
-            raise ApiError(503, "Too many concurrent requests! Allowed: " + str(most))
+        if max_concurrent is not None and running >= max_concurrent:
+            raise ApiError(503, "Too many concurrent requests! Allowed: " + str(max_concurrent))
         running += 1
         try:
             return await handler(request)

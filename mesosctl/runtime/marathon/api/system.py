@@ -113,7 +113,7 @@ class System:
         }
 
         # `masterUrl` is offered because the host name in `mesos_leader_ui_url` may only resolve within the cluster.
-        embeds = {"setup": context.setup, "masterUrl": context.master and str(context.master.url.origin())}
+        optional_fields = {"setup": context.setup, "masterUrl": context.master and str(context.master.url.origin())}
         return answer(
             request,
             {
@@ -132,7 +132,7 @@ class System:
                     "zk_max_versions": flags.zk_max_versions,
                 },
                 "http_config": {"http_port": flags.http_port, "https_port": flags.https_port},
-                **{name: value for name, value in embeds.items() if name in request.query.getall("embed", [])},
+                **{name: value for name, value in optional_fields.items() if name in request.query.getall("embed", [])},
             },
         )
 
@@ -187,15 +187,15 @@ class System:
 
     def _gauges(self) -> dict[str, float]:
         """Return the gauges by name. Only the leader has those about apps, tasks and deployments."""
-        leads = self._context.core is not None
+        is_leader = self._context.core is not None
         gauges: dict[str, float] = {
             "service.mesosphere.marathon.uptime": round((time.monotonic() - self._started) * 1000),
-            "service.mesosphere.marathon.leader": leads,
+            "service.mesosphere.marathon.leader": is_leader,
         }
 
-        if leads:
+        if is_leader:
             marathon = self._context.marathon
-            tasks = counts(marathon, tasks_of(marathon))
+            task_counts = counts(marathon, tasks_of(marathon))
             gauges |= {
                 "service.mesosphere.marathon.leaderDuration": round(marathon.seconds_led * 1000),
                 "service.mesosphere.marathon.master.connected": int(marathon.has_master),
@@ -207,18 +207,18 @@ class System:
                 f"{_STATUSES}.processing": 0,
                 f"{_STATUSES}.queued": 0,
                 "service.mesosphere.marathon.deployment.count": len(marathon.deployments),
-                "service.mesosphere.marathon.task.staged.count": tasks["tasksStaged"],
-                "service.mesosphere.marathon.task.running.count": tasks["tasksRunning"],
+                "service.mesosphere.marathon.task.staged.count": task_counts["tasksStaged"],
+                "service.mesosphere.marathon.task.running.count": task_counts["tasksRunning"],
                 "service.mesosphere.marathon.queue.count": sum(item.count for item in marathon.queue()),
             }
 
             diagnoses = marathon.diagnoses()
-            stuck = {
+            stuck_deployment_ids = {
                 app_diagnosis.deploying.id
                 for app_diagnosis in diagnoses
                 if app_diagnosis.deploying and app_diagnosis.deploying.stuck
             }
-            gauges["service.mesosphere.marathon.deployment.stuck.count"] = len(stuck)
+            gauges["service.mesosphere.marathon.deployment.stuck.count"] = len(stuck_deployment_ids)
 
             statuses = Counter(diagnosis.status for diagnosis in diagnoses)
             gauges |= {f"service.mesosphere.marathon.status.{status}.count": statuses[status] for status in AppStatus}
@@ -233,7 +233,7 @@ async def _check_backup(path: str) -> None:
     try:
         await asyncio.to_thread(read_backup, path)
     except OSError:
-        return  # the next leader may run on another host, which has the file
+        return  # The next leader may run on another host, which has the file.
     except (tarfile.TarError, UnknownFormatError) as error:
         raise ValidationError(Violation("/restore", f"cannot be restored: {error}")) from None
 
@@ -249,7 +249,9 @@ def _file(request: web.Request, name: str) -> str | None:
 
     url = urlsplit(text)
     path = unquote(url.path)
-    if url.scheme != "file" or url.netloc or path.endswith("/") or "\0" in path or url.query:
+    is_local_url = url.scheme == "file" and not url.netloc and not url.query
+    is_file_path = not path.endswith("/") and "\0" not in path
+    if not (is_local_url and is_file_path):
         raise ValidationError(Violation(f"/{name}", "must be file:/// with the path of a file"))
     return path
 

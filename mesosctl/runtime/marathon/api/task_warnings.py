@@ -38,12 +38,14 @@ def foreseen_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[Finding]:
 def _forced_ends(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
     """Yield one warning if tasks have been killed for exceeding their grace period since the app last changed."""
     history = marathon.history.of(spec.id)
-    changed = max((event.at for event in history.changes if event.kind != EventKind.DEPLOYED), default=0.0)
-    kills = [event for event in history.incidents if event.kind == EventKind.GRACE_EXCEEDED and event.at >= changed]
+    last_changed_at = max((event.at for event in history.changes if event.kind != EventKind.DEPLOYED), default=0.0)
+    kills = [
+        event for event in history.incidents if event.kind == EventKind.GRACE_EXCEEDED and event.at >= last_changed_at
+    ]
 
     if kills:
-        others = sum(event.count for event in kills) - 1
-        message = f"an {kills[-1].message}" + (f", like {others} more" if others else "")
+        other_kills = sum(event.count for event in kills) - 1
+        message = f"an {kills[-1].message}" + (f", like {other_kills} more" if other_kills else "")
         field = "lifecycle.killGracePeriodSeconds" if isinstance(spec, Pod) else "taskKillGracePeriodSeconds"
         fix = f"it may have lost work. Make the program exit on SIGTERM, or raise {field}"
         if not isinstance(spec, Pod) and spec.container and spec.container.type == "DOCKER":

@@ -46,12 +46,14 @@ class Tasks:
         if wants_text(request):
             return await table(marathon, [app for _, app in sorted(marathon.apps.items())])
 
-        wanted = [*request.query.getall("status", []), *request.query.getall("status[]", [])]
-        conditions = frozenset[Condition]().union(*(_STATUSES.get(status, frozenset()) for status in wanted))
+        statuses = [*request.query.getall("status", []), *request.query.getall("status[]", [])]
+        conditions = frozenset[Condition]().union(*(_STATUSES.get(status, frozenset()) for status in statuses))
 
         def view() -> object:
             marathon = self._context.marathon
-            instances = [instance for instance in tasks_of(marathon) if not wanted or instance.condition in conditions]
+            instances = [
+                instance for instance in tasks_of(marathon) if not statuses or instance.condition in conditions
+            ]
             return {"tasks": Later(partial(task_view, marathon), instances)}
 
         return await long_answer(self._context, request, view)
@@ -67,8 +69,8 @@ class Tasks:
         if scale and wipe:
             raise ApiError(400, "You cannot use scale and wipe at the same time.")
 
-        sent = await body(request)
-        ids = sent.get("ids") if isinstance(sent, dict) else None
+        request_json = await body(request)
+        ids = request_json.get("ids") if isinstance(request_json, dict) else None
         if not isinstance(ids, list):
             raise InvalidJson(Violation("/ids", "error.path.missing" if ids is None else "error.expected.jsarray"))
         for index, id in enumerate(ids):
@@ -104,8 +106,8 @@ def _lines(marathon: Marathon, app: App) -> str:
 
     lines = []
     for index, port in enumerate(app.service_ports):
-        ends = "".join(f"{end}\t" for instance in running if (end := _end(instance, index)))
-        lines.append(f"{name}\t{port}\t{ends}\n")
+        endpoints = "".join(f"{endpoint}\t" for instance in running if (endpoint := _end(instance, index)))
+        lines.append(f"{name}\t{port}\t{endpoints}\n")
     return "".join(lines)
 
 

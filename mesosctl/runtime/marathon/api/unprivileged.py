@@ -176,10 +176,10 @@ class _Review:
         elif isinstance(value, msgspec.Struct):
             yield from (Violation(f"{path}/{name}", problem) for name, problem in self._values(value))
 
-            open_fields = _OPEN.get(type(value), "").split()
+            allowed_fields = _OPEN.get(type(value), "").split()
             for name in value.__struct_fields__:
                 item = getattr(value, name)
-                if name in open_fields:
+                if name in allowed_fields:
                     yield from self.of(item, f"{path}/{name}")
                 elif item != _default(type(value), name) and (name, item) != ("executor", "//cmd"):
                     yield Violation(f"{path}/{name}", _ADMIN)

@@ -42,12 +42,12 @@ _STATES = {
 }
 
 
-def embeds(wanted: Collection[str]) -> set[str]:
+def embeds(values: Collection[str]) -> set[str]:
     """Return the optional parts that these values of `?embed=` ask for, including the parts that they imply.
 
     A value may have any of `_PREFIXES`, as in `apps.tasks`, or none.
     """
-    embedded = {name.removeprefix(next(filter(name.startswith, _PREFIXES), "")) for name in wanted}
+    embedded = {name.removeprefix(next(filter(name.startswith, _PREFIXES), "")) for name in values}
     if FAILURES in embedded:
         embedded |= {LAST_FAILURE, TASKS, COUNTS, DEPLOYMENTS}
     if "count" in embedded:
@@ -104,7 +104,7 @@ def task_view(marathon: Marathon, instance: Instance) -> Json:
     `has_task` must be true for the instance.
     """
     task, agent = instance.task, instance.agent
-    assert agent is not None  # has_task
+    assert agent is not None
     addresses = dict.fromkeys(task.addresses) if task else ()
     volumes = instance.reservation.volumes if instance.reservation else ()
 
@@ -151,13 +151,13 @@ def health_view(instance: Instance, result: HealthResult) -> Json:
         "instanceId": instance.id,
     }
 
-    for name, at in (
+    for name, timestamp in (
         ("firstSuccess", result.first_success),
         ("lastSuccess", result.last_success),
         ("lastFailure", result.last_failure),
     ):
-        if at is not None:
-            view[name] = version_text(at)
+        if timestamp is not None:
+            view[name] = version_text(timestamp)
     if result.last_failure_cause:
         view["lastFailureCause"] = result.last_failure_cause
     return view
