@@ -1,22 +1,25 @@
-"""The master's agents: registration, pings, unreachable agents, removal.
+"""Manages the Mesos master's agents: registers them, pings them, marks them unreachable and removes them.
+
+`core.Master` passes the agents' messages here. An agent's *stream* is its open connection to the master. The
+*registry* is the master's durable storage, which the next leader reads after a failover.
 
 An agent that the master knows is in one of four collections of `State`:
 
-    recovered      in the registry, but not yet back since this master began to lead
-    agents         registered; while its stream is broken it keeps its tasks, but is not offered
-    unreachable    it missed its pings, did not come back in time, or its host is silent; it may return with its tasks
-    gone           an operator has given it up, and its id is refused
+    recovered      It is in the registry, but has not registered since this master began to lead.
+    agents         It is registered. While its stream is broken it keeps its tasks, but is not offered.
+    unreachable    It missed its pings, did not come back in time, or its host is silent. It may return with its tasks.
+    gone           An operator has given it up, and its id is refused.
 
 Invariants:
 
 - An admission or a departure is in the registry before frameworks hear of it, so the next leader does not contradict
   this one.
-- Anything can happen during that write: the stream breaks, the agent registers again, an operator excludes it.
-  `_arriving`, `_returning` and `_departing` track the writes under way, and `_admit` checks again what may have
+- Anything can happen during that write: the stream may break, the agent may register again, or an operator may exclude
+  it. `_arriving`, `_returning` and `_departing` track the writes under way, and `_admit` checks again what may have
   changed.
 - At most one registered agent has a given address and port.
-- A refusal ends all tasks of an agent. If the obstacle will pass, the master only closes the stream, and the agent
-  tries again.
+- An agent whose registration is refused stops all its tasks. So if the obstacle is temporary, the master only closes
+  the stream, and the agent tries again.
 """
 
 from __future__ import annotations
@@ -50,6 +53,8 @@ _Reason = TaskStatus.Reason
 
 
 class Agents:
+    """Moves agents between the four collections, and tells frameworks and the allocator about the consequences."""
+
     def __init__(self, state: State, offers: Offers, tasks: MasterTasks, reconciler: AgentReconciler) -> None:
         self._state = state
         self._offers = offers
@@ -61,7 +66,7 @@ class Agents:
         self._returning: set[str] = set()
         """Agents whose admission is being written to the registry."""
         self._arriving: set[str] = set()
-        """The streams of agents that are not in the registry yet."""
+        """The ids of streams that are still open and whose agent's admission is being written to the registry."""
         self._departing: set[str] = set()
         """Agents that are being removed or marked unreachable."""
 
@@ -76,7 +81,10 @@ class Agents:
                 self._state.unreachable[agent.id] = Unreachable(agent, TimeInfo(nanoseconds=int(unreachable * 1e9)))
 
     def start(self) -> None:
-        """Wait for the agents, as this master leads now. They have `agent_reregister_timeout` to reregister."""
+        """Start waiting for the recovered agents, now that this master leads.
+
+        They have `agent_reregister_timeout` to register again.
+        """
         self.hosts.start()
         expected = len(self._state.recovered)
         if expected:
@@ -85,6 +93,10 @@ class Agents:
             )
 
     def _give_up_recovered(self, expected: int) -> None:
+        """Mark the agents unreachable that did not come back after a failover, or stop the master if too many did not.
+
+        `expected` is the number of agents that this master began to wait for.
+        """
         missing = [*self._state.recovered.values()]
         limit = self._state.options.recovery_agent_removal_limit
         # If so many are missing, the fault is probably with this master or its network. Marking them unreachable would
@@ -101,15 +113,17 @@ class Agents:
             self._removals.acquire(partial(self._give_up, agent))
 
     def register(self, stream: str, peer: str, message: agent_protocol.Register) -> None:
-        """Handle the registration of an agent, new or not, that connected on `stream` from the address `peer`.
+        """Handle the registration of a new or returning agent that connected on `stream` from the address `peer`.
 
-        It is admitted once that is durable in the registry.
+        If the registration passes the checks, the agent's record is written to the registry. `_admit` completes the
+        registration once that write is durable.
         """
         ip = message.ip or peer
         agent_id = message.agent.id.value if message.agent.id else ""
         if self._state.options.require_agent_domain and message.agent.domain is None:
             self._refuse(stream, "The master requires that agents have a domain")
             return
+
         try:
             if known := self._state.agents.get(agent_id):
                 message = _with_reservations(message, known)
@@ -117,6 +131,7 @@ class Agents:
         except ResourcesError as error:
             self._refuse(stream, str(error))
             return
+
         if (message.agent.hostname.lower(), ip) in self._state.down:
             self._refuse(stream, "Machine is `DOWN`")
             return
@@ -124,21 +139,25 @@ class Agents:
             self._refuse(stream, f"Agent {agent_id} has been marked gone")
             return
         if agent_id in self._departing:
-            self._state.emit(CloseAgent(stream))  # it will try again, after its removal
+            # The agent will try again after its removal is complete.
+            self._state.emit(CloseAgent(stream))
             return
         before = self.known(agent_id)
         if before and message.order < before.order:
-            self._state.emit(CloseAgent(stream))  # this is late: the agent has registered again since
+            # This message is out of date: the agent has registered again since it was sent.
+            self._state.emit(CloseAgent(stream))
             return
 
         agent = self._new_record(message, agent_id, ip, total, before)
         if problem := self._records.problem(agent):
             self._refuse(stream, problem)
             return
+
         self._arriving.add(stream)
         self._returning.add(agent.id)
-        # A drained host may return as a new agent. It inherits that before its admission is written, so a failover in
-        # between cannot leave it open to tasks.
+
+        # A drained host may return as a new agent, which inherits the restrictions of the old one in these callbacks.
+        # They run before the admission is written, so a failover in between cannot leave the new agent open to tasks.
         if not agent_id:
             for prepare in self._state.arriving:
                 prepare(agent)
@@ -147,9 +166,9 @@ class Agents:
     def _new_record(
         self, message: agent_protocol.Register, agent_id: str, ip: str, total: Resources, before: RegisteredAgent | None
     ) -> RegisteredAgent:
-        """Build the record of a registering agent.
+        """Build the master's record of a registering agent.
 
-        `agent_id` is empty at the first registration. `before`: what is known from earlier ones.
+        `agent_id` is empty at the first registration. `previous` is the record from an earlier one, if there is any.
         """
         assigned_id = agent_id or self._state.new_agent_id()
         agent = RegisteredAgent(
@@ -164,31 +183,41 @@ class Agents:
             checkpointed=message.checkpointed,
             capabilities=message.capabilities,
         )
+
         if before:
             agent.acknowledged = before.acknowledged
             agent.answers_probes = before.answers_probes and before.pid == agent.pid
         return agent
 
     def _admit(self, stream: str, agent: RegisteredAgent, message: agent_protocol.Register) -> None:
-        """Complete a registration, now that it is in the registry."""
+        """Complete a registration, now that the agent's record is durable in the registry.
+
+        Replace any earlier registration, confirm the new one to the agent, reconcile its tasks, and begin to offer its
+        resources and to ping it. Nothing is admitted if the agent registered again or was excluded during the write.
+        """
         self._returning.discard(agent.id)
         is_open = stream in self._arriving
         self._arriving.discard(stream)
+
         before = self.known(agent.id)
         is_late = before is not None and agent.order < before.order
         if is_late or self._is_unwanted(agent):
             if is_open:
                 self._state.emit(CloseAgent(stream))
             return
+
         other = self._state.agents_by_pid.get(agent.pid)
-        # Two agents cannot listen on one port, so the other has ended. Its tasks need not wait for the pings' timeout.
+        # Two agents cannot listen on one port, so the other one has exited. Its tasks need not wait for a ping timeout.
         if other is not None and other.id != agent.id:
             self.remove(other, "a new agent registered at the same address", "registered")
+
         self.hosts.admitted(agent, has_restarted=not message.was_registered)
         was_unreachable = self._state.unreachable.pop(agent.id, None) is not None
         self._state.recovered.pop(agent.id, None)
         if not agent.reregistered:
             self._give_up_predecessors(agent)
+
+        # If the agent is still registered, update its existing record, which holds its tasks.
         known = self._state.agents.get(agent.id)
         if known is not None:
             self._leave(known)
@@ -197,6 +226,7 @@ class Agents:
         self._state.agents[agent.id] = agent
         self._state.counters["slave_reregistrations" if agent.reregistered else "slave_registrations"] += 1
         self._state.connect(agent, stream)
+
         log.info("Agent %s is %s", agent, "back" if agent.reregistered else "registered")
         if known is None:
             self._state.changed(AgentAdded(agent))
@@ -214,6 +244,7 @@ class Agents:
             self._state.tell(agent, agent_protocol.Checkpoint(agent.checkpointed))
         if agent.reregistered:
             self._describe(agent)
+
         # Its tasks are counted before the allocator gets the agent, or their resources would be offered again.
         self._reconciler.reconcile(agent, message, was_unreachable=was_unreachable)
         self._state.allocator.add_agent(agent.id, agent.info, agent.total, dict(agent.used))
@@ -221,13 +252,16 @@ class Agents:
         for follow in self._state.admitted:
             follow(agent)
         self._offers.allocate_soon(agent.id)
+
         agent.missed_pings, agent.ponged = 0, True
         self._ping(agent)
-        # The stream broke during the write, when `disconnected` had no agent to deactivate.
+
+        # If the stream broke during the write, `on_disconnected` had no agent to deactivate yet, so call it again.
         if not is_open:
             self.disconnected(stream)
 
     def _describe(self, agent: RegisteredAgent) -> None:
+        """Send the agent's current host name, zone and attributes to the frameworks that asked for such news."""
         for framework in self._state.frameworks.values():
             if agent_news.are_wanted(framework.info):
                 self._state.send(framework, agent_news.event(agent.info))
@@ -251,7 +285,10 @@ class Agents:
         )
 
     def disconnected(self, stream: str) -> None:
-        """Stop offering an agent whose stream broke, until it reconnects. It is only lost if it misses pings."""
+        """Stop offering an agent whose stream broke, until it reconnects.
+
+        A broken stream alone does not make the agent unreachable. Missed pings do.
+        """
         self._arriving.discard(stream)
         agent = self._state.agents_by_stream.get(stream)
         if agent is None:
@@ -263,20 +300,28 @@ class Agents:
         self._state.allocator.deactivate_agent(agent.id)
 
     def ponged(self, agent: RegisteredAgent, withheld: agent_protocol.Withheld) -> None:
+        """Handle an agent's answer to a ping, which also lists the disks and ports that must not be offered for now."""
         agent.missed_pings, agent.ponged = 0, True
         self.hosts.heard(agent)
         if withheld != self._state.allocator.withheld(agent.id):
             self._state.allocator.withhold(agent.id, withheld)
-            self._rescind_offers(agent)  # also for what is given back: a disk or a port alone is not offered
+            # Rescind the offers even if resources have become available again, because a disk or a port is never
+            # offered by itself.
+            self._rescind_offers(agent)
             self._offers.allocate_soon(agent.id)
 
     def remove(self, agent: RegisteredAgent, cause: str, reason: str = "") -> None:
-        """Remove an agent and its tasks for good. `reason` is for metrics: registered, unregistered or another one."""
+        """Remove an agent and its tasks for good.
+
+        `cause` is the text for the log and the tasks' statuses. `reason`, such as "registered" or "unregistered",
+        selects the metric that counts the removal.
+        """
         if reason:
             self._state.counters[f"slave_removals/reason_{reason}"] += 1
         self._depart(agent, partial(self._records.drop, agent.id), partial(self._removed, agent, cause))
 
     def _removed(self, agent: RegisteredAgent, cause: str, state: TaskState = TaskState.TASK_LOST) -> None:
+        """Report the tasks of a removed agent as `state`, and forget them and the agent."""
         log.warning("Removing agent %s with %d tasks: %s", agent, len(agent.tasks), cause)
         self._state.counters["slave_removals"] += 1
         for task in [*agent.tasks.values()]:
@@ -286,16 +331,21 @@ class Agents:
         self._finish(agent)
 
     def mark_gone(self, agent_id: str, since: float) -> None:
-        """Remove an agent, registered or not, because an operator says that it and its tasks will not come back."""
+        """Remove an agent, registered or not, because an operator says that it and its tasks will not come back.
+
+        Its tasks, including those that were unreachable, are reported as TASK_GONE_BY_OPERATOR.
+        """
         cause = "Agent has been marked gone"
         if agent := self._state.agents.get(agent_id):
             self._state.tell(agent, agent_protocol.Refused(cause))
             self._depart(
                 agent, lambda done: done(), partial(self._removed, agent, cause, TaskState.TASK_GONE_BY_OPERATOR)
             )
+
         self._records.drop(agent_id)
         self._state.recovered.pop(agent_id, None)
         self._state.unreachable.pop(agent_id, None)
+
         for framework in self._state.frameworks.values():
             for task in [task for task in framework.unreachable.values() if task.agent_id == agent_id]:
                 reason = _Reason.REASON_AGENT_REMOVED_BY_OPERATOR
@@ -307,27 +357,31 @@ class Agents:
                 task.statuses += (status,)
                 del framework.unreachable[task.id]
                 framework.complete(task)
+
         self._state.gone[agent_id] = since
 
     def mark_unreachable(self, agent: RegisteredAgent) -> None:
-        """Mark an agent unreachable that does not answer. It may come back with its tasks."""
+        """Mark an agent that does not answer as unreachable. It may still come back with its tasks."""
         since = self._state.clock.now()
         self._depart(agent, partial(self._records.hold, agent, since), partial(self._unreachable, agent, since))
 
     def _unreachable(self, agent: RegisteredAgent, since: float) -> None:
+        """Report the agent's tasks as TASK_UNREACHABLE, and move the agent to `State.unreachable`."""
         log.warning("Agent %s is not responding: marking it unreachable, with %d tasks", agent, len(agent.tasks))
         time = TimeInfo(nanoseconds=int(since * 1e9))
         for counter in ("slave_removals", "slave_removals/reason_unhealthy", "slave_unreachable_completed"):
             self._state.counters[counter] += 1
+
         for task in [*agent.tasks.values()]:
             framework = self._state.frameworks[task.framework_id]
             self._lose(framework, task, TaskState.TASK_UNREACHABLE, "health check timed out", time)
             framework.lose_sight_of(task)
+
         self._state.unreachable[agent.id] = Unreachable(agent, time)
         self._finish(agent)
 
     def _give_up(self, agent: RegisteredAgent) -> None:
-        """Mark an agent unreachable that did not reregister after a failover."""
+        """Mark an agent as unreachable because it did not register again after a failover."""
         # It may have come back while its removal waited for the rate limit.
         if self._state.recovered.get(agent.id) is not agent or agent.id in self._departing:
             return
@@ -365,7 +419,9 @@ class Agents:
         agent.ping = self._state.clock.after(self._state.options.agent_ping_timeout, lambda: self._ping(agent))
 
     def _host_lost(self, agent: RegisteredAgent) -> None:
-        """Stop waiting for an agent before its timer has run out."""
+        """Queue an agent to be marked unreachable before its usual timeout, because `HostWatch` found its host
+        silent.
+        """
         if agent.id in self._state.recovered:
             self._removals.acquire(partial(self._give_up, agent))
         else:
@@ -378,7 +434,9 @@ class Agents:
             self._records.hold(agent, None, lambda: None)
 
     def _timed_out(self, agent: RegisteredAgent) -> None:
-        """Mark an agent unreachable now that it is its turn, unless it answered in the meantime."""
+        """Mark an agent unreachable once the rate limit on removals allows it, unless it has answered in the
+        meantime.
+        """
         is_here = self._state.agents.get(agent.id) is agent and agent.id not in self._departing
         has_missed_pings = agent.missed_pings >= self._state.options.max_agent_ping_timeouts
         if is_here and (has_missed_pings or self.hosts.is_lost(agent)):
@@ -387,6 +445,7 @@ class Agents:
             self._state.counters["slave_unreachable_canceled"] += 1
 
     def _refuse(self, stream: str, reason: str) -> None:
+        """Refuse a registration and close the stream. The agent then stops all its tasks."""
         log.warning("Refusing an agent: %s", reason)
         self._state.emit(ToAgent(stream, agent_protocol.Refused(reason)))
         self._state.emit(CloseAgent(stream))
@@ -414,7 +473,8 @@ class Agents:
             self._state.allocator.remove_agent(agent.id)
             finish()
             if (since := self._state.gone.get(agent.id)) is not None:
-                self.mark_gone(agent.id, since)  # an operator decided that in the meantime
+                # An operator marked the agent gone during the write.
+                self.mark_gone(agent.id, since)
 
         if agent.ping:
             agent.ping.cancel()
@@ -422,6 +482,7 @@ class Agents:
         self._hang_up(agent)
         self._state.allocator.deactivate_agent(agent.id)
         del self._state.agents_by_pid[agent.pid]
+
         write(durable)
 
     def _lose(
@@ -429,7 +490,9 @@ class Agents:
     ) -> None:
         """Tell a framework that it has lost a task along with its agent."""
         if task.told_state in TERMINAL:
-            return  # the framework knows of the end, even if it has not acknowledged it
+            # The framework already knows that the task has ended, even if it has not acknowledged that.
+            return
+
         by_operator = state is TaskState.TASK_GONE_BY_OPERATOR
         reason = _Reason.REASON_AGENT_REMOVED_BY_OPERATOR if by_operator else _Reason.REASON_AGENT_REMOVED
         status = msgspec.structs.replace(
@@ -441,6 +504,7 @@ class Agents:
         self._tasks.record(task, status, status, recover=False)
 
     def _finish(self, agent: RegisteredAgent) -> None:
+        """Forget a departed agent's executors, offers and tasks, and tell operators and frameworks that it has left."""
         for executor in [*agent.executors.values()]:
             self._tasks.remove_executor(executor, recover=False)
         self._rescind_offers(agent)
@@ -451,6 +515,7 @@ class Agents:
         self._tell_failure(agent)
 
     def _tell_failure(self, agent: RegisteredAgent) -> None:
+        """Send every framework the FAILURE event for an agent."""
         for framework in self._state.frameworks.values():
             failure = Event.Failure(agent_id=AgentID(agent.id))
             self._state.send(framework, Event(type=Event.Type.FAILURE, failure=failure))
@@ -466,9 +531,11 @@ class Agents:
 
 
 def _with_reservations(message: agent_protocol.Register, known: RegisteredAgent) -> agent_protocol.Register:
-    """Add the newest reservations and volumes, which may not have reached the agent before its connection broke.
+    """Return the registration with the reservations and volumes that the master has on record for the agent.
 
-    If it has come back too small for them, a refusal would end all its tasks. Raises ResourcesError.
+    The newest ones may not have reached the agent before its connection broke. If the agent has come back with too few
+    resources to hold them, its resources are enlarged, because a refusal would stop all its tasks. Raises
+    ResourcesError if the resources are invalid.
     """
     info, resources = message.agent, Resources.of(message.agent.resources)
     if (claimed := covering(resources, Resources.of(known.checkpointed))) != resources:

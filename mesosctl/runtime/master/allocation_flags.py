@@ -1,4 +1,8 @@
-"""Parses the flags about allocation like Mesos does. All functions raise ValueError."""
+"""Parses the Mesos master's command-line flags that control how resources are shared among frameworks.
+
+`program.py` calls these functions when the master starts. The formats are those of Apache Mesos, and an invalid value
+raises ValueError.
+"""
 
 from __future__ import annotations
 
@@ -10,6 +14,7 @@ from mesosctl.runtime.resources import ResourcesError, check_role
 
 
 def allocation_options(flags: MasterFlags) -> AllocatorOptions:
+    """Return the allocator's options from the master's flags."""
     return AllocatorOptions(
         allocation_interval=flags.allocation_interval,
         min_allocatable=tuple(
@@ -24,11 +29,12 @@ def allocation_options(flags: MasterFlags) -> AllocatorOptions:
 
 
 def rate_limits(text: str | None) -> RateLimits | None:
+    """Parse the JSON of `--rate_limits`. Return None if the flag is empty or not set."""
     return decode(RateLimits, text.encode()) if text else None
 
 
 def roles(text: str | None) -> frozenset[str] | None:
-    """Parse `a,b`: the roles that frameworks may have. None: any."""
+    """Parse `--roles`, such as `a,b`, into the roles that frameworks may have. None allows any role."""
     if text is None:
         return None
     names = frozenset(_names(text))
@@ -38,7 +44,7 @@ def roles(text: str | None) -> frozenset[str] | None:
 
 
 def weights(text: str | None) -> dict[str, float]:
-    """Parse `a=2,b/c=0.5`."""
+    """Parse `--weights`, such as `a=2,b/c=0.5`, into the weight of each role."""
     by_role: dict[str, float] = {}
     for pair in _names(text or ""):
         role, equals, number = pair.partition("=")
@@ -59,7 +65,7 @@ def _check_role(role: str) -> None:
 
 
 def _amounts(text: str) -> dict[str, float]:
-    """Parse `cpus:0.01;mem:32`."""
+    """Parse a text such as `cpus:0.01;mem:32` into amounts by resource name."""
     pairs = (part.partition(":") for part in text.split(";") if part.strip())
     return {name.strip(): float(amount) for name, _, amount in pairs}
 

@@ -1,8 +1,11 @@
-"""The master as a state machine: events come in as method calls, actions go out through `emit`.
+"""The core of the Mesos master, a state machine: events come in as method calls, and actions go out through `emit`.
 
-It does no I/O and gets the time from a clock. Streams have ids; the caller opens them, reports when they break, and
-closes them when an action says so. Calls of schedulers must be complete (`validation.calls`) and come on the stream of
-their framework.
+`Master` passes each call of a scheduler, operator or agent to the class that handles it. It does no I/O and gets the
+time from a clock, so tests can simulate a whole cluster. `server.py` does the I/O.
+
+A *stream* is the long-lived connection to a scheduler or an agent, and appears here only as an id. The server opens
+streams, reports when they break, and closes them when an action says so. It also checks a scheduler's call with
+`check_call` and `find_framework_for_call` before it passes the call on. The *registry* is the master's durable storage.
 """
 
 from __future__ import annotations
@@ -42,9 +45,12 @@ _Type = Call.Type
 
 
 class Master:
+    """Creates the parts of the master around one shared `State`, and routes each event to the right part."""
+
     def __init__(self, options: MasterOptions, clock: Clock, emit: Emit) -> None:
         self.state = State(options, clock, Allocator(clock, options.allocation), emit)
         self._throttle = Throttle(options.rate_limits, clock) if options.rate_limits else None
+
         self._offers = Offers(self.state)
         self._tasks = MasterTasks(self.state)
         self._frameworks = Frameworks(self.state, self._offers, self._tasks)
@@ -53,6 +59,7 @@ class Master:
         self.operations = Operations(self.state)
         self._acceptor = OfferAcceptor(self.state, self._offers, self._tasks, self.operations)
         self._reconciliation = MasterReconciliation(self.state)
+
         self.quotas = Quotas(self.state, self._offers)
         self.weights = Weights(self.state, self._offers)
         self.reservations = Reservations(self.state, self._offers)
@@ -81,19 +88,26 @@ class Master:
         self.inverse_offers.start()
 
     def persisted(self) -> None:
-        """Called when the changes of the last `Persist` are durable."""
+        """Continue the work that waited for the last `Persist` action, whose changes are now durable."""
         self.state.registrar.persisted()
 
     # Schedulers.
 
     def subscribe(self, stream: str, call: Call, pid: str | None = None) -> None:
-        """Handle a SUBSCRIBE, which is answered on `stream`. `pid`: the address of a scheduler on libmesos' driver."""
-        assert call.subscribe is not None  # the call is complete
+        """Handle a SUBSCRIBE call, which is answered on `stream`.
+
+        `pid` is the scheduler's address if it uses the old libmesos driver instead of HTTP.
+        """
+        # `check_call` has made sure of this.
+        assert call.subscribe is not None
         self._frameworks.subscribe(stream, call.subscribe, pid)
         self.operations.repeat(call.framework_id.value if call.framework_id else "")
 
     def delay(self, call: Call) -> float:
-        """Return how many seconds a call of a scheduler must wait. Raises Refusal (503)."""
+        """Return how many seconds a scheduler's call must wait because of rate limits.
+
+        Raises Refusal (503) if too many calls are waiting already.
+        """
         if self._throttle is None:
             return 0.0
         info = self.caller(call)
@@ -114,7 +128,11 @@ class Master:
         self._frameworks.disconnected(stream)
 
     def framework_for(self, call: Call, stream: str | None) -> Framework:
-        """Return the framework of a call other than SUBSCRIBE. Raises Refusal (400, 403)."""
+        """Return the framework that makes a call other than SUBSCRIBE.
+
+        `stream` is the request's Mesos-Stream-Id header. Raises Refusal (400, 403) unless the framework is currently
+        subscribed on that stream.
+        """
         framework = self.state.frameworks.get(call.framework_id.value if call.framework_id else "")
         if framework is None:
             raise Refusal(400, "Framework cannot be found")
@@ -133,16 +151,16 @@ class Master:
     # Operators.
 
     def commit(self, change: RegistryChange, done: Callable[[], None] = lambda: None) -> None:
-        """Make a change durable, let it take effect, then call `done`."""
+        """Write an operator's change to the registry, let it take effect once it is durable, then call `done`."""
         commit(change, self.state.registrar, done)
 
     def set_whitelist(self, hostnames: Iterable[str] | None) -> None:
-        """Offer only agents with these hostnames. None: all."""
+        """Offer only the agents with these host names, or all agents if `hostnames` is None."""
         self.state.allocator.set_whitelist(hostnames)
         self._offers.allocate_soon()
 
     def teardown(self, framework_id: str) -> None:
-        """End a framework for an operator. Raises Refusal (400)."""
+        """Remove a framework and kill its tasks, at an operator's request. Raises Refusal (400) if it is unknown."""
         framework = self.state.frameworks.get(framework_id)
         if framework is None:
             raise Refusal(400, "No framework found with specified ID")
@@ -150,8 +168,12 @@ class Master:
         self._offers.allocate_soon()
 
     def call(self, framework: Framework, call: Call) -> int:
-        """Handle a call other than SUBSCRIBE and return the HTTP status. Raises Refusal."""
+        """Handle a scheduler's call other than SUBSCRIBE, and return the HTTP status of the answer.
+
+        Raises Refusal if the call is rejected or not implemented.
+        """
         framework.counters["calls", call.type] += 1
+
         match call.type:
             case _Type.TEARDOWN:
                 self._frameworks.remove(framework)
@@ -173,6 +195,7 @@ class Master:
                 self._tasks.shutdown_executor(framework, call.shutdown)
             case _Type.ACKNOWLEDGE if call.acknowledge:
                 self._tasks.acknowledge(framework, call.acknowledge)
+                # A draining agent may have been waiting for this acknowledgement.
                 self.draining.settle()
             case _Type.RECONCILE if call.reconcile:
                 self._reconciliation.reconcile(framework, call.reconcile)
@@ -183,7 +206,8 @@ class Master:
             case _Type.MESSAGE if call.message:
                 self._tasks.message(framework, call.message)
             case _Type.REQUEST:
-                pass  # a hint that the allocator of Mesos ignores too
+                # This call is only a hint, which Apache Mesos' allocator ignores too.
+                pass
             case _Type.UPDATE_FRAMEWORK if call.update_framework:
                 self._frameworks.update(framework, call.update_framework)
                 return 200
@@ -205,14 +229,18 @@ class Master:
         self._agents.disconnected(stream)
 
     def host_probed(self, agent_id: str, answer: HostAnswer) -> None:
-        """Called with the result of a `ProbeHost`."""
+        """Handle the result of a `ProbeHost` action, which tests whether an agent's host is running."""
         self._agents.hosts.probed(agent_id, answer)
 
     def agent_message(self, stream: str, message: agent_protocol.FromAgent) -> None:
-        """Handle any other message of an agent. Raises Refusal (400) if it is not registered on that stream."""
+        """Handle any message from an agent other than its registration.
+
+        Raises Refusal (400) if no agent is registered on that stream.
+        """
         agent = self.state.agents_by_stream.get(stream)
         if agent is None:
             raise Refusal(400, "The agent is not registered on this stream")
+
         match message:
             case agent_protocol.StatusUpdate():
                 self._tasks.updated(agent, message)
@@ -233,6 +261,6 @@ class Master:
 
 
 def check_call(call: Call) -> None:
-    """Raise Refusal (400) if a call is not complete."""
+    """Raise Refusal (400) if a scheduler's call is malformed, for example if it lacks a required field."""
     if problem := problem_of_call(call):
         raise Refusal(400, f"Failed to validate scheduler::Call: {problem}")

@@ -1,10 +1,12 @@
-"""Deactivates, drains and reactivates agents, or marks them gone, as operators ask.
+"""Deactivates, drains and reactivates agents, or marks them gone, when operators ask the Mesos master to.
 
-A deactivated agent is not offered. The tasks of a draining agent are also killed. Once the frameworks have acknowledged
-that, the agent is drained, and marked gone if that was asked for. A gone agent never comes back.
+The resources of a deactivated agent are not offered. A draining agent is deactivated, and its tasks are also killed.
+Once the frameworks have acknowledged the end of these tasks, the agent is drained, and is marked gone if the operator
+asked for that. A gone agent never comes back. A *restriction* is the record that an agent is deactivated, draining or
+drained. Restrictions are stored in the registry, the master's durable storage.
 
-Operators drain a host in order to reboot it, and it may return as a new agent, for example with less memory. That agent
-inherits the restriction of its predecessor.
+Operators drain a host in order to reboot it. It may then register as a new agent, for example because it has less
+memory. The new agent inherits the restriction of its *predecessor*, the old agent at the same address.
 """
 
 from __future__ import annotations
@@ -30,46 +32,60 @@ _USUAL_GRACE = DurationInfo(3_000_000_000)
 
 
 class Gone(Struct, frozen=True):
+    """The stored record of an agent that was marked gone."""
+
     since: float = field(name="since")
     """Seconds since the epoch."""
 
 
 RESTRICTIONS = RecordKind("restrictions", Restriction)
 GONE = RecordKind("gone", Gone)
-"""By agent, both of them."""
+"""Both kinds of record are keyed by agent id."""
 
 
 class Draining:
+    """Keeps the restrictions of agents and enforces them.
+
+    The methods for operator calls only check the call. They return a `RegistryChange`, which the caller commits.
+    """
+
     def __init__(self, state: State, offers: Offers, agents: Agents) -> None:
         self._state = state
         self._offers = offers
         self._agents = agents
         self._restrictions: dict[str, Restriction] = {}
         self._settling: set[str] = set()
-        """Agents whose draining is finished and being written to the registry."""
+        """Agents that have finished draining, while that fact is being written to the registry."""
         self._predecessors: dict[str, list[str]] = {}
-        """For agents that are being admitted: those whose restriction they have inherited."""
+        """For each agent that is being admitted, the ids of the agents whose restriction it has inherited."""
         state.arriving.append(self._inherit)
         state.admitted.append(self._admitted)
 
     def recover(self) -> None:
-        """Read the decisions of operators from the registry."""
+        """Read the restrictions and the gone agents from the registry."""
         self._restrictions = self._state.registrar.recovered(RESTRICTIONS)
         self._state.gone |= {name: gone.since for name, gone in self._state.registrar.recovered(GONE).items()}
 
     def drain(self, agent_id: str, max_grace_period: DurationInfo | None, *, mark_gone: bool) -> RegistryChange:
-        """DRAIN_AGENT. Raises Refusal (400)."""
+        """Return the change for DRAIN_AGENT. Raises Refusal (400) if the agent is unknown."""
         self._check_known(agent_id)
         config = DrainConfig(max_grace_period=max_grace_period, mark_gone=mark_gone)
         return self._restrict(agent_id, Restriction(DrainInfo(DrainState.DRAINING, config)))
 
     def deactivate(self, agent_id: str) -> RegistryChange:
-        """DEACTIVATE_AGENT: no offers, but its tasks keep running. Raises Refusal (400)."""
+        """Return the change for DEACTIVATE_AGENT, which stops the agent's offers but leaves its tasks running.
+
+        Raises Refusal (400) if the agent is unknown.
+        """
         self._check_known(agent_id)
         return self._restrict(agent_id, self._restrictions.get(agent_id, Restriction()))
 
     def reactivate(self, agent_id: str) -> RegistryChange:
-        """REACTIVATE_AGENT. Raises Refusal (400)."""
+        """Return the change for REACTIVATE_AGENT, which lifts the restriction so that the agent is offered again.
+
+        The restrictions of other agents at the same address are lifted too. Raises Refusal (400) if the agent has no
+        restriction or is still draining.
+        """
         restriction = self._restrictions.get(agent_id)
         if restriction is None:
             raise Refusal(400, "Agent is not deactivated")
@@ -93,7 +109,10 @@ class Draining:
         return RegistryChange(tuple(Record(RESTRICTIONS, lifted_id, None) for lifted_id in lifted), take_effect)
 
     def mark_gone(self, agent_id: str) -> RegistryChange:
-        """MARK_AGENT_GONE. Changes nothing if the agent is gone already. Raises Refusal (404)."""
+        """Return the change for MARK_AGENT_GONE, which is empty if the agent is gone already.
+
+        Raises Refusal (404) if the agent is unknown.
+        """
         if agent_id in self._state.gone:
             return RegistryChange((), lambda: None)
         if not self._agents.known(agent_id):
@@ -108,7 +127,7 @@ class Draining:
         return agent_id in self._restrictions
 
     def settle(self) -> None:
-        """Finish the draining of connected agents without tasks. A disconnected one may come back with some.
+        """Mark each draining agent that has no tasks left as drained, or as gone if the operator asked for that.
 
         Call this whenever a task may have ended.
         """
@@ -134,6 +153,8 @@ class Draining:
             raise Refusal(400, "Unknown agent")
 
     def _restrict(self, agent_id: str, restriction: Restriction) -> RegistryChange:
+        """Return the change that stores a restriction, applies it, and rescinds the agent's offers."""
+
         def take_effect() -> None:
             self._restrictions[agent_id] = restriction
             if agent := self._state.agents.get(agent_id):
@@ -145,6 +166,7 @@ class Draining:
         return RegistryChange((Record(RESTRICTIONS, agent_id, restriction),), take_effect)
 
     def _gone(self, agent_id: str) -> RegistryChange:
+        """Return the change that marks an agent gone and deletes its restriction."""
         gone = Gone(self._state.clock.now())
 
         def take_effect() -> None:
@@ -154,7 +176,7 @@ class Draining:
         return RegistryChange((Record(RESTRICTIONS, agent_id, None), Record(GONE, agent_id, gone)), take_effect)
 
     def _restricted_at(self, agent: RegisteredAgent) -> list[str]:
-        """Return the restricted agents with the host name, address and port of this one."""
+        """Return the ids of the restricted agents that have the host name, address and port of this one."""
         return [
             agent_id
             for agent_id in self._restrictions
@@ -162,7 +184,7 @@ class Draining:
         ]
 
     def _inherit(self, agent: RegisteredAgent) -> None:
-        """Give a new agent the restriction of its predecessor, unless that one was to be marked gone."""
+        """Give a new agent the restriction of its predecessor, unless the predecessor was to be marked gone."""
         for predecessor in self._restricted_at(agent):
             restriction = self._restrictions[predecessor]
             if restriction.drain is None or not restriction.drain.config.mark_gone:
@@ -171,14 +193,20 @@ class Draining:
                 self._state.registrar.put(RESTRICTIONS, agent.id, restriction)
 
     def _admitted(self, agent: RegisteredAgent) -> None:
-        """Apply the decision of operators to an agent that has registered, or whose restriction has changed."""
+        """Enforce the restriction, if any, of an agent that has just registered or whose restriction has changed.
+
+        Stop offering the agent and, if it is draining, kill its tasks.
+        """
+        # The agent is admitted and has its own copy of the restriction, so those of its predecessors can be deleted.
         for predecessor in self._predecessors.pop(agent.id, ()):
             self._restrictions.pop(predecessor, None)
             self._state.registrar.put(RESTRICTIONS, predecessor, None)
+
         restriction = agent.restriction = self._restrictions.get(agent.id)
         if restriction is None:
             return
         self._state.allocator.deactivate_agent(agent.id)
+
         drain = restriction.drain
         if drain is not None and drain.state is DrainState.DRAINING:
             agent.drain_started = agent.drain_started or self._state.clock.now()
@@ -187,8 +215,10 @@ class Draining:
                     self._kill(agent, task, drain.config.max_grace_period)
 
     def _kill(self, agent: RegisteredAgent, task: MasterTask, max_grace_period: DurationInfo | None) -> None:
+        """Tell an agent to kill a task, with the task's grace period cut to `max_grace_period` if that is set."""
         framework_id = self._state.frameworks[task.framework_id].framework_id
         agent.killed.add((task.framework_id, task.id))
+
         own = task.info.kill_policy.grace_period if task.info.kill_policy else None
         policy = None
         if max_grace_period is not None:

@@ -1,6 +1,8 @@
-"""Lists the HTTP routes of a master, except those of schedulers and agents, which `server` has.
+"""Builds the HTTP routes that the Mesos master serves to operators: JSON views, the operator API and the web UI.
 
-The older ones that only read, such as `/state`, answer any method like GET.
+The routes for schedulers and agents are in `server.py`. A *view* is a function that turns the master's state into the
+JSON of a read-only endpoint such as `/state`. These older endpoints answer every HTTP method as they answer GET. A
+`Permit` says what the requesting user may see.
 """
 
 from __future__ import annotations
@@ -45,15 +47,21 @@ from mesosctl.runtime.tls import Client
 from mesosctl.runtime.version import about
 
 LOG = "/master/log"
+"""The virtual path under which `/files/` serves the master's log."""
 
 View = Callable[[State, Mapping[str, str], Permit], object]
+"""Builds an endpoint's JSON from the state, the query parameters and the user's permit."""
 
 
 def routes(server: Server, flags: Mapping[str, str], tls: Client | None = None) -> list[web.RouteDef]:
-    """Return the routes. `flags`: what `/flags` shows. `tls`: for connections to agents that use HTTPS."""
+    """Return the master's routes for operators, and connect the operators' event stream to the master's state.
+
+    `flags` are the master's flags as `/flags` shows them. `tls` is for connections to agents that use HTTPS.
+    """
     state = server.master.state
     log_dir = flags.get("log_dir")
     attached = {LOG: log_file("mesos-master", log_dir)} if log_dir else {}
+
     limit = int(flags["max_operator_event_stream_subscribers"])
     subscribers = Subscribers(state, limit)
     state.changed = subscribers.changed
@@ -73,6 +81,7 @@ def routes(server: Server, flags: Mapping[str, str], tls: Client | None = None) 
         log_level=LogLevel(state.clock),
         files=Files(lambda: attached, lambda path: ("access_mesos_logs", None)),
     )
+
     views: dict[str, View] = {
         "/state": lambda state, query, permit: state_view(
             state, about(), flags if permit.allows("view_flags") else None, Later
@@ -83,6 +92,7 @@ def routes(server: Server, flags: Mapping[str, str], tls: Client | None = None) 
         "/tasks": _tasks,
         "/roles": lambda state, query, permit: roles_view(state, permit),
     }
+
     shared = Shared()
     return [
         *with_older_names(
@@ -102,17 +112,23 @@ def routes(server: Server, flags: Mapping[str, str], tls: Client | None = None) 
 
 
 def _view(state: State, shared: Shared, view: View, request: web.Request) -> object:
+    """Answer a request with a view of the part of the state that the user may see.
+
+    Concurrent requests with the same view, viewer and query share the work of building the response.
+    """
     permit = permit_of(request)
     key = view, permit.viewer, tuple(sorted(request.query.items()))
     return shared.answer(key, lambda: shown_to(permit, view(visible(state, permit), request.query, permit)))
 
 
 async def _redirect(state: State, request: web.Request) -> web.StreamResponse:
+    """Answer `/redirect`, which points to the leader. Only the leader gets here: see `leadership.py`."""
     info = state.options.info
     return empty_response(307, {hdrs.LOCATION: f"//{address_text(info.hostname or '', info.port)}"})
 
 
 def _slaves(state: State, query: Mapping[str, str], permit: Permit) -> object:
+    """Return the JSON of `/slaves`: the registered agents, and those that are expected back after a failover."""
     wanted = query.get("slave_id")
     agents = [agent for agent in state.agents.values() if wanted in (None, agent.id)]
     recovered = [recovered_agent_view(agent) for agent in state.recovered.values() if wanted in (None, agent.id)]
@@ -120,6 +136,7 @@ def _slaves(state: State, query: Mapping[str, str], permit: Permit) -> object:
 
 
 def _frameworks(state: State, query: Mapping[str, str], permit: Permit) -> object:
+    """Return the JSON of `/frameworks`: the current and the completed frameworks."""
     wanted = query.get("framework_id")
     return {
         "frameworks": [
@@ -135,6 +152,7 @@ def _frameworks(state: State, query: Mapping[str, str], permit: Permit) -> objec
 
 
 async def _tasks(state: State, query: Mapping[str, str], permit: Permit) -> object:
+    """Return the JSON of `/tasks`: one page of the current and completed tasks that match the query."""
     ended = chain.from_iterable(
         framework.completed for framework in (*state.frameworks.values(), *state.completed.values())
     )
@@ -151,7 +169,10 @@ async def _tasks(state: State, query: Mapping[str, str], permit: Permit) -> obje
 
 
 def _search(state: State, text: str) -> Callable[[MasterTask], bool]:
-    """Whether a task's id, name, state, host or framework has `text` in it. For the master's page."""
+    """Return a function that checks whether a task's id, name, state, host or framework name contains `text`.
+
+    `text` must be in lower case. The master's web UI uses this search.
+    """
     hosts = {agent.id: agent.info.hostname for agent in state.agents.values()}
     frameworks = {
         framework.id: framework.info.name for framework in (*state.completed.values(), *state.frameworks.values())
@@ -165,7 +186,7 @@ def _search(state: State, text: str) -> Callable[[MasterTask], bool]:
 
 
 def _number(query: Mapping[str, str], name: str, default: int) -> int:
-    """A number in the query. Mesos ignores what is none."""
+    """Return a numeric query parameter. Like Apache Mesos, use `default` if it is missing or not a number."""
     with suppress(ValueError):
         return whole_number(query.get(name, ""))
     return default

@@ -1,4 +1,10 @@
-"""Manages frameworks: subscription, failover of schedulers, disconnection, teardown."""
+"""Manages the Mesos master's frameworks: subscription, failover of schedulers, disconnection and removal.
+
+A framework, such as Marathon, is a scheduler together with its tasks. The scheduler receives events on a *stream*, a
+long-lived connection that appears here as an id. If the stream breaks, the framework and its tasks live on for the
+framework's failover timeout, during which a scheduler may subscribe again. A removed framework is kept in a history of
+*completed* ones. `core.Master` passes the schedulers' calls here.
+"""
 
 from __future__ import annotations
 
@@ -39,27 +45,33 @@ _HEARTBEAT = Event(type=Event.Type.HEARTBEAT)
 
 
 class Frameworks:
+    """Adds, updates and removes frameworks in the master's state, and keeps the allocator and the agents informed."""
+
     def __init__(self, state: State, offers: Offers, tasks: MasterTasks) -> None:
         self._state = state
         self._offers = offers
         self._tasks = tasks
 
     def subscribe(self, stream: str, call: Call.Subscribe, pid: str | None = None) -> None:
-        """Subscribe a scheduler on `stream`: for a new framework, or in place of its previous scheduler.
+        """Subscribe a scheduler on `stream`, either for a new framework or in place of a framework's previous
+        scheduler.
 
-        `pid`: the address of the scheduler if it uses libmesos' driver.
-        An invalid one gets an ERROR event, and its stream is closed.
+        If the call is invalid or not allowed, the scheduler gets an ERROR event and its stream is closed. `pid` is the
+        scheduler's address if it uses the old libmesos driver instead of HTTP.
         """
         info = call.framework_info
         problem = problem_of_framework(info, call.suppressed_roles, self._state.options)
         problem = problem or self._problem_of_constraints(call) or self._problem_of_roles(info)
+
         known = self._state.frameworks.get(info.id.value) if info.id else None
         if problem is None and info.id and info.id.value in self._state.completed:
             problem = "Framework has been removed"
-        if problem is None and known and known.info.principal:  # one that has none may gain one
+        # A framework that has no principal yet may gain one.
+        if problem is None and known and known.info.principal:
             problem = problem_of_principal(known.info, info)
         if problem is None and known is None:
             problem = self._problem_of_room()
+
         if problem is not None:
             log.warning(
                 "Refusing framework %s (%s): %s", info.id.value if info.id else "without id", info.name, problem
@@ -77,12 +89,15 @@ class Frameworks:
         self._take_offers(framework)
 
     def disconnected(self, stream: str) -> None:
-        """Start the failover timeout of a framework whose stream broke."""
+        """Stop the offers to a framework whose stream broke, and remove it unless it is back within its failover
+        timeout.
+        """
         framework = next(
             (candidate for candidate in self._state.frameworks.values() if candidate.stream == stream), None
         )
         if framework is None:
             return
+
         log.info(
             "Framework %s (%s) is disconnected; it has %g s to reconnect",
             framework.id,
@@ -95,25 +110,32 @@ class Frameworks:
         framework.failover = self._state.clock.after(framework.info.failover_timeout, lambda: self.remove(framework))
 
     def remove(self, framework: Framework) -> None:
-        """End a framework for good: kill its tasks and disconnect its scheduler."""
+        """Remove a framework for good: kill its tasks, disconnect its scheduler, and add it to the completed
+        frameworks.
+        """
         log.info("Removing framework %s (%s) with %d tasks", framework.id, framework.info.name, len(framework.tasks))
         self._take_offers(framework)
         for agent in self._state.agents.values():
             self._state.tell(agent, agent_protocol.ShutdownFramework(framework.framework_id))
+
+        # Record the tasks as killed now, without waiting for the agents to confirm it.
         for task in [*framework.tasks.values()]:
             self._kill(framework, task)
         for executor in [*framework.executors.values()]:
             self._tasks.remove_executor(executor)
+
         for task in [*framework.unreachable.values()]:
             status = self._removed(framework, task)
             task.state, task.told = status.state, status
             task.statuses += (status,)
             framework.complete(task)
         framework.unreachable.clear()
+
         stream = framework.stream
         self._leave_stream(framework)
         if stream is not None:
             self._state.emit(CloseScheduler(stream))
+
         framework.unregistered = self._state.clock.now()
         self._state.allocator.remove_framework(framework.id)
         del self._state.frameworks[framework.id]
@@ -121,7 +143,10 @@ class Frameworks:
         self._state.changed(FrameworkRemoved(framework))
 
     def recover(self, info: FrameworkInfo) -> Framework:
-        """Add a framework that an agent reports and this master does not know. Its scheduler should come back."""
+        """Add a framework that an agent reports and that this master does not know, for example after a failover.
+
+        The framework gets no offers until its scheduler subscribes again.
+        """
         framework = self._new(info)
         framework.recovered = True
         self._state.frameworks[framework.id] = framework
@@ -130,7 +155,7 @@ class Frameworks:
         return framework
 
     def recover_completed(self, info: FrameworkInfo) -> None:
-        """Add a framework that an agent reports as ended by an earlier master."""
+        """Add a framework to the completed ones, because an agent reports that an earlier master removed it."""
         framework_id = info.id.value if info.id else ""
         if framework_id not in self._state.frameworks and framework_id not in self._state.completed:
             framework = self._new(info)
@@ -138,6 +163,10 @@ class Frameworks:
             self._complete(framework)
 
     def revive(self, framework: Framework, call: Call.Revive | None) -> None:
+        """Handle REVIVE: resume offers for the given roles, or for all of the framework's roles if none is given.
+
+        A call with a role that the framework does not have is ignored.
+        """
         roles = call.roles if call else ()
         if not unknown_role(framework, roles):
             framework.suppressed -= set(roles or framework.roles)
@@ -145,6 +174,10 @@ class Frameworks:
             self._offers.allocate_soon()
 
     def suppress(self, framework: Framework, call: Call.Suppress | None) -> None:
+        """Handle SUPPRESS: stop offers for the given roles, or for all of the framework's roles if none is given.
+
+        A call with a role that the framework does not have is ignored.
+        """
         roles = call.roles if call else ()
         if not unknown_role(framework, roles):
             framework.suppressed |= set(roles or framework.roles)
@@ -161,11 +194,15 @@ class Frameworks:
             raise Refusal(400, problem)
         if problem := self._problem_of_roles(info):
             raise Refusal(403, problem)
+
         self._change(framework, info, call)
         self._state.changed(FrameworkUpdated(framework))
         self._offers.allocate_soon()
 
     def _subscribe(self, stream: str, call: Call.Subscribe, pid: str | None) -> None:
+        """Add a framework that this master does not know, with a new id if it has none, and confirm its
+        subscription.
+        """
         info = call.framework_info
         if info.id is None or not info.id.value:
             info = msgspec.structs.replace(info, id=FrameworkID(self._state.new_framework_id()))
@@ -173,26 +210,32 @@ class Frameworks:
         framework.suppressed = set(call.suppressed_roles)
         framework.offer_constraints = call.offer_constraints or OfferConstraints()
         self._state.frameworks[framework.id] = framework
+
         constraints = compiled(call.offer_constraints, self._state.options.regex_size)
         self._state.allocator.add_framework(
             framework.id, info, suppressed=call.suppressed_roles, constraints=constraints
         )
+
         self._greet(framework, stream, pid)
         self._state.changed(FrameworkAdded(framework))
 
     def _resubscribe(self, framework: Framework, stream: str, call: Call.Subscribe, pid: str | None) -> None:
+        """Connect a known framework to a new scheduler, and disconnect the previous scheduler if it is still there."""
         if framework.stream is not None:
             displaced = framework.stream
             log.info("Another scheduler is taking over framework %s (%s)", framework.id, framework.info.name)
             self._leave_stream(framework)
             self._fail(displaced, "Framework failed over")
+
         # A framework keeps its user and checkpointing, as agents rely on them.
         info = msgspec.structs.replace(
             call.framework_info, user=framework.info.user, checkpoint=framework.info.checkpoint
         )
         self._take_offers(framework)
         self._change(framework, info, call)
-        self._state.allocator.deactivate_framework(framework.id)  # drops its filters
+
+        # Deactivating the framework drops the offer filters that its previous scheduler set.
+        self._state.allocator.deactivate_framework(framework.id)
         self._state.allocator.activate_framework(framework.id)
         framework.recovered = False
         framework.reregistered = self._state.clock.now()
@@ -200,19 +243,21 @@ class Frameworks:
         self._state.changed(FrameworkUpdated(framework))
 
     def _problem_of_room(self) -> str | None:
+        """Return an error message if one more framework would exceed the master's limit, or else None."""
         limits, count = self._state.options.limits, len(self._state.frameworks) + 1
         if count <= limits.of(FRAMEWORKS):
             return None
         return f"With this framework the master {limits.refusal(FRAMEWORKS, count)}"
 
     def _problem_of_roles(self, info: FrameworkInfo) -> str | None:
-        """Return what is wrong if access control lists forbid the roles of a framework."""
+        """Return an error message if the access control lists forbid one of the framework's roles, or else None."""
         permit, roles = self._state.permit(info), roles_of(info)
         if all(permit.allows("register_frameworks", role) for role in roles):
             return None
         return f"Not authorized to use roles '{{ {', '.join(sorted(roles))} }}'"
 
     def _problem_of_constraints(self, call: Call.Subscribe | Call.UpdateFramework) -> str | None:
+        """Return an error message if the call's offer constraints are invalid or for a foreign role, or else None."""
         wanted = call.offer_constraints.role_constraints if call.offer_constraints else {}
         for role in wanted:
             if role not in roles_of(call.framework_info):
@@ -220,6 +265,7 @@ class Frameworks:
                     f"Offer constraints specify `role_constraints` for a role '{role}'"
                     " that is not contained in the set of roles"
                 )
+
         try:
             compiled(call.offer_constraints, self._state.options.regex_size)
         except ValueError as error:
@@ -227,6 +273,9 @@ class Frameworks:
         return None
 
     def _change(self, framework: Framework, info: FrameworkInfo, call: Call.Subscribe | Call.UpdateFramework) -> None:
+        """Store a framework's new info, suppressed roles and offer constraints, and tell the allocator and its
+        agents.
+        """
         framework.info = info
         framework.suppressed = set(call.suppressed_roles)
         framework.offer_constraints = call.offer_constraints or OfferConstraints()
@@ -238,12 +287,14 @@ class Frameworks:
             self._state.tell(agent, agent_protocol.UpdateFramework(info))
 
     def _greet(self, framework: Framework, stream: str, pid: str | None) -> None:
+        """Attach a framework to its new stream, send SUBSCRIBED, and start its heartbeats and offers."""
         if framework.failover:
             framework.failover.cancel()
             framework.failover = None
         framework.stream, framework.pid, framework.aborted = stream, pid, False
         log.info("Framework %s (%s) is subscribed", framework.id, framework.info.name)
         framework.counters["calls", Call.Type.SUBSCRIBE] += 1
+
         subscribed = Event.Subscribed(
             framework_id=framework.framework_id,
             heartbeat_interval_seconds=self._state.options.heartbeat_interval,
@@ -251,6 +302,8 @@ class Frameworks:
         )
         self._state.send(framework, Event(type=Event.Type.SUBSCRIBED, subscribed=subscribed))
         self._beat(framework)
+
+        # The framework may have missed news about agents that registered again, such as a new host name or zone.
         if agent_news.are_wanted(framework.info):
             for agent in self._state.agents.values():
                 if agent.reregistered:
@@ -258,12 +311,14 @@ class Frameworks:
         self._offers.allocate_soon()
 
     def _beat(self, framework: Framework) -> None:
+        """Send a heartbeat to the scheduler, and schedule the next one."""
         self._state.send(framework, _HEARTBEAT)
         framework.heartbeat = self._state.clock.after(
             self._state.options.heartbeat_interval, lambda: self._beat(framework)
         )
 
     def _leave_stream(self, framework: Framework) -> None:
+        """Forget a framework's stream, without closing it, and cancel its heartbeat and failover timers."""
         framework.stream = None
         for timer in (framework.heartbeat, framework.failover):
             if timer:
@@ -280,13 +335,14 @@ class Frameworks:
             self._offers.give_back(offer)
 
     def _kill(self, framework: Framework, task: MasterTask) -> None:
-        """End a task of a framework that is over, without waiting for the agent."""
+        """Record that a task of a removed framework was killed, unless it has ended already, and forget the task."""
         if not task.ended:
             status = self._removed(framework, task)
             self._tasks.record(task, status, status)
         self._tasks.forget(task)
 
     def _removed(self, framework: Framework, task: MasterTask) -> TaskStatus:
+        """Return the TASK_KILLED status for a task whose framework is being removed."""
         return self._state.status(
             framework,
             task.id,
@@ -297,6 +353,7 @@ class Frameworks:
         )
 
     def _new(self, info: FrameworkInfo) -> Framework:
+        """Create the record of a framework, including the completed tasks that agents have already reported for it."""
         options = self._state.options
         now = self._state.clock.now()
         framework = Framework(
@@ -309,11 +366,15 @@ class Frameworks:
         return framework
 
     def _complete(self, framework: Framework) -> None:
+        """Add a framework to the history of completed ones, and drop the oldest if there are too many."""
+        # Keep only the latest test framework of `mesosctl doctor` and `verify`. They may run every few minutes, and
+        # would push the users' frameworks out of the history.
         if framework.info.name == probe_names.FRAMEWORK:
             for earlier in [
                 completed for completed in self._state.completed.values() if completed.info.name == framework.info.name
             ]:
                 del self._state.completed[earlier.id]
+
         self._state.completed[framework.id] = framework
         while len(self._state.completed) > self._state.options.max_completed_frameworks:
             del self._state.completed[next(iter(self._state.completed))]

@@ -1,4 +1,8 @@
-"""Finds out whether the kernel of an agent's host is running, for `host_watch`. The agent itself is not involved."""
+"""Tests over TCP whether the kernel of a Mesos agent's host is running. The agent process need not respond.
+
+The master's `host_watch.py` asks for these probes, to tell a lost host from an agent that is busy or restarting. A host
+is alive if it acknowledges the data on the agent's existing connection, or if it accepts or refuses a new one.
+"""
 
 from __future__ import annotations
 
@@ -12,42 +16,52 @@ from mesosctl.runtime.master.actions import HostAnswer
 from mesosctl.runtime.master.host_watch import ROUND_SECONDS
 
 PROBE_SECONDS = 0.9 * ROUND_SECONDS
-"""Long enough for the kernel to repeat its SYN, which it does after a second."""
+"""The timeout for connecting. It is long enough for the kernel to repeat its SYN, which it does after a second."""
 _NO_HOST = frozenset({errno.EHOSTUNREACH, errno.EHOSTDOWN, errno.ENETUNREACH, errno.ETIMEDOUT})
+"""The connection errors which mean that the host did not answer."""
 _TCP_INFO = struct.Struct("=3xB20xI")
 """The fields `tcpi_probes` and `tcpi_unacked` of Linux's `struct tcp_info`."""
 
 
 async def probe(ip: str, port: int, stream: asyncio.BaseTransport | None) -> HostAnswer:
-    """`stream` is the agent's connection to this master, if it has one."""
+    """Return whether and how the host of the agent at `ip` and `port` answers.
+
+    `stream` is the agent's connection to this master, if it has one. A new connection is tried only if the stream does
+    not show that the host is alive.
+    """
     if _is_acknowledged(stream):
         return HostAnswer.ALIVE
 
     answer = await _connect(ip, port)
+    # A firewall may drop new connections, and the host may have acknowledged the stream in the meantime.
     if answer is HostAnswer.SILENT and _is_acknowledged(stream):
         return HostAnswer.ALIVE
     return answer
 
 
 def _is_acknowledged(stream: asyncio.BaseTransport | None) -> bool:
-    """Whether the other end's kernel has answered everything that was written, which includes a recent ping.
+    """Check whether the peer's kernel has acknowledged all that was written to `stream`, which includes a recent ping.
 
-    Bytes that have not left this host are not counted as unacknowledged. They wait either because this host's firewall
-    drops them, or because a busy agent's buffer is full. In both cases the kernel sends probes, and only in the second
-    are these answered. The length of the queue (SIOCOUTQ) cannot tell the two apart.
+    Linux does not count bytes that have not left this host as unacknowledged. Such bytes wait either because this
+    host's firewall drops them, or because a busy agent's receive buffer is full. The length of the send queue
+    (SIOCOUTQ) cannot tell these cases apart. But in both the kernel sends TCP probes, and only the host of a busy agent
+    answers them. So unanswered TCP probes count as a missing acknowledgement too.
     """
     connection = stream.get_extra_info("socket") if stream and not stream.is_closing() else None
     if connection is None or not hasattr(socket, "TCP_INFO"):
         return False
+
     try:
         info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _TCP_INFO.size)
     except OSError:
         return False
+
     unanswered_probes, unacknowledged_segments = _TCP_INFO.unpack(info)
     return not (unanswered_probes or unacknowledged_segments)
 
 
 async def _connect(ip: str, port: int) -> HostAnswer:
+    """Open and close a TCP connection to the agent's port, and return what the attempt shows about its host."""
     try:
         family = socket.AF_INET6 if ip_address(ip).version == 6 else socket.AF_INET
         with socket.socket(family) as connection:

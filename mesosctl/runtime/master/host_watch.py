@@ -1,20 +1,23 @@
-"""Notices within seconds that an agent's host is lost (`--quick_agent_detection`).
+"""Lets the Mesos master notice within seconds that an agent's host is lost (`--quick_agent_detection`).
 
-Apache Mesos' timers are long because a missed ping has many causes. Most of them leave the host's kernel running, and
-a kernel answers at once, whatever its programs do: it acknowledges what is sent to a busy agent, and refuses
-connections to one that restarts. So the host of an agent that does not answer is probed, and only a silent host is
-given up early. The usual timers in `agents.py` run all the while, and decide every other case.
+Apache Mesos' timeouts are long because a missed ping has many causes. Most of them leave the host's kernel running,
+and a kernel answers at once, whatever its programs do. It acknowledges data that is sent to a busy agent, and refuses
+connections to an agent that is restarting. So an agent that does not answer becomes a *suspect*, and its host is probed
+over TCP (`host_probe.py`). Only an agent whose host stays silent is marked unreachable early. The usual timers in
+`agents.py` keep running, and decide every other case.
 
-A firewall that drops probes looks like a lost host. So silence counts only where an answer was due:
+A firewall that drops probes looks like a lost host. So silence counts only if there is reason to expect an answer:
 
-    the agent's stream is open      its host must acknowledge the pings, which pass any firewall
-    the agent closed its stream     its host has refused a probe since then
-    missing after a failover        the previous leader could probe it (`RegisteredAgent.answers_probes`)
+    the agent's connection is open         Its host must acknowledge the pings, which pass any firewall.
+    the agent closed its connection        Its host must have refused a probe since then.
+    the agent is missing after a failover  The previous leader's probes must have reached it
+                                           (`RegisteredAgent.answers_probes`).
 
-If many hosts are silent at once, the fault is probably the network's or this master's. These agents are left to the
-usual timers, even when most of them have come back.
+If many hosts are silent at once, the fault is probably with the network or this master. These agents are then left to
+the usual timers, even if most of them come back later.
 
-Time is counted in rounds, not read from a clock, so a pause of the master counts against nobody.
+The watch works in *rounds* of `ROUND_SECONDS`. It counts rounds instead of reading a clock, so that a pause of the
+master does not look like silence of the agents.
 """
 
 from __future__ import annotations
@@ -35,18 +38,23 @@ log = logging.getLogger(__name__)
 
 ROUND_SECONDS = 2.0
 SILENT_PROBES = 4
-"""A host is lost after so many probes in a row without an answer, one each round."""
+"""A host is lost after this many unanswered probes in a row. It gets one probe each round."""
 PROBES_PER_ROUND = 200
-"""Each probe needs a file descriptor. If more hosts are in question, they take turns."""
+"""The most probes in one round, as each needs a file descriptor. If more hosts are suspected, they take turns."""
 PINGS_PER_ROUND = 800
-"""Bounds the idle cost: in a larger cluster an agent may be quiet for more rounds."""
+"""Limits the pings in an idle cluster. In a cluster with more agents, each is pinged only every few rounds."""
 MOST_QUIET_ROUNDS = 9
-"""The usual pings are more frequent than this, so the largest clusters need no others."""
+"""The most rounds between this module's pings to an agent.
+
+The usual pings of `agents.py` are more frequent than this, so the largest clusters need no extra ones.
+"""
 RETURN_ROUNDS = 10
-"""After a failover, the agents of a small cluster that is otherwise well are back within this time."""
+"""The rounds within which the agents of a small, otherwise healthy cluster register again after a failover."""
 
 
 class _Verdict(Enum):
+    """What has been decided about a suspect. Only suspects whose verdict is still OPEN are probed."""
+
     OPEN = auto()
     LOST = auto()
     LEFT_TO_TIMERS = auto()
@@ -54,19 +62,23 @@ class _Verdict(Enum):
 
 @dataclass(eq=False)
 class _Suspect:
-    """An agent that owes an answer."""
+    """An agent that has an unanswered ping, has disconnected, or is missing after a failover."""
 
     agent: RegisteredAgent
     answer_is_due: bool
-    """Whether its host would answer a probe if it were there."""
+    """Whether its host would answer a probe if it were running, so that silence means something."""
     verdict: _Verdict = _Verdict.OPEN
     silent_probes: int = 0
     last_probed: int = 0
-    """The number of the round."""
+    """The number of the round in which the host was last probed, or 0 if it has not been probed."""
 
 
 class HostWatch:
-    """`lost` gets an agent whose host is lost, and `learned` one whose `answers_probes` has changed."""
+    """Pings quiet agents, probes the hosts of those that do not answer, and reports the hosts that stay silent.
+
+    `lost` is called with an agent whose host is lost. `learned` is called with an agent whose `answers_probes` has
+    changed, so that the new value can be stored.
+    """
 
     def __init__(
         self, state: State, lost: Callable[[RegisteredAgent], None], learned: Callable[[RegisteredAgent], None]
@@ -76,21 +88,28 @@ class HostWatch:
         self._learned = learned
         self._is_on = state.options.watch_hosts
         self._round = 0
+
         self._heard: dict[str, int] = {}
-        """The round in which each agent last answered, the longest ago first. Suspects are not in it."""
+        """For each agent that is not a suspect, the round in which it last answered. The oldest entries come first."""
         self._suspects: dict[str, _Suspect] = {}
+
         self._untried: dict[str, None] = {}
-        """Newly registered agents, which get one probe to learn whether probes reach them."""
+        """An ordered set of newly registered agents. Each gets one test probe, to learn whether probes reach it."""
         self._trials: set[str] = set()
-        """Those of them whose probe is under way."""
+        """The newly registered agents whose test probe is under way."""
+
         self._expected = 0
         """The number of agents in the registry when this master began to lead."""
         self._awaited: list[RegisteredAgent] = []
-        """Those of them to probe if they stay missing while the others come back."""
+        """The agents from the registry that become suspects if they stay missing while the others come back."""
         self._no_witnesses: set[str] = set()
-        """Those of them that came back, but not as from a mere failover: they have restarted, or probes fail."""
+        """The agents from the registry that came back, but have restarted or cannot be probed.
+
+        They suggest that more has happened than a failover of the master.
+        """
 
     def start(self) -> None:
+        """Start the rounds, if the feature is on. Call this when the master begins to lead."""
         if not self._is_on:
             return
         recovered = self._state.recovered.values()
@@ -100,7 +119,7 @@ class HostWatch:
         self._state.clock.after(ROUND_SECONDS, self._next_round)
 
     def admitted(self, agent: RegisteredAgent, *, has_restarted: bool) -> None:
-        """The agent has registered. Call this while it is still among the recovered ones, if it was."""
+        """Start watching an agent that has registered. Call this before the agent is removed from `State.recovered`."""
         if not self._is_on:
             return
         if has_restarted and agent.id in self._state.recovered:
@@ -109,13 +128,17 @@ class HostWatch:
         self.heard(agent)
 
     def heard(self, agent: RegisteredAgent) -> None:
+        """Note that an agent has answered, which clears any suspicion."""
         if self._is_on:
             self._suspects.pop(agent.id, None)
             self._heard.pop(agent.id, None)
             self._heard[agent.id] = self._round
 
     def disconnected(self, agent: RegisteredAgent) -> None:
-        """The agent's stream has ended, as it does when the agent restarts."""
+        """Suspect an agent whose connection has closed.
+
+        That also happens when an agent restarts, so silence does not count until the host has refused a probe.
+        """
         if self._is_on:
             self._heard.pop(agent.id, None)
             self._suspects[agent.id] = _Suspect(agent, answer_is_due=False)
@@ -125,7 +148,7 @@ class HostWatch:
         return suspect is not None and suspect.verdict is _Verdict.LOST
 
     def probed(self, agent_id: str, answer: HostAnswer) -> None:
-        """Take the result of a `ProbeHost`."""
+        """Handle the result of a `ProbeHost` action."""
         if agent_id in self._trials:
             self._trials.remove(agent_id)
             self._note_trial(agent_id, answer)
@@ -133,6 +156,7 @@ class HostWatch:
             self._note_probe(suspect, answer)
 
     def _note_trial(self, agent_id: str, answer: HostAnswer) -> None:
+        """Remember whether the test probe reached the host of a newly registered agent."""
         agent = self._state.agents.get(agent_id)
         if agent is None or answer is HostAnswer.UNKNOWN:
             return
@@ -141,8 +165,10 @@ class HostWatch:
         self._learn(agent, answers_probes=answer is not HostAnswer.SILENT)
 
     def _note_probe(self, suspect: _Suspect, answer: HostAnswer) -> None:
+        """Count an unanswered probe of a suspect, or reset the count after any other result."""
         if answer is HostAnswer.SILENT:
             suspect.silent_probes += 1
+            # Without a reason to expect an answer, the cause may be a firewall.
             if not suspect.answer_is_due:
                 suspect.verdict = _Verdict.LEFT_TO_TIMERS
                 self._learn(suspect.agent, answers_probes=False)
@@ -151,7 +177,8 @@ class HostWatch:
         suspect.silent_probes = 0
         if answer is HostAnswer.REFUSED:
             suspect.answer_is_due = True
-        # Ten minutes of probes would fill the queue of a frozen agent's port, which is silent from then on.
+        # A missing agent whose port accepts connections may be frozen. Ten minutes of probes would fill the port's
+        # listen queue, and from then on the host would look silent.
         if answer is HostAnswer.ALIVE and suspect.agent.id in self._state.recovered:
             suspect.verdict = _Verdict.LEFT_TO_TIMERS
 
@@ -163,6 +190,7 @@ class HostWatch:
     def _next_round(self) -> None:
         self._state.clock.after(ROUND_SECONDS, self._next_round)
         self._round += 1
+
         self._drop_departed()
         self._suspect_missing()
         self._judge()
@@ -171,12 +199,16 @@ class HostWatch:
         self._ping_suspects()
 
     def _drop_departed(self) -> None:
+        """Stop suspecting agents that have been removed or marked unreachable."""
         agents, recovered = self._state.agents, self._state.recovered
         for agent_id in [key for key in self._suspects if key not in agents and key not in recovered]:
             del self._suspects[agent_id]
 
     def _suspect_missing(self) -> None:
-        """After a failover, suspect the agents that are missing once most of the others are back."""
+        """After a failover, suspect the agents that are still missing once most of the others are back.
+
+        If too many stay away for too long, leave them all to the usual timers.
+        """
         if not self._is_more_than_a_failover():
             for agent in self._awaited:
                 if agent.id in self._state.recovered:
@@ -186,10 +218,16 @@ class HostWatch:
             self._awaited = []
 
     def _is_more_than_a_failover(self) -> bool:
-        """Whether the network is split, or the whole cluster is starting."""
+        """Check whether so many agents are missing or came back unusually that a failover alone cannot explain it.
+
+        The network may be split, or the whole cluster may be starting.
+        """
         return _is_too_many(len(self._state.recovered) + len(self._no_witnesses), self._expected)
 
     def _judge(self) -> None:
+        """Report the suspects whose hosts have been silent for long enough as lost, unless too many are silent at
+        once.
+        """
         silent = [suspect for suspect in self._suspects.values() if suspect.silent_probes]
         undecided = [suspect for suspect in silent if suspect.verdict is _Verdict.OPEN]
         if undecided and _is_too_many(len(silent), self._cluster_size()):
@@ -198,7 +236,8 @@ class HostWatch:
                 suspect.verdict = _Verdict.LEFT_TO_TIMERS
             return
 
-        # Hosts that fell silent together are noticed over `_quiet_rounds`. All of them must have been counted.
+        # Hosts that fall silent at the same moment become suspects in different rounds, because agents are pinged at
+        # different times. Wait until all of them have been counted above, so that a network failure is recognized.
         enough = SILENT_PROBES + self._quiet_rounds() - 1
         for suspect in undecided:
             if suspect.silent_probes >= enough and self._is_credible(suspect):
@@ -207,13 +246,17 @@ class HostWatch:
                 self._lost(suspect.agent)
 
     def _is_credible(self, suspect: _Suspect) -> bool:
-        """Whether other agents show that this master's view is sound."""
+        """Check whether a suspect's silence can be believed.
+
+        It can if some other registered agent still answers, which shows that this master is not the one that is cut
+        off.
+        """
         if suspect.agent.id in self._state.recovered and self._is_more_than_a_failover():
             return False
         return any(agent_id in self._state.agents for agent_id in self._heard)
 
     def _probe(self) -> None:
-        """Probe the suspects that have waited longest, then as many new agents as there is room for."""
+        """Probe the suspects that have waited longest, then use the rest of `PROBES_PER_ROUND` to test new agents."""
         undecided = [suspect for suspect in self._suspects.values() if suspect.verdict is _Verdict.OPEN]
         chosen = sorted(undecided, key=lambda suspect: suspect.last_probed)[:PROBES_PER_ROUND]
         for suspect in chosen:
@@ -229,7 +272,10 @@ class HostWatch:
                 self._state.emit(ProbeHost(agent_id, newcomer.ip, newcomer.info.port, stream=None))
 
     def _suspect_quiet(self) -> None:
-        """An agent is a suspect from its ping until its answer, which usually comes long before the next round."""
+        """Turn the agents that have not been heard from recently into suspects, so that they are pinged.
+
+        Such an agent is a suspect only until it answers, which it usually does long before the next round.
+        """
         too_long_ago = self._round - self._quiet_rounds()
         for agent_id in list(takewhile(lambda key: self._heard[key] <= too_long_ago, self._heard)):
             del self._heard[agent_id]
@@ -242,7 +288,7 @@ class HostWatch:
                 self._state.tell(suspect.agent, agent_protocol.Ping())
 
     def _quiet_rounds(self) -> int:
-        """After how many rounds without an answer an agent is pinged."""
+        """Return the number of rounds without an answer after which an agent is pinged."""
         return min(max(1, math.ceil(self._cluster_size() / PINGS_PER_ROUND)), MOST_QUIET_ROUNDS)
 
     def _cluster_size(self) -> int:
@@ -250,5 +296,5 @@ class HostWatch:
 
 
 def _is_too_many(count: int, total: int) -> bool:
-    """Whether so many of the agents are unlikely to fail at once."""
+    """Check whether `count` of `total` agents are too many to have failed independently at the same time."""
     return count >= 2 and 3 * count > total

@@ -1,7 +1,9 @@
-"""Makes inverse offers: asks schedulers to give back resources on agents that will be unavailable.
+"""Makes the Mesos master's inverse offers, which ask schedulers to leave agents that are scheduled for maintenance.
 
-Each framework that uses such an agent gets one inverse offer at a time. After its answer or a timeout it gets the next
-one, once its filter has expired. Operators see the answers; no resources are taken from a framework.
+Each framework that uses such an agent, or holds an offer of it, gets one inverse offer for the agent at a time. The
+next one follows when that offer times out, or when the framework has answered and its *filter* has expired. The filter
+is the time for which the answer asks not to be asked again. Operators can see the answers. The master never takes
+resources away from a framework because of them.
 """
 
 from __future__ import annotations
@@ -19,10 +21,12 @@ from mesosctl.runtime.protocol.scheduler import Event
 
 _Status = InverseOfferStatus.Status
 _Pair = tuple[str, str]
-"""Framework and agent."""
+"""A framework id and an agent id."""
 
 
 class InverseOffers:
+    """Sends and rescinds inverse offers, and remembers the answers of the frameworks."""
+
     def __init__(self, state: State) -> None:
         self._state = state
         self._answers: dict[_Pair, InverseOfferStatus] = {}
@@ -34,10 +38,13 @@ class InverseOffers:
         self._state.clock.after(self._state.options.allocation.allocation_interval, self._tick)
 
     def review(self) -> None:
-        """Rescind inverse offers that are out of date, and make new ones."""
+        """Rescind the inverse offers that are out of date, and send those that are due, in one event for each
+        framework.
+        """
         for inverse in [*self._state.inverse_offers.values()]:
             if not self._holds(inverse):
                 self._rescind(inverse)
+
         asked: dict[str, list[wire.InverseOffer]] = {}
         for agent in self._state.agents.values():
             if agent.unavailability is None:
@@ -46,18 +53,23 @@ class InverseOffers:
             for framework in (self._state.frameworks[framework_id] for framework_id in holders):
                 if self._may_ask(framework, agent):
                     asked.setdefault(framework.id, []).append(self._ask(framework, agent, agent.unavailability))
+
         for framework_id, inverses in asked.items():
             event = Event.InverseOffers(inverse_offers=tuple(inverses))
             framework = self._state.frameworks[framework_id]
             self._state.send(framework, Event(type=Event.Type.INVERSE_OFFERS, inverse_offers=event))
 
     def answer(self, framework: Framework, ids: Iterable[OfferID], filters: Filters | None, *, accept: bool) -> None:
-        """Handle the answer of a framework. Ids that are not (any more) its inverse offers are ignored."""
+        """Record that a framework accepts or declines inverse offers, and set its filters.
+
+        Ids that do not belong to a pending inverse offer of this framework are ignored.
+        """
         named = {offer_id.value for offer_id in ids}
         answered, now = self._state.clock.now(), self._state.clock.monotonic()
         for pair, inverse in [*self._state.inverse_offers.items()]:
             if inverse.message.id.value not in named or inverse.framework_id != framework.id:
                 continue
+
             del self._state.inverse_offers[pair]
             status = _Status.ACCEPT if accept else _Status.DECLINE
             self._answers[pair] = InverseOfferStatus(status, framework.framework_id, TimeInfo(int(answered * 1e9)))
@@ -74,7 +86,9 @@ class InverseOffers:
         self._forget()
 
     def _forget(self) -> None:
-        """Drop answers and filters of frameworks and agents that are gone."""
+        """Drop the answers and filters of frameworks that are gone, and of agents that are gone or need no
+        maintenance.
+        """
         for kept in (self._answers, self._filters):
             for framework_id, agent_id in [*kept]:
                 agent = self._state.agents.get(agent_id)
@@ -82,12 +96,16 @@ class InverseOffers:
                     del kept[framework_id, agent_id]
 
     def _may_ask(self, framework: Framework, agent: RegisteredAgent) -> bool:
+        """Check whether the framework is connected, and has neither a pending inverse offer nor a filter for the
+        agent.
+        """
         pair = framework.id, agent.id
         if not framework.connected or pair in self._state.inverse_offers:
             return False
         return self._filters.get(pair, 0.0) <= self._state.clock.monotonic()
 
     def _ask(self, framework: Framework, agent: RegisteredAgent, unavailability: Unavailability) -> wire.InverseOffer:
+        """Record a new inverse offer as pending, and return the message that the caller must send."""
         message = wire.InverseOffer(
             id=OfferID(self._state.new_offer_id()),
             framework_id=framework.framework_id,
@@ -100,6 +118,9 @@ class InverseOffers:
         return message
 
     def _holds(self, inverse: PendingInverseOffer) -> bool:
+        """Check that an inverse offer has not timed out, and that its maintenance window and scheduler are
+        unchanged.
+        """
         agent = self._state.agents.get(inverse.agent_id)
         framework = self._state.frameworks.get(inverse.framework_id)
         timeout = self._state.options.offer_timeout

@@ -1,8 +1,12 @@
-"""Makes this master the leader: it is elected, takes over the registry, and only then answers for the cluster.
+"""Takes a Mesos master from candidate to leader, and keeps it from answering for the cluster unless it leads.
 
-Until then requests go to the leader (307), or get 503 while there is none. Agents and schedulers that come while it
-reads the registry wait for that, because they would back off after a refusal. A master that led and is deposed, or
-cannot know any more that it leads, stops at once: its service starts it again as a candidate like any other.
+The master waits to be elected in ZooKeeper, reads the registry (the durable state that earlier leaders stored), and
+then starts to serve. A master that is not elected redirects requests to the leader (307), or answers 503 if there is
+none. Agents and schedulers that connect while the new leader reads the registry are kept waiting, because they would
+back off after a refusal.
+
+A leader that is deposed, or can no longer be sure that it leads, exits at once. Its service manager then starts it
+again as an ordinary candidate.
 """
 
 from __future__ import annotations
@@ -34,21 +38,28 @@ from mesosctl.runtime.tls_choice import scheme_of
 log = logging.getLogger(__name__)
 
 _LOCAL = ("/health", "/version", "/flags", "/metrics/", "/files/", "/logging/", "/system/routes")
-"""The paths that every master answers itself, with or without the prefix."""
+"""The paths that every master answers itself, leader or not, with or without the prefix `/master`."""
 _REDIRECT = ("/redirect", "/master/redirect")
 _AWAIT_RECOVERY = (agent_protocol.PATH, "/api/v1/scheduler")
+"""The paths of agents and schedulers, whose requests wait while a new leader reads the registry."""
 
 
 def abort(reason: str, status: int = 1) -> NoReturn:
-    """Stop at once, without sending anything more."""
+    """Log the reason and exit the process at once, without sending anything more."""
     log.critical("Stopping: %s", reason)
     logging.shutdown()
     os._exit(status)
 
 
 class Leadership:
+    """Follows the election for one master, and decides which HTTP requests it may answer."""
+
     def __init__(self, master: Master, election: Election | None, *, is_mixed: bool = False) -> None:
-        """`election`: None if this is the only master. `is_mixed`: only some masters may have TLS, or plain HTTP."""
+        """`election` is None if this is the only master.
+
+        Set `is_mixed` if the masters may differ in whether they accept TLS or plain HTTP. Redirects then find out which
+        scheme the leader accepts.
+        """
         self._master = master
         self._election = election
         self._is_mixed = is_mixed
@@ -60,8 +71,12 @@ class Leadership:
         return self._ready.is_set()
 
     async def run(self, storage: Storage) -> None:
-        """Wait to be elected, take over the registry, and lead. Never returns."""
+        """Wait to be elected, take over the registry, and lead.
+
+        This never returns. The process exits if the registry cannot be read or the leadership is lost.
+        """
         await self._elected()
+
         try:
             async with asyncio.timeout(self._master.state.options.registry_fetch_timeout):
                 began = time.monotonic()
@@ -74,6 +89,7 @@ class Leadership:
             abort("Cannot recover the registry: reading it took longer than registry_fetch_timeout")
         except (DeposedError, OSError, ValueError, KazooException, msgspec.MsgspecError) as error:
             abort(f"Cannot recover the registry: {error!r}")
+
         self._master.start()
         self._ready.set()
         log.info("This master is now the leader")
@@ -83,14 +99,18 @@ class Leadership:
             self._ready.clear()
 
     async def _hold(self) -> None:
+        """Exit the process as soon as the election shows that this master no longer leads. Never returns."""
         while self._election is not None:
             self.guard()
             await self._election.changed.wait()
             self._election.changed.clear()
+        # The only master cannot be deposed, so it waits forever.
         await asyncio.get_running_loop().create_future()
 
     def guard(self) -> None:
-        """Stop this master if it may not be the leader any more. Called before any message is sent."""
+        """Exit the process if this master has been leading but may have been deposed. Call this before sending
+        anything.
+        """
         if self.is_ready and self._election is not None:
             if not self._election.valid:
                 abort("Lost the session with ZooKeeper, and with it leadership")
@@ -98,13 +118,15 @@ class Leadership:
                 abort("Lost leadership")
 
     def middleware(self) -> Middleware:
-        """Return a middleware that redirects requests to the leader while this master does not lead."""
+        """Return a middleware that redirects, delays or refuses requests until this master is ready to lead."""
 
         @web.middleware
         async def gate(request: web.Request, handler: Handler) -> web.StreamResponse:
             path = route_path(request)
             if self._leads and path.removeprefix("/master") in _AWAIT_RECOVERY:
-                await self._ready.wait()  # at most registry_fetch_timeout
+                # This takes at most `registry_fetch_timeout`.
+                await self._ready.wait()
+
             self.guard()
             if self.is_ready or path.removeprefix("/master").startswith(_LOCAL):
                 return await handler(request)
@@ -121,13 +143,20 @@ class Leadership:
         return self._election is None or self._election.leads
 
     async def _redirect(self, path: str, *, secure: bool) -> web.Response:
+        """Return a redirect to `path` on the leader. Raises Refusal (503) if there is no leader.
+
+        `secure` says whether the request arrived by HTTPS.
+        """
         own = self._master.state.options.info
         leader = self._election.leader if self._election else own
         if leader is None:
             raise Refusal(503, "No leader elected")
         if not self._leads and endpoint(leader) == endpoint(own):
-            raise Refusal(503, "No leader elected")  # a previous run of this master, whose session has not expired yet
+            # The supposed leader is a previous run of this master, whose ZooKeeper session has not expired yet.
+            raise Refusal(503, "No leader elected")
+
         host = leader.hostname or endpoint(leader).rpartition(":")[0].strip("[]")
+        # Without a scheme in the redirect, the client keeps the one that it used.
         scheme = ""
         if self._is_mixed:
             ip, _, port = endpoint(leader).rpartition(":")
