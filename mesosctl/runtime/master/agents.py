@@ -125,8 +125,8 @@ class Agents:
             return
 
         try:
-            if known := self._state.agents.get(agent_id):
-                message = _with_reservations(message, known)
+            if registered_agent := self._state.agents.get(agent_id):
+                message = _with_reservations(message, registered_agent)
             total = total_resources(message)
         except ResourcesError as error:
             self._refuse(stream, str(error))
@@ -142,13 +142,13 @@ class Agents:
             # The agent will try again after its removal is complete.
             self._state.emit(CloseAgent(stream))
             return
-        before = self.known(agent_id)
-        if before and message.order < before.order:
+        previous = self.known(agent_id)
+        if previous and message.order < previous.order:
             # This message is out of date: the agent has registered again since it was sent.
             self._state.emit(CloseAgent(stream))
             return
 
-        agent = self._new_record(message, agent_id, ip, total, before)
+        agent = self._new_record(message, agent_id, ip, total, previous)
         if problem := self._records.problem(agent):
             self._refuse(stream, problem)
             return
@@ -164,7 +164,12 @@ class Agents:
         self._records.hold(agent, None, partial(self._admit, stream, agent, message))
 
     def _new_record(
-        self, message: agent_protocol.Register, agent_id: str, ip: str, total: Resources, before: RegisteredAgent | None
+        self,
+        message: agent_protocol.Register,
+        agent_id: str,
+        ip: str,
+        total: Resources,
+        previous: RegisteredAgent | None,
     ) -> RegisteredAgent:
         """Build the master's record of a registering agent.
 
@@ -177,16 +182,16 @@ class Agents:
             ip=ip,
             version=message.version,
             total=total,
-            registered=before.registered if before else self._state.clock.now(),
+            registered=previous.registered if previous else self._state.clock.now(),
             order=message.order,
             reregistered=self._state.clock.now() if agent_id else 0.0,
             checkpointed=message.checkpointed,
             capabilities=message.capabilities,
         )
 
-        if before:
-            agent.acknowledged = before.acknowledged
-            agent.answers_probes = before.answers_probes and before.pid == agent.pid
+        if previous:
+            agent.acknowledged = previous.acknowledged
+            agent.answers_probes = previous.answers_probes and previous.pid == agent.pid
         return agent
 
     def _admit(self, stream: str, agent: RegisteredAgent, message: agent_protocol.Register) -> None:
@@ -196,20 +201,20 @@ class Agents:
         resources and to ping it. Nothing is admitted if the agent registered again or was excluded during the write.
         """
         self._returning.discard(agent.id)
-        is_open = stream in self._arriving
+        is_stream_open = stream in self._arriving
         self._arriving.discard(stream)
 
-        before = self.known(agent.id)
-        is_late = before is not None and agent.order < before.order
+        previous = self.known(agent.id)
+        is_late = previous is not None and agent.order < previous.order
         if is_late or self._is_unwanted(agent):
-            if is_open:
+            if is_stream_open:
                 self._state.emit(CloseAgent(stream))
             return
 
-        other = self._state.agents_by_pid.get(agent.pid)
+        agent_at_same_address = self._state.agents_by_pid.get(agent.pid)
         # Two agents cannot listen on one port, so the other one has exited. Its tasks need not wait for a ping timeout.
-        if other is not None and other.id != agent.id:
-            self.remove(other, "a new agent registered at the same address", "registered")
+        if agent_at_same_address is not None and agent_at_same_address.id != agent.id:
+            self.remove(agent_at_same_address, "a new agent registered at the same address", "registered")
 
         self.hosts.admitted(agent, has_restarted=not message.was_registered)
         was_unreachable = self._state.unreachable.pop(agent.id, None) is not None
@@ -218,17 +223,17 @@ class Agents:
             self._give_up_predecessors(agent)
 
         # If the agent is still registered, update its existing record, which holds its tasks.
-        known = self._state.agents.get(agent.id)
-        if known is not None:
-            self._leave(known)
-            known.come_back(agent)
-            agent = known
+        existing = self._state.agents.get(agent.id)
+        if existing is not None:
+            self._leave(existing)
+            existing.come_back(agent)
+            agent = existing
         self._state.agents[agent.id] = agent
         self._state.counters["slave_reregistrations" if agent.reregistered else "slave_registrations"] += 1
         self._state.connect(agent, stream)
 
         log.info("Agent %s is %s", agent, "back" if agent.reregistered else "registered")
-        if known is None:
+        if existing is None:
             self._state.changed(AgentAdded(agent))
         self._state.tell(
             agent,
@@ -239,7 +244,7 @@ class Agents:
                 cluster_size=len(self._state.agents) + len(self._state.recovered),
             ),
         )
-        if known is not None:
+        if existing is not None:
             # The last change of its reservations may have been lost with the previous stream.
             self._state.tell(agent, agent_protocol.Checkpoint(agent.checkpointed))
         if agent.reregistered:
@@ -249,15 +254,15 @@ class Agents:
         self._reconciler.reconcile(agent, message, was_unreachable=was_unreachable)
         self._state.allocator.add_agent(agent.id, agent.info, agent.total, dict(agent.used))
         self._state.allocator.withhold(agent.id, message.withheld)
-        for follow in self._state.admitted:
-            follow(agent)
+        for callback in self._state.admitted:
+            callback(agent)
         self._offers.allocate_soon(agent.id)
 
         agent.missed_pings, agent.ponged = 0, True
         self._ping(agent)
 
         # If the stream broke during the write, `on_disconnected` had no agent to deactivate yet, so call it again.
-        if not is_open:
+        if not is_stream_open:
             self.disconnected(stream)
 
     def _describe(self, agent: RegisteredAgent) -> None:
@@ -437,9 +442,9 @@ class Agents:
         """Mark an agent unreachable once the rate limit on removals allows it, unless it has answered in the
         meantime.
         """
-        is_here = self._state.agents.get(agent.id) is agent and agent.id not in self._departing
+        is_registered = self._state.agents.get(agent.id) is agent and agent.id not in self._departing
         has_missed_pings = agent.missed_pings >= self._state.options.max_agent_ping_timeouts
-        if is_here and (has_missed_pings or self.hosts.is_lost(agent)):
+        if is_registered and (has_missed_pings or self.hosts.is_lost(agent)):
             self.mark_unreachable(agent)
         else:
             self._state.counters["slave_unreachable_canceled"] += 1

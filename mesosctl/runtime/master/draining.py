@@ -92,11 +92,11 @@ class Draining:
         if restriction.drain and restriction.drain.state is DrainState.DRAINING:
             raise Refusal(400, "Agent is still in the DRAINING state")
 
-        known = self._agents.known(agent_id)
-        lifted = dict.fromkeys([*(self._restricted_at(known) if known else ()), agent_id])
+        known_agent = self._agents.known(agent_id)
+        lifted_ids = dict.fromkeys([*(self._restricted_at(known_agent) if known_agent else ()), agent_id])
 
         def take_effect() -> None:
-            for lifted_id in lifted:
+            for lifted_id in lifted_ids:
                 self._restrictions.pop(lifted_id, None)
             agent = self._state.agents.get(agent_id)
             if agent is None:
@@ -106,7 +106,7 @@ class Draining:
                 self._state.allocator.activate_agent(agent_id)
                 self._offers.allocate_soon(agent_id)
 
-        return RegistryChange(tuple(Record(RESTRICTIONS, lifted_id, None) for lifted_id in lifted), take_effect)
+        return RegistryChange(tuple(Record(RESTRICTIONS, lifted_id, None) for lifted_id in lifted_ids), take_effect)
 
     def mark_gone(self, agent_id: str) -> RegistryChange:
         """Return the change for MARK_AGENT_GONE, which is empty if the agent is gone already.
@@ -134,14 +134,12 @@ class Draining:
         for agent_id, restriction in [*self._restrictions.items()]:
             agent = self._state.agents.get(agent_id)
             drain = restriction.drain
-            if (
-                agent is None
-                or not agent.connected
-                or agent.tasks
-                or drain is None
-                or drain.state is DrainState.DRAINED
-            ):
+            # A disconnected agent may still come back with tasks.
+            if agent is None or not agent.connected or agent.tasks:
                 continue
+            if drain is None or drain.state is DrainState.DRAINED:
+                continue
+
             if agent_id not in self._settling:
                 self._settling.add(agent_id)
                 drained = Restriction(replace(drain, state=DrainState.DRAINED))
@@ -177,11 +175,12 @@ class Draining:
 
     def _restricted_at(self, agent: RegisteredAgent) -> list[str]:
         """Return the ids of the restricted agents that have the host name, address and port of this one."""
-        return [
-            agent_id
-            for agent_id in self._restrictions
-            if (other := self._agents.known(agent_id)) and (other.machine, other.pid) == (agent.machine, agent.pid)
-        ]
+        agent_ids: list[str] = []
+        for agent_id in self._restrictions:
+            other = self._agents.known(agent_id)
+            if other and (other.machine, other.pid) == (agent.machine, agent.pid):
+                agent_ids.append(agent_id)
+        return agent_ids
 
     def _inherit(self, agent: RegisteredAgent) -> None:
         """Give a new agent the restriction of its predecessor, unless the predecessor was to be marked gone."""
@@ -219,8 +218,10 @@ class Draining:
         framework_id = self._state.frameworks[task.framework_id].framework_id
         agent.killed.add((task.framework_id, task.id))
 
-        own = task.info.kill_policy.grace_period if task.info.kill_policy else None
+        task_grace_period = task.info.kill_policy.grace_period if task.info.kill_policy else None
         policy = None
         if max_grace_period is not None:
-            policy = KillPolicy(min(own or _USUAL_GRACE, max_grace_period, key=lambda each: each.nanoseconds))
+            policy = KillPolicy(
+                min(task_grace_period or _USUAL_GRACE, max_grace_period, key=lambda duration: duration.nanoseconds)
+            )
         self._state.tell(agent, agent_protocol.KillTask(framework_id, task.info.task_id, policy))

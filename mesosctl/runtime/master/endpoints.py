@@ -60,18 +60,18 @@ def routes(server: Server, flags: Mapping[str, str], tls: Client | None = None) 
     """
     state = server.master.state
     log_dir = flags.get("log_dir")
-    attached = {LOG: log_file("mesos-master", log_dir)} if log_dir else {}
+    log_files = {LOG: log_file("mesos-master", log_dir)} if log_dir else {}
 
-    limit = int(flags["max_operator_event_stream_subscribers"])
-    subscribers = Subscribers(state, limit)
+    max_subscribers = int(flags["max_operator_event_stream_subscribers"])
+    subscribers = Subscribers(state, max_subscribers)
     state.changed = subscribers.changed
 
     async def metrics() -> dict[str, float]:
-        own = {
+        extra_metrics = {
             "master/operator_event_stream_subscribers": float(len(subscribers)),
             "registrar/log/ensemble_size": 2.0 * int(flags.get("quorum", "1")) - 1,
         }
-        return await metrics_view(state) | system_metrics() | own
+        return await metrics_view(state) | system_metrics() | extra_metrics
 
     context = MasterContext(
         master=server.master,
@@ -79,7 +79,7 @@ def routes(server: Server, flags: Mapping[str, str], tls: Client | None = None) 
         metrics=metrics,
         subscribers=subscribers,
         log_level=LogLevel(state.clock),
-        files=Files(lambda: attached, lambda path: ("access_mesos_logs", None)),
+        files=Files(lambda: log_files, lambda path: ("access_mesos_logs", None)),
     )
 
     views: dict[str, View] = {
@@ -129,23 +129,25 @@ async def _redirect(state: State, request: web.Request) -> web.StreamResponse:
 
 def _slaves(state: State, query: Mapping[str, str], permit: Permit) -> object:
     """Return the JSON of `/slaves`: the registered agents, and those that are expected back after a failover."""
-    wanted = query.get("slave_id")
-    agents = [agent for agent in state.agents.values() if wanted in (None, agent.id)]
-    recovered = [recovered_agent_view(agent) for agent in state.recovered.values() if wanted in (None, agent.id)]
+    requested_id = query.get("slave_id")
+    agents = [agent for agent in state.agents.values() if requested_id in (None, agent.id)]
+    recovered = [recovered_agent_view(agent) for agent in state.recovered.values() if requested_id in (None, agent.id)]
     return {"slaves": Later(full_agent_view, agents), "recovered_slaves": recovered}
 
 
 def _frameworks(state: State, query: Mapping[str, str], permit: Permit) -> object:
     """Return the JSON of `/frameworks`: the current and the completed frameworks."""
-    wanted = query.get("framework_id")
+    requested_id = query.get("framework_id")
     return {
         "frameworks": [
             framework_view(framework, Later)
             for framework in state.frameworks.values()
-            if wanted in (None, framework.id)
+            if requested_id in (None, framework.id)
         ],
         "completed_frameworks": [
-            framework_view(framework, Later) for framework in state.completed.values() if wanted in (None, framework.id)
+            framework_view(framework, Later)
+            for framework in state.completed.values()
+            if requested_id in (None, framework.id)
         ],
         "unregistered_frameworks": [],
     }
@@ -153,11 +155,11 @@ def _frameworks(state: State, query: Mapping[str, str], permit: Permit) -> objec
 
 async def _tasks(state: State, query: Mapping[str, str], permit: Permit) -> object:
     """Return the JSON of `/tasks`: one page of the current and completed tasks that match the query."""
-    ended = chain.from_iterable(
+    completed_tasks = chain.from_iterable(
         framework.completed for framework in (*state.frameworks.values(), *state.completed.values())
     )
     tasks = await select_tasks(
-        chain(state.tasks(), ended),
+        chain(state.tasks(), completed_tasks),
         limit=_number(query, "limit", 100),
         offset=_number(query, "offset", 0),
         ascending=query.get("order") == "asc",

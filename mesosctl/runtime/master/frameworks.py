@@ -63,13 +63,13 @@ class Frameworks:
         problem = problem_of_framework(info, call.suppressed_roles, self._state.options)
         problem = problem or self._problem_of_constraints(call) or self._problem_of_roles(info)
 
-        known = self._state.frameworks.get(info.id.value) if info.id else None
+        existing = self._state.frameworks.get(info.id.value) if info.id else None
         if problem is None and info.id and info.id.value in self._state.completed:
             problem = "Framework has been removed"
         # A framework that has no principal yet may gain one.
-        if problem is None and known and known.info.principal:
-            problem = problem_of_principal(known.info, info)
-        if problem is None and known is None:
+        if problem is None and existing and existing.info.principal:
+            problem = problem_of_principal(existing.info, info)
+        if problem is None and existing is None:
             problem = self._problem_of_room()
 
         if problem is not None:
@@ -77,8 +77,8 @@ class Frameworks:
                 "Refusing framework %s (%s): %s", info.id.value if info.id else "without id", info.name, problem
             )
             self._fail(stream, problem)
-        elif known:
-            self._resubscribe(known, stream, call, pid)
+        elif existing:
+            self._resubscribe(existing, stream, call, pid)
         else:
             self._subscribe(stream, call, pid)
 
@@ -222,10 +222,10 @@ class Frameworks:
     def _resubscribe(self, framework: Framework, stream: str, call: Call.Subscribe, pid: str | None) -> None:
         """Connect a known framework to a new scheduler, and disconnect the previous scheduler if it is still there."""
         if framework.stream is not None:
-            displaced = framework.stream
+            previous_stream = framework.stream
             log.info("Another scheduler is taking over framework %s (%s)", framework.id, framework.info.name)
             self._leave_stream(framework)
-            self._fail(displaced, "Framework failed over")
+            self._fail(previous_stream, "Framework failed over")
 
         # A framework keeps its user and checkpointing, as agents rely on them.
         info = msgspec.structs.replace(
@@ -258,8 +258,8 @@ class Frameworks:
 
     def _problem_of_constraints(self, call: Call.Subscribe | Call.UpdateFramework) -> str | None:
         """Return an error message if the call's offer constraints are invalid or for a foreign role, or else None."""
-        wanted = call.offer_constraints.role_constraints if call.offer_constraints else {}
-        for role in wanted:
+        constraints_by_role = call.offer_constraints.role_constraints if call.offer_constraints else {}
+        for role in constraints_by_role:
             if role not in roles_of(call.framework_info):
                 return (
                     f"Offer constraints specify `role_constraints` for a role '{role}'"

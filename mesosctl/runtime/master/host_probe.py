@@ -72,8 +72,10 @@ async def _connect(ip: str, port: int) -> HostAnswer:
         return HostAnswer.REFUSED
     except TimeoutError:
         return HostAnswer.SILENT
-    except OSError as error:  # others are this host's own, such as a lack of file descriptors
+    except OSError as error:
+        # Any other error, such as a lack of file descriptors, is this host's own and says nothing about the agent's.
         return HostAnswer.SILENT if error.errno in _NO_HOST else HostAnswer.UNKNOWN
-    except ValueError:  # the agent advertises a name, whose lookup may fail for reasons of its own
+    except ValueError:
+        # The agent advertises a host name instead of an address, and a DNS lookup could fail for unrelated reasons.
         return HostAnswer.UNKNOWN
     return HostAnswer.ALIVE

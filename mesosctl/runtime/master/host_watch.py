@@ -238,9 +238,9 @@ class HostWatch:
 
         # Hosts that fall silent at the same moment become suspects in different rounds, because agents are pinged at
         # different times. Wait until all of them have been counted above, so that a network failure is recognized.
-        enough = SILENT_PROBES + self._quiet_rounds() - 1
+        required_silent_probes = SILENT_PROBES + self._quiet_rounds() - 1
         for suspect in undecided:
-            if suspect.silent_probes >= enough and self._is_credible(suspect):
+            if suspect.silent_probes >= required_silent_probes and self._is_credible(suspect):
                 log.warning("The host of agent %s is silent", suspect.agent)
                 suspect.verdict = _Verdict.LOST
                 self._lost(suspect.agent)
@@ -264,8 +264,8 @@ class HostWatch:
             agent = suspect.agent
             self._state.emit(ProbeHost(agent.id, agent.ip, agent.info.port, agent.stream))
 
-        untried = (agent_id for agent_id in self._untried if agent_id not in self._suspects)
-        for agent_id in list(islice(untried, PROBES_PER_ROUND - len(chosen))):
+        untested = (agent_id for agent_id in self._untried if agent_id not in self._suspects)
+        for agent_id in list(islice(untested, PROBES_PER_ROUND - len(chosen))):
             del self._untried[agent_id]
             if newcomer := self._state.agents.get(agent_id):
                 self._trials.add(agent_id)

@@ -45,16 +45,18 @@ class InverseOffers:
             if not self._holds(inverse):
                 self._rescind(inverse)
 
-        asked: dict[str, list[wire.InverseOffer]] = {}
+        new_by_framework: dict[str, list[wire.InverseOffer]] = {}
         for agent in self._state.agents.values():
             if agent.unavailability is None:
                 continue
-            holders = dict.fromkeys([*agent.used, *(offer.framework_id for offer in agent.offers.values())])
-            for framework in (self._state.frameworks[framework_id] for framework_id in holders):
+            framework_ids = dict.fromkeys([*agent.used, *(offer.framework_id for offer in agent.offers.values())])
+            for framework in (self._state.frameworks[framework_id] for framework_id in framework_ids):
                 if self._may_ask(framework, agent):
-                    asked.setdefault(framework.id, []).append(self._ask(framework, agent, agent.unavailability))
+                    new_by_framework.setdefault(framework.id, []).append(
+                        self._ask(framework, agent, agent.unavailability)
+                    )
 
-        for framework_id, inverses in asked.items():
+        for framework_id, inverses in new_by_framework.items():
             event = Event.InverseOffers(inverse_offers=tuple(inverses))
             framework = self._state.frameworks[framework_id]
             self._state.send(framework, Event(type=Event.Type.INVERSE_OFFERS, inverse_offers=event))
@@ -64,17 +66,17 @@ class InverseOffers:
 
         Ids that do not belong to a pending inverse offer of this framework are ignored.
         """
-        named = {offer_id.value for offer_id in ids}
-        answered, now = self._state.clock.now(), self._state.clock.monotonic()
+        answered_ids = {offer_id.value for offer_id in ids}
+        wall_time, monotonic_time = self._state.clock.now(), self._state.clock.monotonic()
         for pair, inverse in [*self._state.inverse_offers.items()]:
-            if inverse.message.id.value not in named or inverse.framework_id != framework.id:
+            if inverse.message.id.value not in answered_ids or inverse.framework_id != framework.id:
                 continue
 
             del self._state.inverse_offers[pair]
             status = _Status.ACCEPT if accept else _Status.DECLINE
-            self._answers[pair] = InverseOfferStatus(status, framework.framework_id, TimeInfo(int(answered * 1e9)))
+            self._answers[pair] = InverseOfferStatus(status, framework.framework_id, TimeInfo(int(wall_time * 1e9)))
             seconds = (filters or Filters()).refuse_seconds
-            self._filters[pair] = now + (seconds if seconds >= 0 else Filters().refuse_seconds)
+            self._filters[pair] = monotonic_time + (seconds if seconds >= 0 else Filters().refuse_seconds)
 
     def statuses(self, agent_id: str) -> list[InverseOfferStatus]:
         """Return the latest answers of frameworks about an agent."""
@@ -89,11 +91,11 @@ class InverseOffers:
         """Drop the answers and filters of frameworks that are gone, and of agents that are gone or need no
         maintenance.
         """
-        for kept in (self._answers, self._filters):
-            for framework_id, agent_id in [*kept]:
+        for by_pair in (self._answers, self._filters):
+            for framework_id, agent_id in [*by_pair]:
                 agent = self._state.agents.get(agent_id)
                 if agent is None or agent.unavailability is None or framework_id not in self._state.frameworks:
-                    del kept[framework_id, agent_id]
+                    del by_pair[framework_id, agent_id]
 
     def _may_ask(self, framework: Framework, agent: RegisteredAgent) -> bool:
         """Check whether the framework is connected, and has neither a pending inverse offer nor a filter for the

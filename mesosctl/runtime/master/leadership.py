@@ -147,11 +147,11 @@ class Leadership:
 
         `secure` says whether the request arrived by HTTPS.
         """
-        own = self._master.state.options.info
-        leader = self._election.leader if self._election else own
+        own_info = self._master.state.options.info
+        leader = self._election.leader if self._election else own_info
         if leader is None:
             raise Refusal(503, "No leader elected")
-        if not self._leads and endpoint(leader) == endpoint(own):
+        if not self._leads and endpoint(leader) == endpoint(own_info):
             # The supposed leader is a previous run of this master, whose ZooKeeper session has not expired yet.
             raise Refusal(503, "No leader elected")
 
