@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from mesosctl.errors import MesosctlError
-from mesosctl.model import GIVEN_ROLES, Cluster, Host, Secret
+from mesosctl.model import GIVEN_ROLES, DeclaredCluster, Host, Secret
 from mesosctl.model.known_hosts import known_name
 from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.state import ClusterState
@@ -28,7 +28,7 @@ GROUPS = {component.role: component.group for component in COMPONENTS if compone
 class AnsibleInventory:
     """The dynamic inventory of a cluster."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: DeclaredCluster) -> None:
         self._cluster = cluster
         self._state = ClusterState(cluster.state_dir)
         self._endpoints = Endpoints(cluster)
@@ -141,7 +141,7 @@ def _default_keys() -> list[Path]:
     return [key for name in DEFAULT_KEYS if (key := Path("~/.ssh", name).expanduser()).exists()]
 
 
-def _lookup(cluster: Cluster, secret: Secret) -> str:
+def _lookup(cluster: DeclaredCluster, secret: Secret) -> str:
     """A lookup with which Ansible reads a secret itself. Raises MesosctlError if it is written in the inventory."""
     scheme, _, rest = secret.reference.partition(":")
     if scheme == "env":

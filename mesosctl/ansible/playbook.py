@@ -27,6 +27,7 @@ from mesosctl.ansible.memory import RunMemory
 from mesosctl.ansible.transport import AnsibleTransport
 from mesosctl.errors import InventoryError
 from mesosctl.inventory.load import load_inventory
+from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster, Host
 
 RUN_ID = f"{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}-{secrets.token_hex(3)}"
@@ -70,16 +71,16 @@ class Playbook:
     # The declared cluster
 
     def cluster(self, *, outsider: str = "") -> Cluster:
-        """The cluster as it is declared. An `outsider` is a host of Ansible that it gets without a role."""
+        """The cluster before any host is asked. An `outsider` is a host of Ansible that it gets without a role."""
         if self._inventory:
-            return load_inventory(self._inventory)
+            return resolve_cluster(load_inventory(self._inventory))
 
         host = outsider or next(iter(self._grouped), self._task_vars["inventory_hostname"])
         declaration = variables.declared(
             self._settings, self.groups, self._hostvars, host, self._folder, configured=self._login_options
         )
         self.warnings += declaration.warnings
-        return declaration.cluster
+        return resolve_cluster(declaration.cluster)
 
     def is_member(self, name: str) -> bool:
         """Whether the cluster is declared with this host of Ansible."""

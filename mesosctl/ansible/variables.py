@@ -24,7 +24,7 @@ from mesosctl.ansible.logins import Login
 from mesosctl.errors import InventoryError
 from mesosctl.inventory import spec_lists
 from mesosctl.inventory.load import Loaded, read_bytes
-from mesosctl.model import GIVEN_ROLES, NOTHING, Cluster
+from mesosctl.model import GIVEN_ROLES, NOTHING, DeclaredCluster
 from mesosctl.settings import nodes
 from mesosctl.settings.problem import InventoryProblem
 from mesosctl.settings.reader import KeyPath
@@ -50,7 +50,7 @@ Places = list[tuple[nodes.Mark, KeyPath]]
 class Declared:
     """A cluster, and warnings about its variables."""
 
-    cluster: Cluster
+    cluster: DeclaredCluster
     warnings: tuple[str, ...]
 
 

@@ -42,7 +42,8 @@ from mesosctl.engine.run import Options, Run
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.seen_certificates import look_at_certificates
 from mesosctl.inventory.load import load_inventory, read
-from mesosctl.model import Cluster, Host
+from mesosctl.inventory.resolve import resolve_cluster
+from mesosctl.model import Cluster, DeclaredCluster, Host
 from mesosctl.model.record import Record
 from mesosctl.model.report import Report, ReportListener
 from mesosctl.operations import runner
@@ -75,7 +76,7 @@ class Session(Events):
 
     def __init__(
         self,
-        inventory: Path | Cluster,
+        inventory: Path | DeclaredCluster,
         options: RunOptions,
         *,
         stages: Sequence[str] = (),
@@ -97,7 +98,7 @@ class Session(Events):
 
         if isinstance(inventory, Path):
             inventory = load(inventory, uses_proxy=uses_proxy, copies_secrets=copies_secrets)
-        self.context = self._create_context(inventory)
+        self.context = self._create_context(resolve_cluster(inventory))
         ask_passwords(options)
 
     @property
@@ -170,7 +171,7 @@ class Session(Events):
             uses_proxy=self._uses_proxy,
             copies_secrets=self._copies_secrets,
         )
-        self.context = replace(self._create_context(cluster), open_apis=self.context.open_apis)
+        self.context = replace(self._create_context(resolve_cluster(cluster)), open_apis=self.context.open_apis)
 
     def catch_up(self, *, only_if_behind: bool = False) -> Record | None:
         """Ask the servers what other control machines have changed, and read the inventory again.
@@ -307,7 +308,7 @@ def ask_passwords(options: RunOptions) -> None:
 
 def load(
     inventory: Path, *, require_secrets: bool = True, uses_proxy: bool = True, copies_secrets: bool = True
-) -> Cluster:
+) -> DeclaredCluster:
     """Read an inventory, print its warnings to standard error, and return its cluster. Raises InvalidInventory."""
     loaded = read(inventory, require_secrets=require_secrets, uses_proxy=uses_proxy, copies_secrets=copies_secrets)
     if loaded.cluster is None:

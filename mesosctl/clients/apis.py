@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from mesosctl.clients.master import Master
     from mesosctl.clients.trash import Trash
     from mesosctl.clients.volumes import AgentReport, Connect
-    from mesosctl.model import Cluster, Host
+    from mesosctl.model import DeclaredCluster, Host
     from mesosctl.transport.http import HttpServer, Login
     from mesosctl.transport.route import Routes
 
@@ -26,7 +26,7 @@ class ClusterApis:
 
     def __init__(
         self,
-        cluster: Cluster | None,
+        cluster: DeclaredCluster | None,
         *,
         url: str | None = None,
         login: Login | None = None,
@@ -40,7 +40,7 @@ class ClusterApis:
         self._via_ssh = via_ssh
 
     @property
-    def cluster(self) -> Cluster | None:
+    def cluster(self) -> DeclaredCluster | None:
         return self._cluster
 
     @property
@@ -91,7 +91,7 @@ class ClusterApis:
         if routes := self.__dict__.get("_routes"):
             routes.close()
 
-    def _to_agents(self, cluster: Cluster) -> Connect:
+    def _to_agents(self, cluster: DeclaredCluster) -> Connect:
         from mesosctl.clients import endpoints
 
         _ = self._routes  # created now, because several threads will connect
@@ -114,7 +114,7 @@ class ClusterApis:
             url, login=login, ca_file=self._ca_file, authorities=authorities, dial=dial, advice=advice, renew=renew
         )
 
-    def _renewed(self, former: Cluster, url: str, login: Login | None) -> HttpServer | None:
+    def _renewed(self, former: DeclaredCluster, url: str, login: Login | None) -> HttpServer | None:
         """A server with newer secrets than those of `former`. There are none after an operation's survey."""
         return None
 

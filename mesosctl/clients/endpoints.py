@@ -5,14 +5,14 @@ from __future__ import annotations
 from urllib.parse import urlsplit
 
 from mesosctl.errors import MesosctlError, UsageError
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OBTAIN, OPERATOR, agent_principal
 from mesosctl.support.text import bracketed
 from mesosctl.transport.http import Login
 
 
-def urls(cluster: Cluster) -> list[str]:
+def urls(cluster: DeclaredCluster) -> list[str]:
     """Addresses of all Marathons of the cluster, in the inventory's order. Raises UsageError if there is none."""
     hosts = cluster.with_role(Role.MARATHON)
     if not hosts:
@@ -22,12 +22,12 @@ def urls(cluster: Cluster) -> list[str]:
     return [url(cluster, host, Role.MARATHON) for host in hosts]
 
 
-def masters(cluster: Cluster) -> list[str]:
+def masters(cluster: DeclaredCluster) -> list[str]:
     """URLs of all masters."""
     return [url(cluster, host, Role.MASTER) for host in cluster.with_role(Role.MASTER)]
 
 
-def url(cluster: Cluster, host: Host, role: Role) -> str:
+def url(cluster: DeclaredCluster, host: Host, role: Role) -> str:
     """URL of the program that a host runs in a role: master, agent or Marathon."""
     if role is Role.MARATHON:
         port, tls = cluster.marathon.client_port, cluster.marathon.https_only
@@ -37,12 +37,12 @@ def url(cluster: Cluster, host: Host, role: Role) -> str:
     return f"{'https' if tls else 'http'}://{bracketed(host.address)}:{port}"
 
 
-def authorities(cluster: Cluster | None) -> str:
+def authorities(cluster: DeclaredCluster | None) -> str:
     """The certificates by which the cluster's servers are verified, as PEM; "" for the system's."""
     return (cluster and cluster.mesos.tls and cluster.mesos.tls.ca) or ""
 
 
-def require_vault(cluster: Cluster) -> None:
+def require_vault(cluster: DeclaredCluster) -> None:
     """Raise MesosctlError if the cluster is secured, and this machine has nothing to verify its servers with."""
     if cluster.secure is True and not ClusterState(cluster.state_dir).secrets.exists():
         raise MesosctlError(
@@ -52,14 +52,14 @@ def require_vault(cluster: Cluster) -> None:
         )
 
 
-def advice(cluster: Cluster) -> dict[str, str]:
+def advice(cluster: DeclaredCluster) -> dict[str, str]:
     """What to do, by the cause of a failed connection, if the reason may be that this machine is out of date."""
     moved = "is it running on that host? If the host has a new address, `mesosctl status` updates this machine"
     of_addresses = {"refused": moved} if any(host.place for host in cluster.hosts) else {}
     return of_addresses | _advice_on_security(cluster)
 
 
-def _advice_on_security(cluster: Cluster) -> dict[str, str]:
+def _advice_on_security(cluster: DeclaredCluster) -> dict[str, str]:
     if cluster.secure is True:
         return {
             "certificate": "if the cluster's secrets were rotated, this machine is out of date; run: mesosctl status"
@@ -69,7 +69,7 @@ def _advice_on_security(cluster: Cluster) -> dict[str, str]:
     return {"connection-lost": "if the cluster was secured, this inventory is out of date; see: mesosctl status"}
 
 
-def login(cluster: Cluster, role: Role = Role.MARATHON) -> Login | None:
+def login(cluster: DeclaredCluster, role: Role = Role.MARATHON) -> Login | None:
     """The credential that a role's service requires; for Mesos the first one."""
     if role is Role.MARATHON:
         user, colon, password = cluster.marathon.flags.get("http_credentials", "").partition(":")
@@ -83,12 +83,12 @@ def login(cluster: Cluster, role: Role = Role.MARATHON) -> Login | None:
     return Login(principal, secret.reveal())
 
 
-def logins(cluster: Cluster, url: str) -> tuple[Login | None, ...]:
+def logins(cluster: DeclaredCluster, url: str) -> tuple[Login | None, ...]:
     """The credentials for a URL if it is Marathon's, a master's, and an agent's."""
     return login(cluster), login(cluster, Role.MASTER), agent_login(cluster, url)
 
 
-def agent_login(cluster: Cluster, agent_url: str) -> Login | None:
+def agent_login(cluster: DeclaredCluster, agent_url: str) -> Login | None:
     """The credential for the agent at a URL. Root there can read it, so it is one that is valid nowhere else, unless
     the host has had the secrets of servers anyway."""
     vault, target = cluster.vault, urlsplit(agent_url)

@@ -22,7 +22,7 @@ from mesosctl.clients.volumes import (
     ask_agents,
 )
 from mesosctl.errors import MesosctlError
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.model.distribution import Capability
 
 
@@ -133,7 +133,7 @@ class Inbox:
 class Trash:
     """The agents of a cluster, each asked directly."""
 
-    def __init__(self, cluster: Cluster, connect: Connect) -> None:
+    def __init__(self, cluster: DeclaredCluster, connect: Connect) -> None:
         self._cluster = cluster
         self._connect = connect
 

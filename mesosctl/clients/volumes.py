@@ -16,7 +16,7 @@ from typing import Any
 from mesosctl.clients import endpoints
 from mesosctl.errors import MesosctlError
 from mesosctl.facts.mesos import MesosFacts
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.transport.http import HttpServer
 
 Json = dict[str, Any]
@@ -74,7 +74,7 @@ class AgentReport:
     """Why the agent gave no report. It may then have any volumes and tasks."""
 
 
-def ask_agents(cluster: Cluster, connect: Connect, hosts: Sequence[Host] | None = None) -> list[AgentReport]:
+def ask_agents(cluster: DeclaredCluster, connect: Connect, hosts: Sequence[Host] | None = None) -> list[AgentReport]:
     """Return a report for each agent among `hosts` (default: all), in their order. Failures are in the reports."""
 
     def ask(host: Host) -> AgentReport:

@@ -10,7 +10,7 @@ from itertools import cycle
 from typing import Any
 
 from mesosctl.errors import MesosctlError
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.tasks.common import zookeeper_logins
 from mesosctl.transport import TransportError
 
@@ -26,7 +26,7 @@ class ForeignError(MesosctlError):
 
 
 @contextmanager
-def session(cluster: Cluster, servers: Sequence[Host] = (), seconds: float = CONNECT_SECONDS) -> Iterator[Any]:
+def session(cluster: DeclaredCluster, servers: Sequence[Host] = (), seconds: float = CONNECT_SECONDS) -> Iterator[Any]:
     """A connected client of kazoo, with the cluster's credentials. It tries `servers`, by default all.
 
     Raises MesosctlError.

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 from fnmatch import fnmatchcase
 
 from mesosctl.errors import UsageError
-from mesosctl.model import GIVEN_ROLES, Cluster, Host, Role
+from mesosctl.model import GIVEN_ROLES, DeclaredCluster, Host, Role
 from mesosctl.support.frozen import frozen
 
 _ROLES = {"slave": Role.AGENT, **{role.value: role for role in GIVEN_ROLES}}
@@ -25,7 +25,7 @@ class Limit:
     stages: frozenset[str] | None
 
 
-def parse(words: Iterable[str], cluster: Cluster, stages: Sequence[str] = ()) -> Limit:
+def parse(words: Iterable[str], cluster: DeclaredCluster, stages: Sequence[str] = ()) -> Limit:
     """The limit that `words` (each a comma-separated list) describe. Raises UsageError for an unknown name."""
     names = [name.strip() for word in words for name in word.split(",") if name.strip()]
     wanted_hosts: set[str] = set()
@@ -52,7 +52,7 @@ def parse(words: Iterable[str], cluster: Cluster, stages: Sequence[str] = ()) ->
     return Limit(hosts=tuple(hosts), stages=frozenset(wanted_stages) or None)
 
 
-def _unknown(name: str, cluster: Cluster, stages: Sequence[str]) -> UsageError:
+def _unknown(name: str, cluster: DeclaredCluster, stages: Sequence[str]) -> UsageError:
     known = [*(host.name for host in cluster.hosts), *_ROLES, *stages]
     near = difflib.get_close_matches(name, known, 1)
     hint = f"did you mean {near[0]}? " if near else ""

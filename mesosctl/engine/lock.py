@@ -25,7 +25,7 @@ from typing import TextIO
 from mesosctl.engine.failure_causes import LOCK_LOST, why_not_locked
 from mesosctl.engine.lock_holder import Holder, LockedError
 from mesosctl.errors import RefusedError
-from mesosctl.model import Cluster, Host
+from mesosctl.model import DeclaredCluster, Host
 from mesosctl.model.state import ClusterState
 from mesosctl.resources.program import Lock
 from mesosctl.resources.reader import unheard
@@ -43,7 +43,7 @@ class LocalLock:
     Raises RefusedError if another process of this machine holds it.
     """
 
-    def __init__(self, cluster: Cluster, run_id: str, action: str) -> None:
+    def __init__(self, cluster: DeclaredCluster, run_id: str, action: str) -> None:
         path = ClusterState(cluster.state_dir).lock
         path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         self._file = path.open("a+")
@@ -58,13 +58,13 @@ class LocalLock:
         self._file.close()
 
 
-def refuse_if_locked(cluster: Cluster) -> None:
+def refuse_if_locked(cluster: DeclaredCluster) -> None:
     """Raise RefusedError if a process of this machine holds the control machine's lock."""
     with suppress(FileNotFoundError), ClusterState(cluster.state_dir).lock.open() as file:
         _flock(file, fcntl.LOCK_SH, cluster)
 
 
-def _flock(file: TextIO, kind: int, cluster: Cluster) -> None:
+def _flock(file: TextIO, kind: int, cluster: DeclaredCluster) -> None:
     try:
         fcntl.flock(file, kind | fcntl.LOCK_NB)
     except BlockingIOError:
@@ -82,7 +82,7 @@ class ClusterLock:
     on hosts, which last `seconds` unless a program renews them. `warn` gets what the operator should know at once."""
 
     def __init__(
-        self, cluster: Cluster, run_id: str, action: str, seconds: int, warn: Callable[[str], None] = unheard
+        self, cluster: DeclaredCluster, run_id: str, action: str, seconds: int, warn: Callable[[str], None] = unheard
     ) -> None:
         self._local = LocalLock(cluster, run_id, action)
         self.on_host = host_lock(cluster, run_id, action, seconds)
@@ -125,7 +125,7 @@ class ClusterLock:
         self._local.release()
 
 
-def host_lock(cluster: Cluster, run_id: str, action: str, seconds: int) -> Lock:
+def host_lock(cluster: DeclaredCluster, run_id: str, action: str, seconds: int) -> Lock:
     """The lock that a run of this process takes on a host."""
     # Runs with another state folder do not share the file lock, so they count as another control machine.
     file = hashlib.sha256(os.fsencode(ClusterState(cluster.state_dir).lock.resolve())).hexdigest()[:8]

@@ -12,8 +12,8 @@ from typing import NamedTuple
 
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.addresses import AddressKind
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.model.places import PlaceKind
 from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.support.frozen import frozen
 
@@ -113,7 +113,7 @@ def _names_of_servers(cluster: Cluster) -> tuple[str, ...]:
 
 def _names(hosts: Iterable[Host]) -> tuple[str, ...]:
     """The entries that a name server may know. It would only take long to deny an alias again."""
-    unknown_to_others = (PlaceKind.FOUND, PlaceKind.GIVEN)
+    unknown_to_others = (AddressKind.FOUND, AddressKind.GIVEN)
     resolvable = (host for host in hosts if not (host.place and host.place.kind in unknown_to_others))
     return tuple(host.entry for host in resolvable if not is_address(host.entry))
 

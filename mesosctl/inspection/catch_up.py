@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
 from mesosctl.inventory.resolve import resolve_cluster
-from mesosctl.model import Cluster, Host
+from mesosctl.model import Cluster, DeclaredCluster, Host
 from mesosctl.model.record import Record, read_cached
 from mesosctl.model.state import ClusterState
 from mesosctl.support.addresses import is_address
@@ -27,11 +27,12 @@ def is_behind(cluster: Cluster) -> bool:
     return not all(host.host_keys and is_address(host.ip) for host in cluster.hosts)
 
 
-def catch_up(cluster: Cluster) -> Record | None:
+def catch_up(declared: DeclaredCluster) -> Record | None:
     """Ask the servers, and return their record. The inventory has to be read again afterwards.
 
     None if no server answers, or if they are another cluster's. The command itself then says what is wrong.
     """
+    cluster = resolve_cluster(declared)
     facts = _ask(cluster, identity.servers(cluster))
     if not facts:
         return None
@@ -42,11 +43,12 @@ def catch_up(cluster: Cluster) -> Record | None:
     return cluster.record
 
 
-def leave_namesake(cluster: Cluster) -> str:
+def leave_namesake(declared: DeclaredCluster) -> str:
     """If the inventory has led to the folder of another cluster with the same name, give it its own.
 
     Returns what the operator should know, or "" if it stays. Otherwise the inventory has to be read again.
     """
+    cluster = resolve_cluster(declared)
     facts = _ask(cluster, cluster.hosts) if folder.is_in_doubt(cluster) else {}
     if not folder.must_move(cluster, facts):
         return ""

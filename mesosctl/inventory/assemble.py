@@ -10,7 +10,7 @@ from typing import Any
 from mesosctl.errors import MesosctlError, Severity
 from mesosctl.inventory import editions, gateways, host_settings, spec_lists
 from mesosctl.inventory.spec import OWN
-from mesosctl.model import Cluster, Host, Keys, Mesos, NoProxy, Proxy, Role, Secret, Ssh, Tls, learned
+from mesosctl.model import DeclaredCluster, Host, Keys, Mesos, NoProxy, Proxy, Role, Secret, Ssh, Tls, learned
 from mesosctl.model.distribution import Capability, Clusterd
 from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.origins import Origins
@@ -26,7 +26,7 @@ HOST = "{host}"
 _OPERATORS = ("mesos", "authentication", "operators")
 
 
-def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Cluster:
+def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> DeclaredCluster:
     """The cluster of an inventory's valid values.
 
     It is created even if values are missing, so that checks can look at the rest. If `reader` has an error, it must not
@@ -45,7 +45,9 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Clus
     hosts = _with_stored_keys(hosts, stored)
     hosts = _with_stored_keys(gateways.told_apart(hosts), stored)  # the record's keys are stored under the new entries
     hosts = host_settings.applied(hosts, declared, values.pop(host_settings.KEY, {}), reader)
-    hosts = learned.at_places(hosts, learned.read(ClusterState(folder)).places)  # before certificates are compared
+    hosts = learned.apply_addresses(
+        hosts, learned.read(ClusterState(folder)).places
+    )  # before certificates are compared
     hosts = _certified(hosts, values.get("mesos", Mesos()).tls, reader)
     if isinstance(values.get("distribution"), Clusterd) and not reader.given(("mesos", "prefix")):
         values["mesos"] = replace(values.get("mesos", Mesos()), prefix=Clusterd.PREFIX)
@@ -55,7 +57,7 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Clus
     if omits_edition:
         values["defaults"] = _cached_edition(ClusterState(folder))
     own = [values.pop(role, None) or section.model() for role, section in OWN.items()]
-    cluster = Cluster(
+    cluster = DeclaredCluster(
         name=name,
         origins=Origins(
             has_lists=has_lists,
@@ -130,13 +132,13 @@ def _with_exceptions(proxy: Proxy, no_proxy: NoProxy, reader: SettingsReader) ->
     return replace(proxy, no_proxy=no_proxy)
 
 
-def _with_names(cluster: Cluster) -> Cluster:
+def _with_names(cluster: DeclaredCluster) -> DeclaredCluster:
     if not (cluster.names.enabled and cluster.can(Capability.NAMES)):
         return cluster
     return replace(cluster, hosts=tuple(replace(host, with_names=True) for host in cluster.hosts))
 
 
-def _secured(cluster: Cluster, reader: SettingsReader) -> Cluster:
+def _secured(cluster: DeclaredCluster, reader: SettingsReader) -> DeclaredCluster:
     """With the stored certificates and passwords, and new ones for what has none."""
     from mesosctl.security import users, vault  # it loads OpenSSL
     from mesosctl.security.secured import secured

@@ -13,7 +13,7 @@ from contextlib import suppress
 from mesosctl.errors import Severity
 from mesosctl.inventory import host_settings, ports
 from mesosctl.inventory.editions import LONGEST_TASK_USER
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.model.distribution import Capability, Clusterd
 from mesosctl.settings.flag_values import CLUSTERD_FLAGS, ISOLATORS, marathon_flags, unsupported_flags
 from mesosctl.settings.problem import nearest
@@ -43,7 +43,7 @@ _ONE_HOST_FLAGS = ("advertise_ip", "hostname", "ip", "ip6")
 """Flags that must differ from host to host."""
 
 
-def check(cluster: Cluster, reader: SettingsReader) -> None:
+def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report all contradictions to the reader."""
     if not cluster.hosts:
         message = "the cluster has no hosts"
@@ -97,7 +97,7 @@ def check(cluster: Cluster, reader: SettingsReader) -> None:
     ports.check(cluster, reader)
 
 
-def _names(cluster: Cluster, reader: SettingsReader) -> None:
+def _names(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     names: dict[str, Host] = {}
     for host in cluster.hosts:
         first = names.setdefault(host.name.lower(), host)
@@ -113,7 +113,7 @@ def _names(cluster: Cluster, reader: SettingsReader) -> None:
             )
 
 
-def _addresses(cluster: Cluster, reader: SettingsReader) -> None:
+def _addresses(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     seen: dict[str, Host] = {}
     for host in cluster.hosts:
         first = seen.setdefault(host.entry.lower(), host)
@@ -129,7 +129,7 @@ def _addresses(cluster: Cluster, reader: SettingsReader) -> None:
         )
 
 
-def _ssh_addresses(cluster: Cluster, reader: SettingsReader) -> None:
+def _ssh_addresses(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     seen: dict[tuple[object, ...], Host] = {}
     for host in cluster.hosts:
         ssh = host.ssh
@@ -143,7 +143,7 @@ def _ssh_addresses(cluster: Cluster, reader: SettingsReader) -> None:
             )
 
 
-def _ipv6(cluster: Cluster, reader: SettingsReader) -> None:
+def _ipv6(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     hosts = [host for host in cluster.hosts if ":" in host.address and host.roles & {Role.MASTER, Role.AGENT}]
     if hosts and not cluster.can(Capability.IPV6):
         reader.complain(
@@ -155,7 +155,7 @@ def _ipv6(cluster: Cluster, reader: SettingsReader) -> None:
         )
 
 
-def _lost_hosts(cluster: Cluster, reader: SettingsReader) -> None:
+def _lost_hosts(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     for host in cluster.hosts:
         if host.entry in cluster.lost_hosts:
             message = f"`{host.name}` has the address {host.entry}, which is listed in lost_hosts"
@@ -167,7 +167,7 @@ def _lost_hosts(cluster: Cluster, reader: SettingsReader) -> None:
             )
 
 
-def _root(cluster: Cluster, reader: SettingsReader) -> None:
+def _root(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     for host in cluster.hosts:
         involved = (("ssh", "sudo"), ("hosts", host.name, "ssh", "sudo"), ("ssh", "user"))
         if host.ssh.user != "root" and not host.ssh.sudo:
@@ -187,7 +187,7 @@ def _root(cluster: Cluster, reader: SettingsReader) -> None:
             )
 
 
-def _missing_roles(cluster: Cluster, reader: SettingsReader) -> None:
+def _missing_roles(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     zookeepers, masters, agents, marathons = (
         cluster.with_role(role) for role in (Role.ZOOKEEPER, Role.MASTER, Role.AGENT, Role.MARATHON)
     )
@@ -206,7 +206,7 @@ def _missing_roles(cluster: Cluster, reader: SettingsReader) -> None:
             reader.complain(("hosts", marathons[0].name, "roles"), message, involved=everyone)
 
 
-def _ensemble(cluster: Cluster, reader: SettingsReader) -> None:
+def _ensemble(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     members = cluster.with_role(Role.ZOOKEEPER)
     ids: dict[int, Host] = {}
     for host in members:
@@ -230,7 +230,7 @@ def _ensemble(cluster: Cluster, reader: SettingsReader) -> None:
         )
 
 
-def _client_address(cluster: Cluster, reader: SettingsReader) -> None:
+def _client_address(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Masters and Marathon reach every server at its host's address."""
     members = cluster.with_role(Role.ZOOKEEPER)
     try:
@@ -247,7 +247,7 @@ def _client_address(cluster: Cluster, reader: SettingsReader) -> None:
         reader.complain(path, message, involved=_roles(cluster.hosts), severity=Severity.WARNING)
 
 
-def _masters(cluster: Cluster, reader: SettingsReader) -> None:
+def _masters(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     masters = cluster.with_role(Role.MASTER)
     count, quorum = len(masters), cluster.mesos.quorum
     if not masters:
@@ -270,7 +270,7 @@ def _masters(cluster: Cluster, reader: SettingsReader) -> None:
         )
 
 
-def _zookeeper_credentials(cluster: Cluster, reader: SettingsReader) -> None:
+def _zookeeper_credentials(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     credentials = cluster.zookeeper.credentials
     if credentials is None:
         return
@@ -283,13 +283,13 @@ def _zookeeper_credentials(cluster: Cluster, reader: SettingsReader) -> None:
             )
 
 
-def _work_dirs(cluster: Cluster) -> dict[KeyPath, str]:
+def _work_dirs(cluster: DeclaredCluster) -> dict[KeyPath, str]:
     """The work directories of agents, by the key that sets them."""
     own = {host.origin("work_dir"): host.work_dir for host in cluster.hosts if host.work_dir}
     return {("mesos", "agent", "work_dir"): cluster.mesos.agent.work_dir, **own}
 
 
-def _agent_flags(cluster: Cluster) -> dict[KeyPath, dict[str, str]]:
+def _agent_flags(cluster: DeclaredCluster) -> dict[KeyPath, dict[str, str]]:
     """The flags of agents, by the section whose key `flags` sets them."""
     sections: dict[KeyPath, dict[str, str]] = {("mesos", "agent"): dict(cluster.mesos.agent.flags)}
     for host in cluster.hosts:
@@ -298,7 +298,7 @@ def _agent_flags(cluster: Cluster) -> dict[KeyPath, dict[str, str]]:
     return sections
 
 
-def _paths(cluster: Cluster, reader: SettingsReader) -> None:
+def _paths(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     master = ("mesos", "master", "work_dir")
     for host in cluster.with_role(Role.MASTER):
         if host.has(Role.AGENT) and cluster.mesos.master.work_dir == cluster.agent(host).work_dir:
@@ -321,7 +321,7 @@ def _paths(cluster: Cluster, reader: SettingsReader) -> None:
             reader.complain(path, message, severity=Severity.WARNING, expected="a directory such as /var/lib/…")
 
 
-def _alerts(cluster: Cluster, reader: SettingsReader) -> None:
+def _alerts(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if not cluster.settings(Monitoring).alerts.has_receivers:
         return
     path, senders = ("monitoring", "alerts"), len(cluster.with_role(Role.MONITORING))
@@ -334,7 +334,7 @@ def _alerts(cluster: Cluster, reader: SettingsReader) -> None:
         reader.complain(path, message, severity=Severity.WARNING, expected=expected)
 
 
-def _service_directories(cluster: Cluster) -> list[tuple[KeyPath, str, Role]]:
+def _service_directories(cluster: DeclaredCluster) -> list[tuple[KeyPath, str, Role]]:
     """Key, path and role of each, except the agents' work_dir, which differs between hosts."""
     zookeeper, mesos = cluster.zookeeper, cluster.mesos
     directories = (
@@ -350,14 +350,14 @@ def _service_directories(cluster: Cluster) -> list[tuple[KeyPath, str, Role]]:
     return [(path, directory, role) for path, directory, role in directories if directory]
 
 
-def _disks(cluster: Cluster, reader: SettingsReader) -> None:
+def _disks(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if cluster.mesos.agent.disks or any(host.disks for host in cluster.hosts):
         from mesosctl.inventory import disks
 
         disks.check(cluster, _service_directories(cluster), (*_SYSTEM, *_SHARED), _VOLATILE, reader)
 
 
-def _system_directories(cluster: Cluster, reader: SettingsReader) -> None:
+def _system_directories(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """An error only where the directory cannot work: services that run as root can share one."""
     has_logins = any(host.ssh.user != "root" for host in cluster.hosts)
     vital = (*_SYSTEM, "/home") if has_logins else _SYSTEM
@@ -376,7 +376,7 @@ def _system_directories(cluster: Cluster, reader: SettingsReader) -> None:
             )
 
 
-def _flags(cluster: Cluster, reader: SettingsReader) -> None:
+def _flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     for program, role, flags in (
         ("master", Role.MASTER, cluster.mesos.master.flags),
         ("agent", Role.AGENT, cluster.mesos.agent.flags),
@@ -392,7 +392,7 @@ def _flags(cluster: Cluster, reader: SettingsReader) -> None:
         reader.complain(path, f"every agent of this set would have the same `{path[-1]}`")
 
 
-def _clusterd(cluster: Cluster, reader: SettingsReader) -> None:
+def _clusterd(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     source = cluster.distribution
     if isinstance(source, Clusterd) and cluster.mesos.prefix != source.PREFIX:
         message = f"Clusterd's packages install to {source.PREFIX}"
@@ -409,7 +409,7 @@ def _clusterd(cluster: Cluster, reader: SettingsReader) -> None:
             )
 
 
-def _marathon_flags(cluster: Cluster, reader: SettingsReader) -> None:
+def _marathon_flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """The bundled Marathon does not start with an unknown flag. Other Marathons may have more flags."""
     if not cluster.can(Capability.KNOWN_FLAGS):
         return
@@ -420,7 +420,7 @@ def _marathon_flags(cluster: Cluster, reader: SettingsReader) -> None:
             reader.complain(place, f"Marathon has no flag `{flag}`", involved=(("distribution",),), suggestion=near)
 
 
-def _isolation(cluster: Cluster, section: KeyPath, flags: dict[str, str], reader: SettingsReader) -> None:
+def _isolation(cluster: DeclaredCluster, section: KeyPath, flags: dict[str, str], reader: SettingsReader) -> None:
     value = flags.get("isolation", "")
     modules = cluster.can(Capability.MODULES) and ("modules" in flags or "modules_dir" in flags)
     if modules or value.startswith("file://"):
@@ -432,7 +432,7 @@ def _isolation(cluster: Cluster, section: KeyPath, flags: dict[str, str], reader
             reader.complain(place, f"unknown isolator `{name}`", expected=f"for instance {near}" if near else "")
 
 
-def _unsupported_flags(cluster: Cluster, reader: SettingsReader) -> None:
+def _unsupported_flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Warnings, not errors: the programs start with these flags, and existing inventories may have them."""
     if not cluster.can(Capability.KNOWN_FLAGS):
         return
@@ -448,7 +448,7 @@ def _unsupported_flags(cluster: Cluster, reader: SettingsReader) -> None:
             )
 
 
-def _task_variables(cluster: Cluster, section: KeyPath, flags: dict[str, str], reader: SettingsReader) -> None:
+def _task_variables(cluster: DeclaredCluster, section: KeyPath, flags: dict[str, str], reader: SettingsReader) -> None:
     flag = "executor_environment_variables"
     text = flags.get(flag)
     if text is None or not cluster.can(Capability.KNOWN_FLAGS) or text.startswith("file://"):
@@ -468,7 +468,7 @@ def _task_variables(cluster: Cluster, section: KeyPath, flags: dict[str, str], r
     )
 
 
-def _volume_retention(cluster: Cluster, reader: SettingsReader) -> None:
+def _volume_retention(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if cluster.volume_retention and not cluster.can(Capability.TRASH):
         message = (
             "`volume_retention` has no effect: only the bundled agent has a trash, others delete volumes immediately"
@@ -476,7 +476,7 @@ def _volume_retention(cluster: Cluster, reader: SettingsReader) -> None:
         reader.complain(("volume_retention",), message, involved=(("distribution",),), severity=Severity.WARNING)
 
 
-def _task_limits(cluster: Cluster, reader: SettingsReader) -> None:
+def _task_limits(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if reader.given(("tasks",)) and not cluster.can(Capability.TASK_LIMITS):
         message = "`tasks` has no effect: only the bundled agent has these settings"
         expected = "the flags isolation and container_logger in mesos.agent.flags instead"
@@ -484,7 +484,7 @@ def _task_limits(cluster: Cluster, reader: SettingsReader) -> None:
         reader.complain(("tasks",), message, expected=expected, involved=involved, severity=Severity.WARNING)
 
 
-def _switches_of_the_bundled_runtime(cluster: Cluster, reader: SettingsReader) -> None:
+def _switches_of_the_bundled_runtime(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     involved = (("distribution",),)
     if cluster.mesos.quick_detection and not cluster.can(Capability.QUICK_DETECTION):
         message = "`mesos.quick_detection` has no effect: only the bundled master has it"
@@ -494,7 +494,7 @@ def _switches_of_the_bundled_runtime(cluster: Cluster, reader: SettingsReader) -
         reader.complain(("docker", "live_restore"), message, involved=involved, severity=Severity.WARNING)
 
 
-def _marathon_principal(cluster: Cluster, reader: SettingsReader) -> None:
+def _marathon_principal(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """`init` writes the flag, and its user may choose another principal later."""
     flag, granted = "mesos_authentication_principal", cluster.mesos.authentication
     principal = cluster.marathon.flags.get(flag)
@@ -505,13 +505,13 @@ def _marathon_principal(cluster: Cluster, reader: SettingsReader) -> None:
         reader.complain(("marathon", "flags", flag), message, expected=expected, severity=Severity.WARNING)
 
 
-def _group_users(cluster: Cluster, reader: SettingsReader) -> None:
+def _group_users(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if cluster.hardening.group_users and not 0 < len(cluster.hardening.task_user or "") <= LONGEST_TASK_USER:
         expected = f"a hardening.task_user of at most {LONGEST_TASK_USER} characters"
         reader.complain(("hardening", "group_users"), "the accounts are named after task_user", expected=expected)
 
 
-def _separation_of_tasks(cluster: Cluster, reader: SettingsReader) -> None:
+def _separation_of_tasks(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     hardening = cluster.hardening
     if hardening.no_new_privileges and not hardening.task_user:
         message = "tasks run as root, which has all privileges"
@@ -521,13 +521,13 @@ def _separation_of_tasks(cluster: Cluster, reader: SettingsReader) -> None:
             reader.complain(("hardening", key), f"`{key}` needs the bundled runtime", involved=(("distribution",),))
 
 
-def _container_proxy(cluster: Cluster, reader: SettingsReader) -> None:
+def _container_proxy(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if cluster.proxy.tools.containers and not cluster.can(Capability.CONTAINER_PROXY):
         message = "only the bundled agent passes the proxy to Docker tasks; set the variables in each app's `env`"
         reader.complain(("proxy", "tools", "containers"), message, involved=(("distribution",),))
 
 
-def _registry_logins(cluster: Cluster, reader: SettingsReader) -> None:
+def _registry_logins(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if cluster.docker.logins and not cluster.can(Capability.REGISTRY_LOGINS):
         message = "other distributions of Mesos show these logins among the agents' flags"
         reader.complain(("docker", "logins"), message, expected="the bundled runtime")
@@ -536,7 +536,7 @@ def _registry_logins(cluster: Cluster, reader: SettingsReader) -> None:
         reader.complain(("docker", "logins"), message, expected="only one of the two")
 
 
-def _authentication(cluster: Cluster, reader: SettingsReader) -> None:
+def _authentication(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     granted = cluster.mesos.authentication
     principals = granted.credentials if granted else {}
     for admin in cluster.hardening.admin_credentials or ():

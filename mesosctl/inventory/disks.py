@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from pathlib import PurePosixPath
 
-from mesosctl.model import Cluster, Disk, DiskType, Role
+from mesosctl.model import DeclaredCluster, Disk, DiskType, Role
 from mesosctl.settings.reader import KeyPath, SettingsReader
 
 ServiceDirectory = tuple[KeyPath, str, Role]
@@ -13,7 +13,7 @@ ServiceDirectory = tuple[KeyPath, str, Role]
 
 
 def check(
-    cluster: Cluster,
+    cluster: DeclaredCluster,
     directories: Collection[ServiceDirectory],
     reserved: Collection[str],
     volatile: Collection[str],

@@ -21,7 +21,7 @@ from mesosctl.inventory.lists import name_of
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.spec_lists import LISTS, ON_THE_MASTERS, list_key, list_keys
 from mesosctl.inventory.yaml_text import flow
-from mesosctl.model import Cluster, Host, ProxyUrl, Role
+from mesosctl.model import DeclaredCluster, Host, ProxyUrl, Role
 from mesosctl.model.proxy import PROXY
 from mesosctl.model.record import Member
 from mesosctl.settings import host_entry, host_range
@@ -143,7 +143,7 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
     return document.data
 
 
-def require_zookeeper_ids(cluster: Cluster, data: bytes, members: Sequence[Member]) -> None:
+def require_zookeeper_ids(cluster: DeclaredCluster, data: bytes, members: Sequence[Member]) -> None:
     """Refuse an inventory whose ids follow the order of its hosts: deleting a server may have renumbered the rest."""
     servers = cluster.with_role(Role.ZOOKEEPER)
     with _or_by_hand(cluster.path, "put the deleted hosts back into it, and run this again"):
@@ -270,7 +270,7 @@ def _or_by_hand(path: Path, fix: str) -> Iterator[None]:
         raise RefusedError(f"{path} is laid out in a way that cannot be edited safely", fix=fix) from None
 
 
-def _cluster(path: Path, data: bytes) -> Cluster:
+def _cluster(path: Path, data: bytes) -> DeclaredCluster:
     loaded = read_bytes(data, path, require_secrets=False)
     if loaded.cluster is None:
         raise InvalidInventory(path, loaded.problems)
@@ -282,7 +282,7 @@ def _url(address: str) -> str:
     return address if re.fullmatch(r"[\w.:/@%-]+", address) else flow(address)
 
 
-def _login_of(document: Document, peer: Host | None, cluster: Cluster) -> dict[str, Any]:
+def _login_of(document: Document, peer: Host | None, cluster: DeclaredCluster) -> dict[str, Any]:
     """The keys of a host's own `ssh` that are not about the way to it. Without a peer, only the key file is shared."""
     own = document.value(("hosts", (peer or cluster.hosts[0]).name, "ssh")) or {}
     keys = (*_KEY_FILE, *_OF_ACCOUNT) if peer else _KEY_FILE
@@ -332,7 +332,7 @@ def _means(item: str, host: Host) -> bool:
     return entry.address.lower() in (host.entry.lower(), host.name.lower()) or entry.destination == host.ssh.address
 
 
-def _keeping_names(document: Document, before: Cluster, *, leaving: str) -> Document:
+def _keeping_names(document: Document, before: DeclaredCluster, *, leaving: str) -> Document:
     """Writes out the names that an edit would change. They depend on how many hosts are behind one address."""
     after = read_bytes(document.data, before.path, require_secrets=False).cluster
     if not (after and before.origins.has_lists):
@@ -377,7 +377,7 @@ def _without_key(lines: list[str], key: str) -> Iterator[str]:
             yield line
 
 
-def _checked(before: Cluster, data: bytes) -> bytes:
+def _checked(before: DeclaredCluster, data: bytes) -> bytes:
     """The edited content, if it is a valid cluster in which the ZooKeeper servers keep their ids."""
     loaded = read_bytes(data, before.path, require_secrets=False)
     if loaded.cluster is None:

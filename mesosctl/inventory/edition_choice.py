@@ -13,13 +13,13 @@ from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.inventory import edit
 from mesosctl.inventory.editions import FIRST, LATEST, in_edition
-from mesosctl.model import Cluster
+from mesosctl.model import Cluster, DeclaredCluster
 from mesosctl.model.private_files import state_folder
 from mesosctl.model.state import ClusterState
 from mesosctl.tasks.record import edition
 
 
-def is_undecided(cluster: Cluster) -> bool:
+def is_undecided(cluster: DeclaredCluster) -> bool:
     """Return whether the edition depends on whether the cluster is new, which only all hosts together can tell.
 
     That is so if the inventory names no edition, and this machine has never seen the cluster.
@@ -27,7 +27,7 @@ def is_undecided(cluster: Cluster) -> bool:
     return cluster.origins.omits_edition and not ClusterState(cluster.state_dir).record.exists()
 
 
-def describe_assumption(cluster: Cluster) -> str:
+def describe_assumption(cluster: DeclaredCluster) -> str:
     """Return a note for commands that ask no host, if `bootstrap` may choose another edition than they show; or ""."""
     if not is_undecided(cluster) or cluster.defaults == LATEST:
         return ""

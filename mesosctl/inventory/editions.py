@@ -18,7 +18,7 @@ from ipaddress import IPv4Network, ip_address
 from types import MappingProxyType
 from typing import Any
 
-from mesosctl.model import Cluster, FirewallMode, Role
+from mesosctl.model import AnyCluster, DeclaredCluster, FirewallMode, Role
 from mesosctl.model.cluster import FIRST_EDITION, LATEST_EDITION
 from mesosctl.model.distribution import Capability
 from mesosctl.model.learned import key_of
@@ -35,7 +35,7 @@ LONGEST_TASK_USER = 20
 class Need:
     """A condition of a default. It sees the inventory's own settings, and the defaults above it in the edition."""
 
-    is_met: Callable[[Cluster], bool]
+    is_met: Callable[[DeclaredCluster], bool]
     reason: str
     """Completes "left out, because …"."""
 
@@ -55,7 +55,7 @@ class Default:
         return tuple(self.key.split("."))
 
 
-def _hosts_avoid_network_of_names(cluster: Cluster) -> bool:
+def _hosts_avoid_network_of_names(cluster: DeclaredCluster) -> bool:
     network = IPv4Network(cluster.names.network)
     for host in cluster.hosts:
         with suppress(ValueError):  # its address is a name
@@ -64,7 +64,7 @@ def _hosts_avoid_network_of_names(cluster: Cluster) -> bool:
     return True
 
 
-def _has_usual_principal(cluster: Cluster) -> bool:
+def _has_usual_principal(cluster: DeclaredCluster) -> bool:
     authentication = cluster.mesos.authentication
     return authentication is None or authentication.marathon in (None, "marathon")
 
@@ -134,7 +134,7 @@ _OWN_SECTIONS = {"ingress": Ingress}
 """The sections with defaults whose values are in `Cluster.own`."""
 
 
-def with_first_edition(cluster: Cluster, reader: SettingsReader) -> Cluster:
+def with_first_edition(cluster: DeclaredCluster, reader: SettingsReader) -> DeclaredCluster:
     """The cluster with the first edition's defaults wherever the inventory is silent, if it has any edition."""
     keys = (default.key for edition in EDITIONS.values() for default in edition if reader.mentions(default.path))
     cluster = replace(cluster, origins=replace(cluster.origins, overridden=frozenset(keys)))
@@ -145,7 +145,7 @@ def with_first_edition(cluster: Cluster, reader: SettingsReader) -> Cluster:
     return replace(cluster, origins=replace(cluster.origins, missing_defaults=with_them.origins.edition))
 
 
-def in_edition(cluster: Cluster, number: int) -> Cluster:
+def in_edition(cluster: AnyCluster, number: int) -> AnyCluster:
     """A cluster that has at least the first edition, as it is in this one."""
     later = [default for edition, defaults in EDITIONS.items() if edition > FIRST for default in defaults]
     keys = {default.key for default in later}
@@ -158,7 +158,7 @@ def in_edition(cluster: Cluster, number: int) -> Cluster:
     return replace(_with_defaults(_without_defaults(cluster, later), wanted), defaults=number)
 
 
-def _with_defaults(cluster: Cluster, defaults: Iterable[Default]) -> Cluster:
+def _with_defaults(cluster: AnyCluster, defaults: Iterable[Default]) -> AnyCluster:
     applied, left_out = set(cluster.origins.edition), list(cluster.origins.left_out)
     for default in defaults:
         if default.key in cluster.origins.overridden or (default.role and not cluster.with_role(default.role)):
@@ -173,7 +173,7 @@ def _with_defaults(cluster: Cluster, defaults: Iterable[Default]) -> Cluster:
     return replace(cluster, origins=replace(cluster.origins, edition=frozenset(applied), left_out=tuple(left_out)))
 
 
-def _without_defaults(cluster: Cluster, defaults: Sequence[Default]) -> Cluster:
+def _without_defaults(cluster: AnyCluster, defaults: Sequence[Default]) -> AnyCluster:
     keys, origins = {default.key for default in defaults}, cluster.origins
     for default in defaults:
         if default.key in origins.edition:
@@ -182,7 +182,7 @@ def _without_defaults(cluster: Cluster, defaults: Sequence[Default]) -> Cluster:
     return replace(cluster, origins=replace(origins, edition=origins.edition - keys, left_out=left_out))
 
 
-def without_unsupported_ingress(cluster: Cluster) -> Cluster:
+def without_unsupported_ingress(cluster: DeclaredCluster) -> DeclaredCluster:
     """The cluster without an optional ingress, if its Marathon may lack one. A host keeps its only role."""
     ingress = {Role.INGRESS}
     if Role.INGRESS not in cluster.optional_roles or _INGRESS.is_met(cluster) or not cluster.with_role(Role.INGRESS):
@@ -192,10 +192,10 @@ def without_unsupported_ingress(cluster: Cluster) -> Cluster:
     return replace(cluster, hosts=hosts, origins=replace(cluster.origins, left_out=left_out))
 
 
-def _with_setting(cluster: Cluster, path: KeyPath, value: Any) -> Cluster:
+def _with_setting(cluster: AnyCluster, path: KeyPath, value: Any) -> AnyCluster:
     section = _OWN_SECTIONS.get(path[0])
     if section is None:
-        changed: Cluster = _replaced(cluster, path, value)
+        changed: AnyCluster = _replaced(cluster, path, value)
         return changed
     return replace(cluster, own={**cluster.own, section: _replaced(cluster.settings(section), path[1:], value)})
 

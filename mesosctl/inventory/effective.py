@@ -10,7 +10,7 @@ from typing import Any
 from mesosctl.inventory import host_settings
 from mesosctl.inventory.spec import INVENTORY, OWN
 from mesosctl.inventory.yaml_text import flow
-from mesosctl.model import Cluster, Host, ProxyUrl, Secret
+from mesosctl.model import DeclaredCluster, Host, ProxyUrl, Secret
 from mesosctl.model.ssh import SSH
 from mesosctl.settings.mask import Mask
 from mesosctl.settings.reader import KeyPath
@@ -56,7 +56,7 @@ class EffectiveSetting:
         return {**dataclasses.asdict(self), "origin": str(self.origin)}
 
 
-def effective_settings(cluster: Cluster, lines: Mapping[KeyPath, int]) -> list[EffectiveSetting]:
+def effective_settings(cluster: DeclaredCluster, lines: Mapping[KeyPath, int]) -> list[EffectiveSetting]:
     """Those of the cluster in the order of the reference, then those of each host. `lines` are `Loaded.lines`."""
     listing = _Listing(cluster, lines)
     own = {role: cluster.settings(section.model) for role, section in OWN.items()}
@@ -72,7 +72,7 @@ def effective_settings(cluster: Cluster, lines: Mapping[KeyPath, int]) -> list[E
 
 
 class _Listing:
-    def __init__(self, cluster: Cluster, lines: Mapping[KeyPath, int]) -> None:
+    def __init__(self, cluster: DeclaredCluster, lines: Mapping[KeyPath, int]) -> None:
         self._cluster = cluster
         self._lines = lines
         self._mask = Mask(cluster)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from mesosctl.errors import RefusedError
 from mesosctl.inventory.load import read_bytes
-from mesosctl.model import Cluster
+from mesosctl.model import DeclaredCluster
 
 HEAD = "# Written from Ansible's variables by the playbook mesosctl.cluster.inventory, which brings it up to date.\n"
 
@@ -17,7 +17,7 @@ def is_exported(data: bytes) -> bool:
     return HEAD.strip().encode() in data.splitlines()
 
 
-def reminder(before: Cluster, after: Cluster) -> str:
+def reminder(before: DeclaredCluster, after: DeclaredCluster) -> str:
     """What the operator has to repeat in Ansible's inventory after a command has edited the exported one."""
     steps = "; ".join(_steps(before, after)) or "make the same change in mesosctl_cluster"
     return f"warning: playbooks do not read {after.path.name}. Before the next one runs, {steps}"
@@ -39,7 +39,7 @@ def lost_hosts_setting(addresses: tuple[str, ...]) -> str:
     return f"`lost_hosts: [{', '.join(quoted)}]` in mesosctl_cluster"
 
 
-def _steps(before: Cluster, after: Cluster) -> Iterator[str]:
+def _steps(before: DeclaredCluster, after: DeclaredCluster) -> Iterator[str]:
     for host in before.hosts:
         if not after.has_host(host.name):
             yield f"take {host.name} out of its groups"

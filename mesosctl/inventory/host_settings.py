@@ -10,10 +10,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import DeclaredCluster, Host, Role
+from mesosctl.model.addresses import AddressKind, ClusterAddress
 from mesosctl.model.distribution import Capability
 from mesosctl.model.host import HOST
-from mesosctl.model.places import Place, PlaceKind
 from mesosctl.settings import formats as form
 from mesosctl.settings import host_range
 from mesosctl.settings.fields import Key
@@ -108,7 +108,7 @@ def _given_addresses(
 def _at_address(host: Host, address: str) -> Host:
     if address == host.address:
         return host
-    return replace(host, address=address, place=Place(entry=host.address, ip=address, kind=PlaceKind.GIVEN))
+    return replace(host, address=address, place=ClusterAddress(entry=host.address, ip=address, kind=AddressKind.GIVEN))
 
 
 def _members(name: str, values: Values, by_word: Mapping[str, Host], reader: SettingsReader) -> Iterator[Host]:
@@ -157,7 +157,7 @@ def _single_settings(values: Values) -> Iterator[tuple[KeyPath, Any]]:
             yield (key,), values[key]
 
 
-def check(cluster: Cluster, reader: SettingsReader) -> None:
+def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Reports settings that would have no effect, or that cannot differ between hosts."""
     for host in cluster.hosts:
         _check_role(host, reader)
@@ -179,7 +179,7 @@ def _check_role(host: Host, reader: SettingsReader) -> None:
             reader.complain(place, f"`{setting[0]}` is a setting of agents, and `{host.name}` is not an agent")
 
 
-def _check_regions(cluster: Cluster, reader: SettingsReader) -> None:
+def _check_regions(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Mesos offers an agent outside the masters' region only to frameworks that ask for such agents."""
     regions = {host.region: host for host in cluster.with_role(Role.MASTER) if host.region}
     if len(regions) > 1:

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from mesosctl.errors import Severity
 from mesosctl.inventory.server_certificates import chain_flaw, missing_issuer
-from mesosctl.model import Cluster, Role
+from mesosctl.model import DeclaredCluster, Role
 from mesosctl.settings.reader import SettingsReader
 from mesosctl.tasks.sections.ingress import LETS_ENCRYPT, Ingress
 
 _DUPLICATES_A_WEEK = 5
 
 
-def check(cluster: Cluster, reader: SettingsReader) -> None:
+def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     settings = cluster.settings(Ingress)
     _prerequisites(cluster, settings, reader)
     _acme(settings, len(cluster.with_role(Role.INGRESS)), reader)
@@ -19,7 +19,7 @@ def check(cluster: Cluster, reader: SettingsReader) -> None:
     _trusted_proxies(settings, reader)
 
 
-def _prerequisites(cluster: Cluster, settings: Ingress, reader: SettingsReader) -> None:
+def _prerequisites(cluster: DeclaredCluster, settings: Ingress, reader: SettingsReader) -> None:
     roles = ("hosts", cluster.with_role(Role.INGRESS)[0].name, "roles")
     if not cluster.with_role(Role.MARATHON):
         reader.complain(roles, "an ingress without Marathon: no host has the role marathon")

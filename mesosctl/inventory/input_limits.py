@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from mesosctl.model import Cluster
+from mesosctl.model import DeclaredCluster
 from mesosctl.model.distribution import Capability
 from mesosctl.settings.problem import nearest
 from mesosctl.settings.reader import SettingsReader
@@ -10,7 +10,7 @@ from mesosctl.shared.marathon_model.field_table import MARATHON_LIMITS
 from mesosctl.shared.master_limits import MASTER_LIMITS
 
 
-def check(cluster: Cluster, reader: SettingsReader) -> None:
+def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     for path, chosen, limits in (
         (("marathon", "limits"), cluster.marathon.limits, MARATHON_LIMITS),
         (("mesos", "master", "limits"), cluster.mesos.master.limits, MASTER_LIMITS),

@@ -1,4 +1,4 @@
-"""Reads an inventory file into a `Cluster`, or reports all of its problems at once."""
+"""Reads an inventory file into a `DeclaredCluster`, or reports all of its problems at once."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from mesosctl.inventory.checks import check
 from mesosctl.inventory.source import Source
 from mesosctl.inventory.spec import INVENTORY, elsewhere
 from mesosctl.inventory.spec_lists import with_canonical_keys
-from mesosctl.model import NOTHING, Cluster, learned
+from mesosctl.model import NOTHING, DeclaredCluster, learned
 from mesosctl.model.state import ClusterState
 from mesosctl.settings import nodes
 from mesosctl.settings.problem import InvalidInventory, InventoryProblem
@@ -30,7 +30,7 @@ MAX_INVISIBLE = 10
 class Loaded:
     """The result of reading an inventory. `cluster` is None if there are errors."""
 
-    cluster: Cluster | None
+    cluster: DeclaredCluster | None
     problems: tuple[InventoryProblem, ...]
     """Errors and warnings, in the file's order."""
     files: tuple[Path, ...] = ()
@@ -49,7 +49,7 @@ class Loaded:
 
 def load_inventory(
     path: Path, *, require_secrets: bool = True, uses_proxy: bool = True, copies_secrets: bool = True
-) -> Cluster:
+) -> DeclaredCluster:
     """The cluster that an inventory declares. Raises InvalidInventory with every problem.
 
     Without `require_secrets` a secret whose variable or file is missing has the value None instead of being an error.
@@ -135,7 +135,7 @@ def read_bytes(
     return Loaded(None if failed else cluster, problems, tuple(reader.files), reader.lines())
 
 
-def _cluster(text: str, path: Path, reader: SettingsReader, alone: Mapping[str, str]) -> Cluster | None:
+def _cluster(text: str, path: Path, reader: SettingsReader, alone: Mapping[str, str]) -> DeclaredCluster | None:
     root = parse_yaml(text, reader.malformed)
     if root is None:
         if not reader.findings:
@@ -153,7 +153,7 @@ def _cluster(text: str, path: Path, reader: SettingsReader, alone: Mapping[str, 
         values["hosts"] = {**values.get("hosts", {}), **{name: {"address": alone[name]} for name in alone}}
     cluster = assemble(values, path, reader)
     check(cluster, reader)
-    return learned.applied(cluster, learned.read(ClusterState(cluster.state_dir)))
+    return learned.apply_to(cluster, learned.read(ClusterState(cluster.state_dir)))
 
 
 def _unreadable(path: Path, message: str) -> Loaded:

@@ -6,12 +6,12 @@ from contextlib import suppress
 from ipaddress import IPv4Network, ip_address
 
 from mesosctl.errors import Severity
-from mesosctl.model import Cluster, Role
+from mesosctl.model import DeclaredCluster, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.settings.reader import SettingsReader
 
 
-def check(cluster: Cluster, reader: SettingsReader) -> None:
+def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     key, off = ("names", "enabled"), "enabled: false"
     if not cluster.can(Capability.NAMES):
         message = "names need the bundled runtime, so tasks will not get them"

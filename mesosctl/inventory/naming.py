@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from mesosctl.errors import MesosctlError
 from mesosctl.inventory import edit
-from mesosctl.model import Cluster, folders
+from mesosctl.model import DeclaredCluster, folders
 from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.state import ClusterState, lines_of
 
 
-def claim(cluster: Cluster, *, is_new: bool = False) -> str:
+def claim(cluster: DeclaredCluster, *, is_new: bool = False) -> str:
     """Give an unnamed inventory its name for good, and note the servers of a cluster that was named in this way.
 
     `is_new` says that another edit has just written the name. Returns what the operator should know, or "". Several

@@ -7,12 +7,12 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from mesosctl.errors import Severity
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.settings.reader import KeyPath, SettingsReader
 from mesosctl.tasks.ports import ZOOKEEPER_SETTINGS, Port, is_port, listening
 
 
-def check(cluster: Cluster, reader: SettingsReader) -> None:
+def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report ports that two services of one host would share, once for each pair of keys."""
     for name in ZOOKEEPER_SETTINGS:
         value = cluster.zookeeper.settings.get(name)
@@ -38,7 +38,7 @@ def check(cluster: Cluster, reader: SettingsReader) -> None:
         )
 
 
-def _listening(cluster: Cluster, host: Host, reader: SettingsReader) -> Iterator[Port]:
+def _listening(cluster: DeclaredCluster, host: Host, reader: SettingsReader) -> Iterator[Port]:
     """The ports of a host, sshd's with the key that sets it for this host."""
     for port in listening(cluster, host):
         yield replace(port, path=ssh_path(host, "port", reader)) if port.program == "sshd" else port
@@ -50,7 +50,7 @@ def ssh_path(host: Host, key: str, reader: SettingsReader) -> KeyPath:
     return own if reader.given(own) else ("ssh", key)
 
 
-def _offered(cluster: Cluster, host: Host, taken: dict[int, Port], reader: SettingsReader) -> None:
+def _offered(cluster: DeclaredCluster, host: Host, taken: dict[int, Port], reader: SettingsReader) -> None:
     """An agent must not offer to its tasks a port on which a service of the host listens."""
     if not host.has(Role.AGENT):
         return

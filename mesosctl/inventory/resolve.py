@@ -6,8 +6,10 @@ ZooKeeper id and certificate that host already has. Those answers come from two 
     facts           what each host reports about itself, gathered over SSH before anything is planned
     cluster record  what the servers (ZooKeeper, masters, Marathon) remember about the cluster; part of their facts
 
-`resolve_cluster` is the one place that combines the three. Operations such as `bootstrap`, their safety checks,
-`check`, `doctor` and the Ansible roles all call it, and call it again when they have newer facts.
+Loading an inventory returns a `DeclaredCluster`. `resolve_cluster` combines it with those two and returns a `Cluster`,
+the only type that components (the code in `mesosctl.tasks`, which computes a host's files and services) accept.
+Operations such as `bootstrap`, their safety checks, `check`, `doctor` and the Ansible roles all call it, and call it
+again when they have newer facts.
 
 Its result is the state that the cluster should end up in. A running cluster must take some changes in phases, such as
 turning on ZooKeeper's TLS. Those intermediate states are derived from the result later, in
@@ -17,10 +19,11 @@ turning on ZooKeeper's TLS. Those intermediate states are derived from the resul
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import fields
 
 from mesosctl.facts import Facts
 from mesosctl.inventory.edition_choice import choose_edition
-from mesosctl.model import Cluster
+from mesosctl.model import Cluster, DeclaredCluster
 from mesosctl.tasks.network.addresses import forget_addresses_of_former_members, resolve_addresses
 from mesosctl.tasks.network.ssh_ports import resolve_ssh_ports
 from mesosctl.tasks.optional_roles import drop_unsupported_roles
@@ -29,14 +32,20 @@ from mesosctl.tasks.record.recall import add_unrecorded_members, apply_cluster_r
 from mesosctl.tasks.zookeeper.ids import assign_zookeeper_ids
 
 
-def resolve_cluster(declared: Cluster, facts: Mapping[str, Facts], *, refresh_only: bool = False) -> Cluster:
+def resolve_cluster(
+    declared: DeclaredCluster, facts: Mapping[str, Facts] | None = None, *, refresh_only: bool = False
+) -> Cluster:
     """Return the declared cluster, completed with the cluster record and with what the hosts report.
 
     `facts` has the hosts that answered, by name. Any other host keeps what earlier runs have learned about it.
 
-    With `refresh_only`, the record, the addresses and the certificates are brought up to date, but no decision is made
-    again. That is for callers who have asked only some hosts, or who are halfway through an operation: they would take
-    a half-installed cluster for an old one, or a half-changed ZooKeeper ensemble for the final one.
+    Without `facts`, no step runs, and the cluster has only what earlier runs have learned. That serves commands that
+    ask no host, such as `render`. An operation also starts that way, to reach its hosts and gather their facts.
+
+    With `refresh_only`, only the record, the addresses and the certificates are brought up to date. That is for
+    callers who have asked only some hosts, or who are halfway through an operation, like the safety checks before each
+    run. The other steps would take a half-installed cluster for an old one, or a half-changed ZooKeeper ensemble for
+    the final one.
 
     This contacts no host and writes nothing. Resolving the result again with the same facts changes nothing, except
     that a certificate which the record does not list yet is issued anew.
@@ -44,8 +53,12 @@ def resolve_cluster(declared: Cluster, facts: Mapping[str, Facts], *, refresh_on
     Raises MesosctlError if the control machine's state folder cannot be read, and RefusedError if no ZooKeeper id is
     left for a new server.
     """
+    cluster = _convert_to_cluster(declared)
+    if facts is None:
+        return cluster  # loading the inventory has already applied what earlier runs have learned
+
     # The record comes first. It holds the addresses and ids that hosts already have, and the steps below keep those.
-    cluster = apply_cluster_record(declared, facts)
+    cluster = apply_cluster_record(cluster, facts)
 
     # One host's address can decide another's, so this step repeats until no address changes.
     cluster = resolve_addresses(cluster, facts)
@@ -62,3 +75,10 @@ def resolve_cluster(declared: Cluster, facts: Mapping[str, Facts], *, refresh_on
 
     # Certificates come last. They contain the hosts' addresses, and roles and defaults decide who needs one.
     return issue_missing_certificates(cluster, facts)
+
+
+def _convert_to_cluster(declared: DeclaredCluster) -> Cluster:
+    """Return the same values as a `Cluster`."""
+    if isinstance(declared, Cluster):
+        return declared
+    return Cluster(**{field.name: getattr(declared, field.name) for field in fields(declared) if field.init})

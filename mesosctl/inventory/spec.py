@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from mesosctl.inventory import host_settings, spec_lists
-from mesosctl.model import Cluster, Role, Ssh
+from mesosctl.model import DeclaredCluster, Role, Ssh
 from mesosctl.model.proxy import NO_PROXY
 from mesosctl.model.ssh import SSH
 from mesosctl.settings.fields import NOTHING, Key, collect_keys
@@ -65,13 +65,13 @@ def _list_top_level_keys() -> Iterator[Key]:
         "hosts": (_HOST_SETTINGS_KEY,),
         "proxy": (_NO_PROXY_KEY,),
     }
-    for key in collect_keys(Cluster):
+    for key in collect_keys(DeclaredCluster):
         yield key
         yield from inserted_after.get(key.name, ())
     yield from _COMPONENT_KEYS
 
 
-INVENTORY = Section(Cluster, keys=_list_top_level_keys())
+INVENTORY = Section(DeclaredCluster, keys=_list_top_level_keys())
 """The whole inventory. `mesosctl.inventory.assemble` builds the cluster from the values that it reads."""
 
 

@@ -14,7 +14,7 @@ their classes can all be imported from here. Modules such as `state.py`, `record
 stored on the control machine and on the hosts. Import those by their own names.
 """
 
-from mesosctl.model.cluster import MOVING, Cluster
+from mesosctl.model.cluster import MOVING, AnyCluster, Cluster, DeclaredCluster
 from mesosctl.model.disks import Disk, DiskType
 from mesosctl.model.docker import DockerSettings, RegistryLogin
 from mesosctl.model.hardening import Hardening
@@ -36,10 +36,12 @@ __all__ = [
     "NODE_KEY",
     "NOTHING",
     "SCRIPTS_SSH_CONFIG",
+    "AnyCluster",
     "Authentication",
     "Autopurge",
     "Cluster",
     "Credentials",
+    "DeclaredCluster",
     "Disk",
     "DiskType",
     "DockerSettings",

@@ -1,4 +1,7 @@
-"""The `Cluster`, which holds the hosts and all sections of an inventory."""
+"""The cluster, which holds the hosts and all sections of an inventory.
+
+Loading an inventory returns a `DeclaredCluster`. `mesosctl.inventory.resolve.resolve_cluster` makes a `Cluster` of it.
+"""
 
 from __future__ import annotations
 
@@ -59,8 +62,11 @@ FIRST_EDITION, LATEST_EDITION = 1, 2
 
 
 @frozen(kw_only=True)
-class Cluster:
-    """A cluster: the top-level keys of its inventory, and what mesosctl has stored or found out about it.
+class DeclaredCluster:
+    """A cluster as it is loaded: the top-level keys of its inventory, and what the control machine has stored about it.
+
+    That is enough to validate the inventory, to log in to hosts and to call the cluster's APIs. It is not enough to
+    configure a host, because addresses, ZooKeeper ids and certificates may be missing or out of date.
 
     A few top-level keys have no field here. `mesosctl.inventory.spec` declares those.
     """
@@ -184,7 +190,7 @@ class Cluster:
     """The control machine's folder for this cluster's known_hosts, keys, audit log and lock."""
     keys: Keys = Keys()
     record: Record | None = None
-    """What the cluster remembers, before the inventory is applied. Set by a run."""
+    """What the cluster remembers, before the inventory is applied. Set by `resolve_cluster`."""
     vault: Vault | None = None
     """The certificates and passwords of a secured cluster."""
     users: Users = ()
@@ -268,3 +274,16 @@ class Cluster:
     @once_per_cluster
     def _by_name(self) -> Mapping[str, Host]:
         return {host.name: host for host in self.hosts}
+
+
+@frozen(kw_only=True)
+class Cluster(DeclaredCluster):
+    """A cluster that `resolve_cluster` has returned. Components, safety checks and operations accept only this type.
+
+    It adds no field. It is a type of its own so that mypy rejects code which configures hosts from a cluster that was
+    only loaded.
+    """
+
+
+AnyCluster = TypeVar("AnyCluster", bound=DeclaredCluster)
+"""For a function that changes either kind of cluster, and returns the kind that it was given."""

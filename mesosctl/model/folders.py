@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from itertools import count
 
-from mesosctl.model import Cluster, Host
+from mesosctl.model import DeclaredCluster, Host
 from mesosctl.model.state import ClusterState, route, state_home
 
 
@@ -18,7 +18,7 @@ def routes(hosts: Iterable[Host]) -> set[str]:
     return {route(host.entry, host.ssh.address, host.ssh.jump) for host in hosts}
 
 
-def server_routes(cluster: Cluster) -> set[str]:
+def server_routes(cluster: DeclaredCluster) -> set[str]:
     return routes(host for host in cluster.hosts if host.is_server)
 
 

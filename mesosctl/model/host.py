@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from dataclasses import field
 from enum import StrEnum
 
+from mesosctl.model.addresses import AddressKind, ClusterAddress
 from mesosctl.model.disks import DISKS, DISKS_EXAMPLE, Disk
 from mesosctl.model.mesos import CONTAINERIZERS
-from mesosctl.model.places import Place, PlaceKind
 from mesosctl.model.ssh import SSH, Ssh
 from mesosctl.settings import flags
 from mesosctl.settings import formats as form
@@ -116,7 +116,7 @@ class Host:
 
     # The remaining fields are not keys. The loader or a run fills them in.
     name: str
-    place: Place | None = None
+    place: ClusterAddress | None = None
     """How `address` was found. It is None if `address` is the entry itself."""
     has_pinned_keys: bool = False
     """Whether `host_keys` come from the inventory."""
@@ -156,7 +156,7 @@ class Host:
     @property
     def names_in_cluster(self) -> tuple[str, ...]:
         """The `aliases` that the other hosts may use. An entry that serves only SSH is not among them."""
-        is_resolved = self.place is not None and self.place.kind is PlaceKind.RESOLVED
+        is_resolved = self.place is not None and self.place.kind is AddressKind.RESOLVED
         return self.aliases if is_resolved else tuple(dict.fromkeys((self.name, self.address)))
 
     def has(self, role: Role) -> bool:

@@ -10,18 +10,18 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, replace
 from typing import Any
 
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import AnyCluster, DeclaredCluster, Host, Role
+from mesosctl.model.addresses import AddressKind, ClusterAddress
 from mesosctl.model.origins import Learned, LeftOut, Unsupported, ZooKeeperIds
-from mesosctl.model.places import Place, PlaceKind
 from mesosctl.model.state import ClusterState
 
 
-def applied(cluster: Cluster, learned: Learned) -> Cluster:
+def apply_to(cluster: AnyCluster, learned: Learned) -> AnyCluster:
     """Return the cluster with these findings in place of earlier ones. A new ZooKeeper server gets an unused id."""
     if learned == cluster.origins.learned == Learned():
         return cluster
 
-    cluster = replace(cluster, hosts=at_places(cluster.hosts, learned.places))
+    cluster = replace(cluster, hosts=apply_addresses(cluster.hosts, learned.places))
     ids = _assign_ids_by_address(cluster, learned.zookeeper) if cluster.origins.has_lists else {}
     reasons = {(item.address, item.role): item.reason for item in learned.unsupported}
     ssh_ports = dict(learned.ssh_ports)
@@ -42,24 +42,24 @@ def applied(cluster: Cluster, learned: Learned) -> Cluster:
     return replace(cluster, hosts=tuple(hosts), origins=origins)
 
 
-def at_places(hosts: Sequence[Host], places: Sequence[Place]) -> tuple[Host, ...]:
+def apply_addresses(hosts: Sequence[Host], places: Sequence[ClusterAddress]) -> tuple[Host, ...]:
     """Return the hosts with these addresses instead of earlier ones. An address that the inventory gives stays."""
     by_entry = {place.entry: place for place in places}
 
-    def at_place(host: Host) -> Host:
+    def apply_address(host: Host) -> Host:
         place = by_entry.get(host.entry)
-        if host.place and host.place.kind is PlaceKind.GIVEN:
+        if host.place and host.place.kind is AddressKind.GIVEN:
             place = replace(host.place, agent_listens_on_all=bool(place and place.agent_listens_on_all))
-        elif place and place.kind is PlaceKind.GIVEN:  # the inventory no longer says so
+        elif place and place.kind is AddressKind.GIVEN:  # the inventory no longer says so
             place = None
         return (
             host if place == host.place else replace(host, place=place, address=place.address if place else host.entry)
         )
 
-    return tuple(map(at_place, hosts))
+    return tuple(map(apply_address, hosts))
 
 
-def optional_roles(cluster: Cluster, host: Host) -> Iterator[Role]:
+def optional_roles(cluster: DeclaredCluster, host: Host) -> Iterator[Role]:
     """Yield the roles that a host loses if its system cannot run them. Its only role is never one of them."""
     if host.with_names and host.has(Role.AGENT) and key_of(Role.NAMES) in cluster.origins.edition:
         yield Role.NAMES
@@ -72,7 +72,7 @@ def key_of(role: Role) -> str:
     return "names.enabled" if role is Role.NAMES else f"the role {role}"
 
 
-def next_zookeeper_id(cluster: Cluster) -> int:
+def next_zookeeper_id(cluster: DeclaredCluster) -> int:
     """Return an id above all that the ensemble has, or has had."""
     present = (host.zookeeper_id or 0 for host in cluster.hosts)
     return max((0, *present, *cluster.origins.learned.zookeeper.retired)) + 1
@@ -88,7 +88,7 @@ def _set_roles_and_id(host: Host, left_out: frozenset[Role], zookeeper_id: int |
     return replace(host, roles=_declared_roles(host) - left_out, left_out=left_out, zookeeper_id=zookeeper_id)
 
 
-def _assign_ids_by_address(cluster: Cluster, known: ZooKeeperIds) -> Mapping[str, int]:
+def _assign_ids_by_address(cluster: DeclaredCluster, known: ZooKeeperIds) -> Mapping[str, int]:
     """Return the id of each ZooKeeper server, by its address. A new server gets one above all others.
 
     Gaps are not filled, because ZooKeeper 3.4 lets a server join only with the highest id.
@@ -124,11 +124,11 @@ def read(state: ClusterState) -> Learned:
         return Learned()
 
 
-def _parse_address(stored: Mapping[str, Any]) -> Place:
-    return Place(
+def _parse_address(stored: Mapping[str, Any]) -> ClusterAddress:
+    return ClusterAddress(
         entry=str(stored["entry"]),
         ip=str(stored["ip"]),
-        kind=PlaceKind(stored["kind"]),
+        kind=AddressKind(stored["kind"]),
         further_ips=tuple(map(str, stored["further_ips"])),
         agent_listens_on_all=bool(stored["agent_listens_on_all"]),
     )

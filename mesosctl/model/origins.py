@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from mesosctl.model.places import Place
+from mesosctl.model.addresses import ClusterAddress
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import host_list
 
@@ -44,7 +44,7 @@ class Learned:
 
     zookeeper: ZooKeeperIds = ZooKeeperIds()
     unsupported: tuple[Unsupported, ...] = ()
-    places: tuple[Place, ...] = ()
+    places: tuple[ClusterAddress, ...] = ()
     ssh_ports: tuple[tuple[str, int], ...] = ()
     """The name of each host whose sshd does not listen on its `ssh.port`, with the port on which it does."""
 

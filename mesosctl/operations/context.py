@@ -114,7 +114,7 @@ class ClusterReader:
         if loaded.cluster is None:
             raise InvalidInventory(self.cluster.path, loaded.problems)
 
-        cluster = learned.applied(loaded.cluster, self.cluster.origins.learned)
+        cluster = learned.apply_to(resolve_cluster(loaded.cluster), self.cluster.origins.learned)
         return self.with_cluster(cluster).with_resolved_cluster()
 
     def with_resolved_cluster(self) -> Self:

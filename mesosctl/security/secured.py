@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 from types import MappingProxyType
 
-from mesosctl.model import Authentication, Cluster, Credentials, MarathonSettings, Role, Secret, Tls
+from mesosctl.model import AnyCluster, Authentication, Credentials, MarathonSettings, Role, Secret, Tls
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import AGENT, MARATHON, OPERATOR, Vault
 
@@ -17,7 +17,7 @@ ZOOKEEPER_USER = "mesos"
 MESOS_ROLES = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
 
 
-def secured(cluster: Cluster, vault: Vault) -> Cluster:
+def secured(cluster: AnyCluster, vault: Vault) -> AnyCluster:
     """The cluster with everything that its secrets turn on. They replace any that it had before."""
     source = f"file:{ClusterState(cluster.state_dir).secrets}"
     cluster = _as_declared(cluster, source)
@@ -50,7 +50,7 @@ def secured(cluster: Cluster, vault: Vault) -> Cluster:
     )
 
 
-def _as_declared(cluster: Cluster, source: str) -> Cluster:
+def _as_declared(cluster: AnyCluster, source: str) -> AnyCluster:
     """The cluster without the passwords of its vault, which would otherwise count as settings of the inventory."""
     granted, zookeeper = cluster.mesos.authentication, cluster.zookeeper
     if not (cluster.vault and granted):

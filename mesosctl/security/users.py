@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from mesosctl.errors import MesosctlError
-from mesosctl.model import Cluster
+from mesosctl.model import DeclaredCluster
 from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.state import ClusterState
 from mesosctl.model.users import Users, format_users, merge_users, parse_users
@@ -21,7 +21,7 @@ def read(state: ClusterState) -> Users:
         raise MesosctlError(f"the list of users cannot be read: {reason}", where=str(state.users), fix=fix) from None
 
 
-def keep(cluster: Cluster) -> None:
+def keep(cluster: DeclaredCluster) -> None:
     """Store the cluster's users. Raises MesosctlError."""
     state = ClusterState(cluster.state_dir)
     if cluster.users and read(state) != cluster.users:

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.state import ClusterState
@@ -132,7 +132,7 @@ class Needed(NamedTuple):
         )
 
 
-def needed(cluster: Cluster, domains: tuple[str, ...]) -> Iterator[Needed]:
+def needed(cluster: DeclaredCluster, domains: tuple[str, ...]) -> Iterator[Needed]:
     """The certificates of all hosts. `domains` are those of the ingress."""
     pages = [urlsplit(f"//{name}").hostname or name for name in cluster.browser_hosts]
 
@@ -149,7 +149,7 @@ def needed(cluster: Cluster, domains: tuple[str, ...]) -> Iterator[Needed]:
             yield for_names(host, ingress_principal(host.name), *domains)
 
 
-def add_missing_secrets(vault: Vault | None, cluster: Cluster, domains: tuple[str, ...] = ()) -> Vault:
+def add_missing_secrets(vault: Vault | None, cluster: DeclaredCluster, domains: tuple[str, ...] = ()) -> Vault:
     """Return the vault with a certificate for each host that has none, or one that no longer fits or expires soon.
 
     Without a `vault`, a CA and passwords are generated first. Certificates are issued only if this machine has the CA's
@@ -202,7 +202,7 @@ def revocation(vault: Vault, host: str) -> Revocation:
     return Revocation(host, tuple(dict.fromkeys(fingerprints)), vault.newest.made if was_server else 0)
 
 
-def _is_agent_only(cluster: Cluster, host: Host) -> bool:
+def _is_agent_only(cluster: DeclaredCluster, host: Host) -> bool:
     """Whether a host gets the certificate of an agent. Apache Mesos also shows its certificate as a client."""
     if host.roles and not host.roles & SERVERS:  # for its node exporter
         return cluster.hardening.protect_monitoring
@@ -241,7 +241,7 @@ def generation(cluster: str, now: datetime) -> Generation:
     return Generation(now.timestamp(), certificates.authority(cluster, now), passwords, password())
 
 
-def advance(cluster: Cluster) -> Vault:
+def advance(cluster: DeclaredCluster) -> Vault:
     """Store the secrets of the next step of a rotation: old and new ones accepted, the new ones in use, only these.
 
     All hosts must have those of the present step. Raises MesosctlError.
@@ -264,7 +264,7 @@ def advance(cluster: Cluster) -> Vault:
     return advanced
 
 
-def with_successor(vault: Vault, cluster: Cluster) -> Vault:
+def with_successor(vault: Vault, cluster: DeclaredCluster) -> Vault:
     """The first step of a rotation: a new generation is accepted, and not used yet."""
     new = generation(cluster.name, datetime.now(UTC))
     new = replace(new, made=max(new.made, vault.newest.made + 1))  # another machine's clock may have been ahead
@@ -273,7 +273,7 @@ def with_successor(vault: Vault, cluster: Cluster) -> Vault:
     return replace(vault, generations=(*vault.generations, new), rotating=True)
 
 
-def with_new_authority(vault: Vault, cluster: Cluster) -> Vault:
+def with_new_authority(vault: Vault, cluster: DeclaredCluster) -> Vault:
     """For hosts that trust no authority yet. The passwords stay, because the data of a backup belong to them."""
     now = datetime.now(UTC)
     new = replace(vault.generations[0], authority=certificates.authority(cluster.name, now))
@@ -281,7 +281,7 @@ def with_new_authority(vault: Vault, cluster: Cluster) -> Vault:
     return replace(vault, generations=(new,), hosts={}, rotating=False, retired=retired)
 
 
-def finish(cluster: Cluster) -> None:
+def finish(cluster: DeclaredCluster) -> None:
     """Store that the rotation is over: no host accepts the old secrets any more."""
     state = ClusterState(cluster.state_dir)
     with state_folder(state):
@@ -289,7 +289,7 @@ def finish(cluster: Cluster) -> None:
             write(state, replace(present, rotating=False))
 
 
-def keep(cluster: Cluster) -> None:
+def keep(cluster: DeclaredCluster) -> None:
     """Store the secrets of a cluster before any host gets them. Raises MesosctlError."""
     if not cluster.vault:
         return

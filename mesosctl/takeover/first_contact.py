@@ -9,14 +9,15 @@ from mesosctl.engine.run import Run
 from mesosctl.errors import RefusedError
 from mesosctl.inventory.initial import GivenHost, initial
 from mesosctl.inventory.load import read_bytes
-from mesosctl.model import Cluster
+from mesosctl.inventory.resolve import resolve_cluster
+from mesosctl.model import Cluster, DeclaredCluster
 from mesosctl.model.report import HostFailure, Report, ReportListener
 from mesosctl.takeover.survey import Survey, survey
 from mesosctl.transport.host_key_scan import State, listed, scan, store
 from mesosctl.transport.ssh import SshTransport
 
 
-def store_keys(cluster: Cluster, unread: Collection[str]) -> list[str]:
+def store_keys(cluster: DeclaredCluster, unread: Collection[str]) -> list[str]:
     """Store the host keys that this user or machine knows, as `hosts trust` does: they are installed on the hosts.
 
     Returns the names of the hosts whose keys are not known. Those that were not read are not contacted.
@@ -33,7 +34,7 @@ def provisional_cluster(name: str, given: Sequence[GivenHost], key_file: Path | 
     loaded = read_bytes(initial(name, given, key_file=key_file).encode(), path, require_secrets=False)
     if loaded.cluster is None:
         raise RefusedError("; ".join(problem.message for problem in loaded.errors))
-    return loaded.cluster
+    return resolve_cluster(loaded.cluster)
 
 
 def survey_hosts(cluster: Cluster, listener: ReportListener) -> tuple[Mapping[str, Survey], Report]:

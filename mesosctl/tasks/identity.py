@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from mesosctl.facts import Facts
 from mesosctl.facts.identity import ClusterRecord
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import Cluster, DeclaredCluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.origins import ZooKeeperIds
 from mesosctl.resources.program import STATE_DIR
@@ -82,7 +82,7 @@ def own_addresses(facts: Facts) -> set[str]:
 
 
 @once_per_cluster
-def servers(cluster: Cluster) -> tuple[Host, ...]:
+def servers(cluster: DeclaredCluster) -> tuple[Host, ...]:
     """The ZooKeeper servers and masters."""
     return tuple(host for host in cluster.hosts if host.roles & SERVERS)
 

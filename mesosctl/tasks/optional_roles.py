@@ -31,7 +31,7 @@ def drop_unsupported_roles(cluster: Cluster, facts: Mapping[str, Facts]) -> Clus
         else:
             unsupported += [earlier for earlier in known.unsupported if earlier.address == host.entry]
 
-    return learned.applied(cluster, replace(known, unsupported=tuple(unsupported)))
+    return learned.apply_to(cluster, replace(known, unsupported=tuple(unsupported)))
 
 
 def _find_unsupported_roles(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Unsupported]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import Cluster, DeclaredCluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Capability
 from mesosctl.settings.reader import KeyPath
@@ -49,7 +49,7 @@ class Port:
 
 
 @once_per_cluster
-def of_role(cluster: Cluster, role: Role) -> tuple[Port, ...]:
+def of_role(cluster: DeclaredCluster, role: Role) -> tuple[Port, ...]:
     """The ports of the hosts with a role. The first is the one for clients."""
     match role:
         case Role.ZOOKEEPER:
@@ -99,7 +99,7 @@ def of_role(cluster: Cluster, role: Role) -> tuple[Port, ...]:
             return tuple(_monitoring(cluster))
 
 
-def _monitoring(cluster: Cluster) -> Iterator[Port]:
+def _monitoring(cluster: DeclaredCluster) -> Iterator[Port]:
     settings = cluster.settings(Monitoring)
     yield Port(
         settings.port, "Prometheus", path=("monitoring", "port"), program="mesos-prometheus", callers=_MONITORING
@@ -119,7 +119,7 @@ def _monitoring(cluster: Cluster) -> Iterator[Port]:
         )
 
 
-def _zookeeper(cluster: Cluster) -> Iterator[Port]:
+def _zookeeper(cluster: DeclaredCluster) -> Iterator[Port]:
     def port(number: int, what: str, *key: str, callers: frozenset[Role] = frozenset()) -> Port:
         return Port(number, what, path=("zookeeper", *key), program="zookeeper", callers=callers)
 
@@ -145,7 +145,7 @@ def is_port(text: str) -> bool:
     return bool(re.fullmatch(r"[1-9][0-9]{0,4}", text)) and int(text) <= 65535
 
 
-def listening(cluster: Cluster, host: Host) -> Iterator[Port]:
+def listening(cluster: DeclaredCluster, host: Host) -> Iterator[Port]:
     """The ports on which a host will listen, including sshd's, which the guide's start scripts use between nodes."""
     yield Port(host.sshd_port, "sshd", path=("ssh", "port"), program="sshd", callers=frozenset({Role.MASTER}))
     for role in filter(host.has, Role):

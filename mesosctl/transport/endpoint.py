@@ -11,7 +11,7 @@ import threading
 from dataclasses import replace
 from pathlib import Path
 
-from mesosctl.model import Cluster, Host, Secret, Ssh
+from mesosctl.model import DeclaredCluster, Host, Secret, Ssh
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.support.frozen import frozen
 from mesosctl.transport.ssh_config import Settings, SshConfiguration
@@ -64,7 +64,7 @@ class SshEndpoint:
 class Endpoints:
     """Resolves hosts; reads each OpenSSH configuration once. Shared by all threads."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: DeclaredCluster) -> None:
         self._cluster = cluster
         self._configurations: dict[Path | None, SshConfiguration | None] = {}
         self._lock = threading.Lock()
@@ -186,19 +186,19 @@ def destination(host: Host) -> tuple[str, Ssh]:
     return address, replace(host.ssh, port=port) if port else host.ssh
 
 
-def member(cluster: Cluster, host: str) -> Host | None:
+def member(cluster: DeclaredCluster, host: str) -> Host | None:
     """The host with this name or address. URLs have both in lower case."""
     return _members(cluster).get(host.lower())
 
 
 @once_per_cluster
-def _members(cluster: Cluster) -> dict[str, Host]:
+def _members(cluster: DeclaredCluster) -> dict[str, Host]:
     by_alias = {alias.lower(): host for host in reversed(cluster.hosts) for alias in host.aliases}
     return by_alias | {host.name.lower(): host for host in cluster.hosts}
 
 
 @once_per_cluster
-def _places(cluster: Cluster) -> dict[str | tuple[str, int], Host]:
+def _places(cluster: DeclaredCluster) -> dict[str | tuple[str, int], Host]:
     """The hosts by name, and by address and SSH port; the first one if several share these."""
     places: dict[str | tuple[str, int], Host] = {}
     for host in cluster.hosts:

@@ -12,7 +12,7 @@ from collections.abc import Container, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from enum import StrEnum
 
-from mesosctl.model import Cluster, Host
+from mesosctl.model import DeclaredCluster, Host
 from mesosctl.model.known_hosts import KnownHosts, known_name
 from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.state import ClusterState
@@ -56,7 +56,7 @@ class HostKeyScan:
         return any(key.source == INVENTORY for key in self.stored)
 
 
-def scan(cluster: Cluster, hosts: Sequence[Host], *, parallel: int = 32) -> list[HostKeyScan]:
+def scan(cluster: DeclaredCluster, hosts: Sequence[Host], *, parallel: int = 32) -> list[HostKeyScan]:
     """Ask hosts, and the bastions before them, for their keys, `parallel` at a time.
 
     The results of bastions come first, then those of hosts in their order.
@@ -74,7 +74,7 @@ def scan(cluster: Cluster, hosts: Sequence[Host], *, parallel: int = 32) -> list
     return sorted(scans, key=lambda finding: order.get(finding.host, -1))
 
 
-def listed(cluster: Cluster, hosts: Sequence[Host]) -> list[HostKeyScan]:
+def listed(cluster: DeclaredCluster, hosts: Sequence[Host]) -> list[HostKeyScan]:
     """The stored keys of hosts and their bastions. Does not contact them: the state is known or unknown."""
     endpoints, trusted = Endpoints(cluster), TrustedKeys(ClusterState(cluster.state_dir).known_hosts)
     by_address: dict[tuple[str, int], HostKeyScan] = {}
@@ -89,7 +89,7 @@ def listed(cluster: Cluster, hosts: Sequence[Host]) -> list[HostKeyScan]:
 
 
 class _Scanner:
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: DeclaredCluster) -> None:
         self.transport = SshTransport(cluster)
         self.found: dict[tuple[str, int], HostKeyScan] = {}
         self._lock = threading.Lock()
@@ -143,13 +143,13 @@ def _finding(
     )
 
 
-def verifiable(cluster: Cluster, hosts: Iterable[Host]) -> list[Host]:
+def verifiable(cluster: DeclaredCluster, hosts: Iterable[Host]) -> list[Host]:
     """The hosts for which this machine has a key, or an authority. None is contacted."""
     endpoints, trusted = Endpoints(cluster), TrustedKeys(ClusterState(cluster.state_dir).known_hosts)
     return [host for host in hosts if (stored := trusted.stored(endpoints.of(host))).keys or stored.authorities]
 
 
-def store(cluster: Cluster, findings: Iterable[HostKeyScan]) -> None:
+def store(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> None:
     """Store the keys that servers presented in the cluster's known_hosts, replacing older ones.
 
     Lines of other servers stay. One writer at a time, by rename. Raises MesosctlError if it cannot be written.
@@ -166,7 +166,7 @@ def store(cluster: Cluster, findings: Iterable[HostKeyScan]) -> None:
         write_private(state.known_hosts, "".join(f"{line}\n" for line in [*kept, *added] if line))
 
 
-def not_stored(cluster: Cluster, findings: Iterable[HostKeyScan]) -> list[HostKeyScan]:
+def not_stored(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> list[HostKeyScan]:
     """The servers whose keys `store` would write."""
     try:
         known = KnownHosts(ClusterState(cluster.state_dir).known_hosts)

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from mesosctl.errors import MesosctlError
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.support.addresses import is_loopback
 from mesosctl.transport import NoTunnel
 from mesosctl.transport.endpoint import Endpoints, destination, member
@@ -39,7 +39,7 @@ class Way(Enum):
 class Routes:
     """The ways to the hosts of a cluster. With `via_ssh`, all of them are tunnels. Shared by all threads."""
 
-    def __init__(self, cluster: Cluster, *, via_ssh: bool = False) -> None:
+    def __init__(self, cluster: DeclaredCluster, *, via_ssh: bool = False) -> None:
         self._cluster = cluster
         self._endpoints = Endpoints(cluster)
         self._always_tunnels = via_ssh or any(host.ssh.address for host in cluster.hosts)

@@ -25,7 +25,7 @@ from typing import Any, BinaryIO
 from paramiko import Channel, ChannelException, MissingHostKeyPolicy, PKey, SSHClient, SSHConfig, SSHException
 from paramiko.common import OPEN_FAILED_CONNECT_FAILED
 
-from mesosctl.model import Cluster, Host
+from mesosctl.model import DeclaredCluster, Host
 from mesosctl.model.state import ClusterState
 from mesosctl.transport import Completed, TransportError
 from mesosctl.transport.endpoint import Endpoints, SshEndpoint
@@ -60,7 +60,7 @@ NO_ALIASES = SSHConfig()
 class SshTransport:
     """Opens connections to the hosts of a cluster; shared by all threads of a run."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: DeclaredCluster) -> None:
         state = ClusterState(cluster.state_dir)
         self._endpoints = Endpoints(cluster)
         self._trusted = TrustedKeys(state.known_hosts)
@@ -446,7 +446,7 @@ class SshConnection:
 class OnlyKey(SshTransport):
     """Logs in with the key of one file, and neither with another key nor with a password."""
 
-    def __init__(self, cluster: Cluster, key: Path) -> None:
+    def __init__(self, cluster: DeclaredCluster, key: Path) -> None:
         super().__init__(cluster)
         self._keyring = OneKey(ClusterState(cluster.state_dir).operator_key, key)
 
@@ -459,6 +459,6 @@ class OnlyKey(SshTransport):
 class WithoutOperatorKey(SshTransport):
     """Logs in with everything except the cluster's own key, wherever that is named."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: DeclaredCluster) -> None:
         super().__init__(cluster)
         self._keyring = WithoutClusterKey(ClusterState(cluster.state_dir).operator_key)

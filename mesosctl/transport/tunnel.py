@@ -10,7 +10,7 @@ from paramiko import Channel, ChannelException, SSHException
 from paramiko.common import OPEN_FAILED_CONNECT_FAILED
 
 from mesosctl.errors import MesosctlError
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.support.addresses import is_loopback
 from mesosctl.transport import NoTunnel, TransportError
 from mesosctl.transport.endpoint import Endpoints, member
@@ -32,7 +32,7 @@ class Forwarder:
     Shared by all threads.
     """
 
-    def __init__(self, cluster: Cluster, *, may_ask: bool = True) -> None:
+    def __init__(self, cluster: DeclaredCluster, *, may_ask: bool = True) -> None:
         """`may_ask`: whether a login may ask for a password or a passphrase."""
         self._cluster = cluster
         self._endpoints = Endpoints(cluster)

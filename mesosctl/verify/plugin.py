@@ -12,6 +12,7 @@ import pytest
 from mesosctl.errors import MesosctlError
 from mesosctl.inventory.find import find_inventory
 from mesosctl.inventory.load import load_inventory
+from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Host
 from mesosctl.verify.checks import MARK
 from mesosctl.verify.fixtures import Fixtures, place_of
@@ -26,7 +27,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     try:
-        cluster = load_inventory(find_inventory(config.getoption("mesosctl_inventory")))
+        cluster = resolve_cluster(load_inventory(find_inventory(config.getoption("mesosctl_inventory"))))
         specs = config.getoption("hosts", None)  # testinfra's option, if its plugin is loaded
         hosts: Sequence[Host] = select_hosts(cluster, specs.split(","), source="--hosts") if specs else cluster.hosts
     except MesosctlError as error:

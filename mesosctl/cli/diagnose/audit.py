@@ -16,6 +16,7 @@ from mesosctl.engine.audit import by_time, from_hosts, joined, of_run, records, 
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.requests import collect
 from mesosctl.inventory.load import load_inventory
+from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model.report import Report
 from mesosctl.support.text import duration, host_list
 from mesosctl.tasks.mesos import logins
@@ -59,7 +60,7 @@ def audit(
     hosts and listed among the runs. Hosts that are down are named; with --requests or --login the exit code is then 1.
     """
     _check_options(run_id, login, requests)
-    cluster = load_inventory(inventory, require_secrets=False)
+    cluster = resolve_cluster(load_inventory(inventory, require_secrets=False))
     entries = list(records(cluster))
     code = ExitCode.OK
     if everyone:

@@ -25,6 +25,7 @@ from mesosctl.distribution.offline import contents, requirements
 from mesosctl.distribution.offline.contents import BundledFile, OfflineBundle, TargetSystem
 from mesosctl.distribution.offline.create import BundleMaker
 from mesosctl.errors import ExitCode
+from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.operations.setup.create_bundle import BundleCreated, BundlePlan, CreateBundle, systems_of_hosts
 from mesosctl.support.text import plural
 
@@ -99,7 +100,7 @@ def create(
     createrepo_c for the RHEL family, and a Docker engine for images. If it is interrupted, run it again: it continues
     where it stopped.
     """
-    cluster = load(inventory, require_secrets=False)
+    cluster = resolve_cluster(load(inventory, require_secrets=False))
     named = [requirements.named(name, arch or platform.machine()) for name in systems]
     ticker = Ticker()
     operation = CreateBundle(

@@ -13,6 +13,7 @@ from mesosctl.cli.screen import render as render_result
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.edition_choice import describe_assumption
 from mesosctl.inventory.load import load_inventory
+from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster
 from mesosctl.operations.setup.file_trees import SHARED, FileTrees, write_files
 from mesosctl.support.text import plural
@@ -37,7 +38,7 @@ def render(directory: Path, inventory: Path, family: str, force: bool, dry_run: 
     DIR. In a cluster of thousands of hosts, a file that names all of them and is the same on all would fill the disk:
     it is in DIR/_shared instead, laid out likewise.
     """
-    cluster = load_inventory(inventory)
+    cluster = resolve_cluster(load_inventory(inventory))
     trees = write_files(cluster, family, directory, force=force, dry_run=dry_run)
     if dry_run:
         return would(f"write {trees.count} files for {plural(len(trees.by_host), 'host')} to {directory}", output)

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator
 from mesosctl.clients.answers import RouteAnswer
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.inspection.apps.secrets import old_values
-from mesosctl.model import Cluster, Role
+from mesosctl.model import DeclaredCluster, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.shared.marathon_model.acme_names import may_order
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
@@ -70,7 +70,7 @@ class AppAccess:
         return (f"{closed[0].url} does not answer: {closed[0].message}; {advice}",)
 
 
-def access_of(marathon: MarathonClient, cluster: Cluster | None, id: str) -> AppAccess:
+def access_of(marathon: MarathonClient, cluster: DeclaredCluster | None, id: str) -> AppAccess:
     """The inventory is optional."""
     overview = marathon.overview(id)
     if overview is None:
@@ -85,7 +85,7 @@ def access_of(marathon: MarathonClient, cluster: Cluster | None, id: str) -> App
     )
 
 
-def services_before_verdicts(marathon: MarathonClient, cluster: Cluster | None) -> ClusterServices:
+def services_before_verdicts(marathon: MarathonClient, cluster: DeclaredCluster | None) -> ClusterServices:
     """The ingress and the names of a cluster whose Marathon gives no verdict."""
     if cluster:
         has_ingress, has_names = bool(cluster.with_role(Role.INGRESS)), bool(cluster.with_role(Role.NAMES))
@@ -100,7 +100,7 @@ def _old_secret_warning(id: str, names: Iterable[str]) -> AppWarning:
     return AppWarning(code=WarningCode.OLD_SECRET, message=message, fix=f"mesosctl app restart {id}")
 
 
-def _access_before_overviews(marathon: MarathonClient, cluster: Cluster | None, id: str) -> AppAccess:
+def _access_before_overviews(marathon: MarathonClient, cluster: DeclaredCluster | None, id: str) -> AppAccess:
     urls, warnings = list[AppUrl](), list[AppWarning]()
     ingress = marathon.routes(id) if not cluster or cluster.with_role(Role.INGRESS) else None
     if ingress and (cluster or ingress.attached):
@@ -121,7 +121,7 @@ def _access_before_overviews(marathon: MarathonClient, cluster: Cluster | None, 
     )
 
 
-def _ingress_facts(marathon: MarathonClient, cluster: Cluster | None) -> IngressFacts:
+def _ingress_facts(marathon: MarathonClient, cluster: DeclaredCluster | None) -> IngressFacts:
     """Without an inventory the usual settings are assumed."""
     if not cluster:
         return IngressFacts(has_https=marathon.url.startswith("https:"))
@@ -136,7 +136,9 @@ def _ingress_facts(marathon: MarathonClient, cluster: Cluster | None) -> Ingress
     )
 
 
-def _intended_urls(id: str, answer: RouteAnswer, facts: IngressFacts, cluster: Cluster | None) -> Iterator[AppUrl]:
+def _intended_urls(
+    id: str, answer: RouteAnswer, facts: IngressFacts, cluster: DeclaredCluster | None
+) -> Iterator[AppUrl]:
     route = IngressRoute(id, answer.index, groups=answer.groups, hosts=answer.hosts, paths=answer.paths[:1])
     if not facts.serves(route):
         if facts.is_reported:
@@ -166,7 +168,7 @@ def _intended_urls(id: str, answer: RouteAnswer, facts: IngressFacts, cluster: C
         )
 
 
-def _trial(cluster: Cluster | None, urls: Iterable[AppUrl]) -> str:
+def _trial(cluster: DeclaredCluster | None, urls: Iterable[AppUrl]) -> str:
     if not cluster or not cluster.secure or not cluster.with_role(Role.INGRESS):
         return ""
     usable = (url for url in urls if url.state != UrlState.NOT_SERVED and url.url.startswith("https:"))
@@ -178,7 +180,7 @@ def _trial(cluster: Cluster | None, urls: Iterable[AppUrl]) -> str:
     return shlex.join(["curl", "--cacert", authorities, "--connect-to", f"::{ingress}", url])
 
 
-def _is_certified(cluster: Cluster, name: str) -> bool:
+def _is_certified(cluster: DeclaredCluster, name: str) -> bool:
     """Whether the name's certificate comes from the cluster's own authority. A wildcard stands for one label."""
     settings = cluster.settings(Ingress)
     if settings.acme and may_order(name, settings.acme.domains):

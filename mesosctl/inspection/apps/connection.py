@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from mesosctl.clients.sandbox import Agents
     from mesosctl.clients.state import Instance
     from mesosctl.inspection.apps.logs import TaskLogs
-    from mesosctl.model import Cluster
+    from mesosctl.model import DeclaredCluster
     from mesosctl.transport.http import HttpServer, Login
 
 PASSWORD_VARIABLE = "MESOSCTL_PASSWORD"
@@ -77,19 +77,19 @@ class ClusterConnection(ClusterApis):
         self._ask_password = ask_password
         self._find_dev = find_dev
         self._catching_up = threading.Lock()
-        self._newest: Cluster | None = None
+        self._newest: DeclaredCluster | None = None
         url = find_marathon(selection.url) or self._dev_url()
         super().__init__(None, url=url, ca_file=selection.ca_file, via_ssh=selection.via_ssh)
 
     @classmethod
-    def through_ssh(cls, cluster: Cluster) -> ClusterConnection:
+    def through_ssh(cls, cluster: DeclaredCluster) -> ClusterConnection:
         """The connection of an operation on hosts. Its cluster counts, whichever Marathon the environment names."""
         connection = cls(MarathonSelection(inventory=str(cluster.path)))
         connection.cluster, connection._url, connection._via_ssh = cluster, None, True
         return connection
 
     @functools.cached_property
-    def cluster(self) -> Cluster | None:
+    def cluster(self) -> DeclaredCluster | None:
         """None if Marathon's address is enough. Raises InvalidInventory, UsageError."""
         if self._url and not self._via_ssh:
             return None
@@ -111,7 +111,7 @@ class ClusterConnection(ClusterApis):
             return self._caught_up(cluster)
         return cluster
 
-    def _caught_up(self, cluster: Cluster) -> Cluster:
+    def _caught_up(self, cluster: DeclaredCluster) -> DeclaredCluster:
         """The cluster with the secrets that its masters have now, if SSH reaches one. They are asked only once."""
         from mesosctl.inspection.catch_up import catch_up, leave_namesake
         from mesosctl.inventory.load import load_inventory
@@ -126,7 +126,7 @@ class ClusterConnection(ClusterApis):
                 self._newest = reload()
             return self._newest
 
-    def _renewed(self, former: Cluster, url: str, login: Login | None) -> HttpServer | None:
+    def _renewed(self, former: DeclaredCluster, url: str, login: Login | None) -> HttpServer | None:
         """Follows a rotation that another control machine has made. A login of --user stays."""
         from mesosctl.clients import endpoints
 
@@ -139,7 +139,7 @@ class ClusterConnection(ClusterApis):
         successors = dict(zip(endpoints.logins(former, url), endpoints.logins(current, url), strict=True))
         return self._server(url, login and successors.get(login, login))
 
-    def require_inventory(self) -> Cluster:
+    def require_inventory(self) -> DeclaredCluster:
         """Raises UsageError, which names what has selected a Marathon instead."""
         if self.cluster:
             return self.cluster

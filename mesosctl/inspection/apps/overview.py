@@ -19,7 +19,7 @@ from mesosctl.clients.state import Instance, states
 from mesosctl.clients.volumes import Connect
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.model import Cluster, Role
+from mesosctl.model import DeclaredCluster, Role
 from mesosctl.support.text import host_list
 
 Row = TypeVar("Row", "AgentOverview", "TaskOverview")
@@ -91,7 +91,7 @@ class TaskOverview:
 class Overview:
     """Asks the master when it is created. Raises MesosctlError."""
 
-    def __init__(self, master: Master, cluster: Cluster | None, to_agent: Connect | None = None) -> None:
+    def __init__(self, master: Master, cluster: DeclaredCluster | None, to_agent: Connect | None = None) -> None:
         self._to_agent = to_agent
         self._master = master
         self._hosts = cluster.with_role(Role.AGENT) if cluster else None

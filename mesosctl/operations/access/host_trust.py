@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 
 from mesosctl.errors import UsageError
-from mesosctl.model import Cluster, Host
+from mesosctl.model import DeclaredCluster, Host
 from mesosctl.settings import host_range
 from mesosctl.settings.kinds import Wrong
 from mesosctl.tasks.identity import servers
@@ -47,7 +47,7 @@ class KeyDecision:
 
 @dataclass(frozen=True, slots=True)
 class TrustPlan:
-    cluster: Cluster
+    cluster: DeclaredCluster
     decisions: Sequence[KeyDecision]
 
     @property
@@ -81,7 +81,7 @@ class TrustPlan:
 
 
 def plan_trust(
-    cluster: Cluster, hosts: Sequence[Host], *, replace: Collection[str] = (), expect: Iterable[str] = ()
+    cluster: DeclaredCluster, hosts: Sequence[Host], *, replace: Collection[str] = (), expect: Iterable[str] = ()
 ) -> TrustPlan:
     """Ask the hosts and their bastions for their keys, and decide on each. Nothing is stored.
 
@@ -110,7 +110,7 @@ def plan_trust(
     return TrustPlan(cluster, decisions)
 
 
-def hosts_without_keys(cluster: Cluster, selected: Sequence[Host]) -> list[Host]:
+def hosts_without_keys(cluster: DeclaredCluster, selected: Sequence[Host]) -> list[Host]:
     """The hosts that the cluster has no key for, of those that a run on the `selected` ones logs in to."""
     contacted = {host.name for host in (*selected, *servers(cluster))}
     return [host for host in cluster.hosts if host.name in contacted and not host.host_keys]

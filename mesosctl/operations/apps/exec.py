@@ -19,7 +19,7 @@ from mesosctl.clients.task_session import (
 )
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.lookup import find
-from mesosctl.model import Cluster, Role
+from mesosctl.model import DeclaredCluster, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.support.frozen import frozen
 
@@ -57,10 +57,11 @@ def exec_target(
     return ExecTarget(place=place, had_choice=had_choice, open=partial(TaskSession, agent, running[task]))
 
 
-def _over_ssh(cluster: Cluster, hostname: str, container: ContainerId) -> Callable[[], AttachableSession]:
+def _over_ssh(cluster: DeclaredCluster, hostname: str, container: ContainerId) -> Callable[[], AttachableSession]:
     """Opens a session at the Docker engine of an agent's host. Other tasks are entered without these imports."""
     from mesosctl.clients.docker_session import DockerSession
     from mesosctl.engine.command import PATH
+    from mesosctl.inventory.resolve import resolve_cluster
     from mesosctl.tasks.common import agent_hostname
     from mesosctl.tasks.mesos.flags import agent_flags
     from mesosctl.transport.ssh import SshTransport
@@ -72,7 +73,7 @@ def _over_ssh(cluster: Cluster, hostname: str, container: ContainerId) -> Callab
             where=hostname,
             fix="add that host to the inventory, or choose another instance with --instance",
         )
-    flags = agent_flags(cluster, host)
+    flags = agent_flags(resolve_cluster(cluster), host)
     socket = flags.get("docker_socket", "/var/run/docker.sock")
     docker = ["env", f"PATH={PATH}", flags.get("docker", "docker"), "--host", f"unix://{socket}"]
     return lambda: DockerSession(SshTransport(cluster), host, f"mesos-{container['value']}", docker=docker)

@@ -24,7 +24,7 @@ from msgspec.structs import replace
 from mesosctl.engine.lock import LocalLock, owner
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory.load import Loaded, read_bytes
-from mesosctl.model import Cluster, folders
+from mesosctl.model import DeclaredCluster, folders
 from mesosctl.model.private_files import keep_copy, state_folder, write_private
 from mesosctl.model.record import folder_with_id, known_routes, likeliest_folder, parse_record, read_cached
 from mesosctl.model.report import new_run_id
@@ -71,7 +71,7 @@ class NamedFiles(NamedTuple):
     others: list[Path]
 
 
-def collect(inventory: Path, loaded: Loaded, cluster: Cluster, data: Data | None = None) -> Contents:
+def collect(inventory: Path, loaded: Loaded, cluster: DeclaredCluster, data: Data | None = None) -> Contents:
     """Collect the files of this machine. Raises OSError."""
     folder = inventory.absolute().parent
     contents = Contents(
@@ -123,7 +123,7 @@ def remember(contents: Contents, inventory: Path | None = None) -> None:
 @contextmanager
 def locked(contents: Contents, inventory: Path) -> Iterator[None]:
     """Keep operations from using this machine's files of a cluster. Raises RefusedError if one is running."""
-    placeholder = Cluster(
+    placeholder = DeclaredCluster(
         name=contents.cluster, hosts=(), path=inventory, state_dir=folder_for(contents, inventory).folder
     )
     lock = LocalLock(placeholder, new_run_id(), "state import")
@@ -276,7 +276,7 @@ def is_in_git(path: Path) -> bool:
     return False
 
 
-def _state_files(cluster: Cluster) -> list[Path]:
+def _state_files(cluster: DeclaredCluster) -> list[Path]:
     state = cluster.state_dir
     return [path for path in sorted(state.iterdir()) if _is_kept(path)] if state.is_dir() else []
 

@@ -10,7 +10,7 @@ from mesosctl.clients.endpoints import require_vault
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inspection.disasters import lost_data
 from mesosctl.inventory.load import read
-from mesosctl.model import Cluster, Secret
+from mesosctl.model import DeclaredCluster, Secret
 from mesosctl.operations.backup import control_machine, instances, previous, sealed, secret_keys, trees, znodes
 from mesosctl.operations.backup.contents import Contents, Data
 from mesosctl.operations.base import Outcome, Plan
@@ -62,7 +62,9 @@ def record_written(
     return BackupWritten(contents=contents, size=file.stat().st_size, kept=kept, pauses=pauses)
 
 
-def collect(inventory: Path, cluster: Cluster | None = None, data: Data | None = None) -> tuple[Contents, list[str]]:
+def collect(
+    inventory: Path, cluster: DeclaredCluster | None = None, data: Data | None = None
+) -> tuple[Contents, list[str]]:
     """Return what a file will hold, and lines that describe this machine's part. Raises MesosctlError."""
     loaded = read(inventory, require_secrets=cluster is not None, uses_proxy=False)
     if loaded.cluster is None:

@@ -22,7 +22,7 @@ from mesosctl.facts import Facts
 from mesosctl.inspection import disasters
 from mesosctl.inventory import edit
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.places import PlaceKind
+from mesosctl.model.addresses import AddressKind
 from mesosctl.operations.backup import server_files, trees
 from mesosctl.operations.backup.recovery_steps import BEFORE_MARATHON, DECISIVE, run_steps, stop
 from mesosctl.operations.backup.server_files import ServerState
@@ -219,7 +219,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
 
 def _may_be_forwarded(host: Host) -> bool:
     """Whether SSH goes somewhere else than to the address at which the other hosts reach it."""
-    return bool(host.ssh.address or (host.place and host.place.kind in (PlaceKind.FOUND, PlaceKind.GIVEN)))
+    return bool(host.ssh.address or (host.place and host.place.kind in (AddressKind.FOUND, AddressKind.GIVEN)))
 
 
 def _knocks(cluster: Cluster, lost: Sequence[Host]) -> str:

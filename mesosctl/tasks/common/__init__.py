@@ -6,9 +6,9 @@ This module has the small ones: users, addresses and ZooKeeper's URL.
 from __future__ import annotations
 
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster, Credentials, Host, Role
+from mesosctl.model import Cluster, Credentials, DeclaredCluster, Host, Role
+from mesosctl.model.addresses import AddressKind
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.model.places import PlaceKind
 from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import bracketed
@@ -45,7 +45,7 @@ def configuration_directory(cluster: Cluster) -> str:
     return "/etc/mesos" if cluster.mesos.prefix == "/usr" else f"{cluster.mesos.prefix}/etc/mesos"
 
 
-def agent_hostname(cluster: Cluster, host: Host) -> str:
+def agent_hostname(cluster: DeclaredCluster, host: Host) -> str:
     """The name under which a host's agent registers."""
     if given := cluster.agent(host).flags.get("hostname"):
         return given
@@ -56,7 +56,7 @@ def agent_hostname(cluster: Cluster, host: Host) -> str:
 
 def is_in_dns(host: Host) -> bool:
     """Whether the other hosts resolve the entry without our help."""
-    return host.place is not None and host.place.kind is PlaceKind.RESOLVED
+    return host.place is not None and host.place.kind is AddressKind.RESOLVED
 
 
 def is_named_after_foreign_address(host: Host) -> bool:
@@ -76,7 +76,7 @@ def zookeeper_url(cluster: Cluster, path: str, *, login: bool = True) -> str:
     return f"zk://{_login(cluster.zookeeper.credentials if login else None)}{servers}{path}" if servers else ""
 
 
-def zookeeper_logins(cluster: Cluster) -> tuple[str, ...]:
+def zookeeper_logins(cluster: DeclaredCluster) -> tuple[str, ...]:
     """The logins, as user:password, to which the data of Mesos and Marathon belong. The first one is in use."""
     zookeeper = cluster.zookeeper
     logins = (zookeeper.credentials, *zookeeper.other_logins) if zookeeper.credentials else ()

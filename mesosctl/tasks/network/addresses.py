@@ -22,7 +22,7 @@ from ipaddress import ip_address
 from mesosctl.facts import Facts
 from mesosctl.facts.network import Interface
 from mesosctl.model import Cluster, Host, Role, learned
-from mesosctl.model.places import Place, PlaceKind
+from mesosctl.model.addresses import AddressKind, ClusterAddress
 from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.tasks.common import is_in_dns
 from mesosctl.tasks.earlier_releases import named_hosts
@@ -65,9 +65,9 @@ def _resolve_each_host_once(cluster: Cluster, facts: Mapping[str, Facts]) -> Clu
     return _set_addresses(cluster, places.values())
 
 
-def _set_addresses(cluster: Cluster, places: Iterable[Place]) -> Cluster:
+def _set_addresses(cluster: Cluster, places: Iterable[ClusterAddress]) -> Cluster:
     known = replace(cluster.origins.learned, places=tuple(sorted(places, key=lambda place: place.entry)))
-    return cluster if known == cluster.origins.learned else learned.applied(cluster, known)
+    return cluster if known == cluster.origins.learned else learned.apply_to(cluster, known)
 
 
 class AddressFinder:
@@ -78,9 +78,9 @@ class AddressFinder:
         self._facts = {host.name: facts[host.name] for host in cluster.hosts if host.name in facts}
         self._is_single_host = len(cluster.hosts) == 1
 
-    def find_address(self, host: Host) -> Place | None:
+    def find_address(self, host: Host) -> ClusterAddress | None:
         """Return the host's address, or None if its entry is the address or nothing better is known."""
-        if host.place and host.place.kind is PlaceKind.GIVEN:
+        if host.place and host.place.kind is AddressKind.GIVEN:
             return self._note_how_agent_listens(host, host.place)
 
         facts = self._facts.get(host.name)
@@ -130,11 +130,11 @@ class AddressFinder:
 
     # Rules 2 to 4
 
-    def _resolve_entry(self, host: Host, facts: Facts) -> Place | None:
+    def _resolve_entry(self, host: Host, facts: Facts) -> ClusterAddress | None:
         """Return the host's own address to which its entry resolves, if there is one."""
         if self._is_single_host and is_loopback(host.entry):
-            return Place(entry=host.entry, ip="127.0.0.1", kind=PlaceKind.RESOLVED)
-        if host.place and host.place.kind is PlaceKind.FOUND:
+            return ClusterAddress(entry=host.entry, ip="127.0.0.1", kind=AddressKind.RESOLVED)
+        if host.place and host.place.kind is AddressKind.FOUND:
             return None  # the other hosts would only repeat the line that we wrote into their /etc/hosts
 
         # Debian resolves a host's own name to 127.0.1.1, so the host itself is the last one to ask.
@@ -147,40 +147,40 @@ class AddressFinder:
         # Prefer the present address, and then the IP version that the cluster uses.
         best = min(matches, key=lambda ip: (ip != host.ip, (":" in ip) != self._uses_ipv6, ip))
         is_known_to_all = all(best in answer for answer in self._list_peer_lookups(host))
-        kind = PlaceKind.RESOLVED if is_known_to_all else self._choose_kind(host, facts)
-        return Place(entry=host.entry, ip=best, kind=kind)
+        kind = AddressKind.RESOLVED if is_known_to_all else self._choose_kind(host, facts)
+        return ClusterAddress(entry=host.entry, ip=best, kind=kind)
 
-    def _keep_current_address(self, host: Host, facts: Facts) -> Place | None:
+    def _keep_current_address(self, host: Host, facts: Facts) -> ClusterAddress | None:
         """Return the address that the host already uses. A new network card or a DNS outage must not move a host."""
         usable = {ip for ip in facts.network.addresses if not is_loopback(ip)}
         in_use = {host.ip} & usable or own_addresses(facts) & usable
         if len(in_use) != 1:
             return None
-        return Place(entry=host.entry, ip=in_use.pop(), kind=self._choose_kind(host, facts))
+        return ClusterAddress(entry=host.entry, ip=in_use.pop(), kind=self._choose_kind(host, facts))
 
-    def _take_only_candidate(self, host: Host, facts: Facts) -> Place | None:
+    def _take_only_candidate(self, host: Host, facts: Facts) -> ClusterAddress | None:
         """Return the host's only candidate. A host without peers may also use the address that we logged in at."""
         candidates = self.list_candidates(host)
         can_use_login_address = self._is_single_host and facts.network.login_address in candidates
         if len(candidates) != 1 and not can_use_login_address:
             return None
-        return Place(entry=host.entry, ip=candidates[0], kind=self._choose_kind(host, facts))
+        return ClusterAddress(entry=host.entry, ip=candidates[0], kind=self._choose_kind(host, facts))
 
-    def _resolve_through_peers(self, host: Host) -> Place | None:
+    def _resolve_through_peers(self, host: Host) -> ClusterAddress | None:
         """Return the address of a host without facts, as the others resolve it. Its own facts overrule this later."""
         resolved = self._merge_peer_lookups(host)
         if self._is_named_by_peers(host):
             return self._keep_name(host, resolved)
-        return Place(entry=host.entry, ip=resolved[0], kind=PlaceKind.RESOLVED) if resolved else None
+        return ClusterAddress(entry=host.entry, ip=resolved[0], kind=AddressKind.RESOLVED) if resolved else None
 
-    def _choose_kind(self, host: Host, facts: Facts) -> PlaceKind:
+    def _choose_kind(self, host: Host, facts: Facts) -> AddressKind:
         """Return the kind of an address that not all hosts get from DNS at the moment.
 
         A `FOUND` address is written into /etc/hosts, where it would outlive a change in DNS. So a name that has once
         led to the host stays `RESOLVED`.
         """
         was_own = not is_loopback(host.ip) and host.ip in (*facts.network.addresses, *own_addresses(facts))
-        return PlaceKind.RESOLVED if was_own and is_in_dns(host) else PlaceKind.FOUND
+        return AddressKind.RESOLVED if was_own and is_in_dns(host) else AddressKind.FOUND
 
     # Hosts that an earlier release has configured by name
 
@@ -210,14 +210,16 @@ class AddressFinder:
     def _configured_peers(self) -> set[str]:
         return {address for facts in self._facts.values() for address in named_hosts.configured_peers(facts)}
 
-    def _keep_name(self, host: Host, resolved: Sequence[str]) -> Place | None:
+    def _keep_name(self, host: Host, resolved: Sequence[str]) -> ClusterAddress | None:
         """Return the host's name as its address, together with the IP addresses that it resolves to."""
         addresses = _sort_without_loopback(resolved)
         if not addresses:  # the name server may be down
-            return host.place if host.place and host.place.kind is PlaceKind.NAME else None
-        return Place(entry=host.entry, ip=addresses[0], further_ips=tuple(addresses[1:]), kind=PlaceKind.NAME)
+            return host.place if host.place and host.place.kind is AddressKind.NAME else None
+        return ClusterAddress(
+            entry=host.entry, ip=addresses[0], further_ips=tuple(addresses[1:]), kind=AddressKind.NAME
+        )
 
-    def _note_how_agent_listens(self, host: Host, place: Place) -> Place:
+    def _note_how_agent_listens(self, host: Host, place: ClusterAddress) -> ClusterAddress:
         facts = self._facts.get(host.name)
         return replace(place, agent_listens_on_all=named_hosts.agent_listens_on_all(facts)) if facts else place
 

@@ -22,4 +22,4 @@ def resolve_ssh_ports(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
             differing.append((host.name, port))
 
     known = replace(cluster.origins.learned, ssh_ports=tuple(sorted(differing)))
-    return cluster if known == cluster.origins.learned else learned.applied(cluster, known)
+    return cluster if known == cluster.origins.learned else learned.apply_to(cluster, known)

@@ -12,7 +12,7 @@ from typing import Any
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role, Ssh
-from mesosctl.model.places import Place, PlaceKind
+from mesosctl.model.addresses import AddressKind, ClusterAddress
 from mesosctl.model.record import Author, Member, Record, RecordedChange, by_address
 from mesosctl.tasks.earlier_releases.named_hosts import configured_peers
 from mesosctl.tasks.identity import own_addresses
@@ -184,7 +184,7 @@ def find_undone_changes(
         yield from [change for change in since if not machine or change.author.machine != machine][:1]
 
 
-def _map_known_addresses(cluster: Cluster) -> dict[str, Place]:
+def _map_known_addresses(cluster: Cluster) -> dict[str, ClusterAddress]:
     recorded = cluster.record.learned.places if cluster.record else ()
     return {place.entry: place for place in (*recorded, *cluster.origins.learned.places)}
 
@@ -204,7 +204,7 @@ def _export_settings(host: Host) -> dict[str, Any]:
     usual = Ssh()
     ssh = {key: getattr(host.ssh, key) for key in ("address", "user", "port", "jump")}
     settings = {
-        "address": host.address if host.place and host.place.kind is PlaceKind.GIVEN else "",
+        "address": host.address if host.place and host.place.kind is AddressKind.GIVEN else "",
         "ssh": {key: str(value) for key, value in ssh.items() if value != getattr(usual, key)},
         "zookeeper_id": str(host.zookeeper_id or ""),
         "attributes": dict(host.attributes),

@@ -33,7 +33,7 @@ def apply_cluster_record(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluste
     # If the cache has this revision, then this machine already knows what the record knows, and perhaps more.
     cached = read_cached(ClusterState(cluster.state_dir))
     if record.revision > (cached.revision if cached else 0):
-        cluster = learned.applied(cluster, record.learned)
+        cluster = learned.apply_to(cluster, record.learned)
     return cluster
 
 

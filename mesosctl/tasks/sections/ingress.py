@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import field
 
-from mesosctl.model.cluster import Cluster
+from mesosctl.model.cluster import DeclaredCluster
 from mesosctl.settings import formats as form
 from mesosctl.settings.fields import inventory_key, setting
 from mesosctl.settings.kinds import BOOLEAN, Integer, ListOf, Text, Wrong
@@ -115,5 +115,5 @@ class Ingress:
     def ranges(self) -> list[tuple[int, int]]:
         return [_parse_range(text) for text in self.service_ports]
 
-    def has_https(self, cluster: Cluster) -> bool:
+    def has_https(self, cluster: DeclaredCluster) -> bool:
         return bool(cluster.secure or self.certificates or self.acme)

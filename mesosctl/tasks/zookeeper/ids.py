@@ -27,7 +27,7 @@ def assign_zookeeper_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluste
 
     Raises RefusedError if no id is left for a new server.
     """
-    return learned.applied(cluster, replace(cluster.origins.learned, zookeeper=_plan_ids(cluster, facts)))
+    return learned.apply_to(cluster, replace(cluster.origins.learned, zookeeper=_plan_ids(cluster, facts)))
 
 
 def _plan_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
@@ -47,7 +47,7 @@ def _plan_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
 
     own = _read_own_ids(cluster, facts, [*configured, *recorded])
     known = ZooKeeperIds(servers=_pick_first_claims(cluster, [*own, *configured, *recorded]), retired=tuple(used))
-    members = learned.applied(cluster, replace(cluster.origins.learned, zookeeper=known)).with_role(Role.ZOOKEEPER)
+    members = learned.apply_to(cluster, replace(cluster.origins.learned, zookeeper=known)).with_role(Role.ZOOKEEPER)
     servers = {host.zookeeper_id or 0: host.address for host in members}
 
     if max(servers, default=0) > HIGHEST:

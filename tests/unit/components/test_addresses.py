@@ -203,7 +203,7 @@ def test_only_a_cluster_of_one_host_uses_loopback(listing):
     assert addresses(alone) == ["127.0.0.1"]
     assert not list(of_addresses(alone, facts))
 
-    grown = learned.applied(listing("localhost", AGENT), alone.origins.learned)
+    grown = learned.apply_to(listing("localhost", AGENT), alone.origins.learned)
     assert addresses(surveyed(grown, host(MASTER), host(AGENT))[0]) == [MASTER, AGENT]
 
 

@@ -21,8 +21,8 @@ from mesosctl.inspection.check.all_checks import findings
 from mesosctl.inventory.initial import initial, targets
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import GIVEN_ROLES, Cluster, FirewallMode, Role, learned
+from mesosctl.model.addresses import AddressKind, ClusterAddress
 from mesosctl.model.origins import Learned
-from mesosctl.model.places import Place, PlaceKind
 from mesosctl.problems import Severity
 from mesosctl.resources.types import Command
 from mesosctl.tasks import ports
@@ -114,8 +114,10 @@ def test_an_agent_opens_its_own_ranges() -> None:
 
 def test_addresses_are_spelled_as_the_firewall_lists_them() -> None:
     text = INVENTORY.replace("10.0.0.3", "a1.example") + "lost_hosts: [10.0.0.9]\n"
-    place = Place(entry="a1.example", ip="FD00:0::3", further_ips=("10.0.0.9", "127.0.1.1"), kind=PlaceKind.NAME)
-    cluster = learned.applied(cluster_of(text), Learned(places=(place,)))
+    place = ClusterAddress(
+        entry="a1.example", ip="FD00:0::3", further_ips=("10.0.0.9", "127.0.1.1"), kind=AddressKind.NAME
+    )
+    cluster = learned.apply_to(cluster_of(text), Learned(places=(place,)))
     assert rules.addresses(cluster, cluster.host("a1")) == ["fd00::3"]
 
 

@@ -12,7 +12,7 @@ import pytest
 from mesosctl.facts import Facts, assumed
 from mesosctl.facts.ssh import SshFacts
 from mesosctl.model import Cluster, Hardening, Host, Keys, Role, Secret, Ssh, learned
-from mesosctl.model.places import Place, PlaceKind
+from mesosctl.model.addresses import AddressKind, ClusterAddress
 from mesosctl.model.state import ClusterState
 from mesosctl.resources.types import Block, File
 from mesosctl.tasks import ports
@@ -109,19 +109,19 @@ def test_many_nodes_make_no_long_line() -> None:
 @pytest.mark.parametrize(
     ("name", "entry", "kind", "ssh", "known_as"),
     [
-        ("a1", "a1.corp", PlaceKind.RESOLVED, Ssh(), "a1,10.0.0.2,a1.corp"),
-        ("prod-a1", "prod-a1", PlaceKind.FOUND, Ssh(), "prod-a1,10.0.0.2"),
-        ("a1", "gateway", PlaceKind.FOUND, Ssh(port=2201), "a1,10.0.0.2"),
-        ("gateway", "gateway", PlaceKind.FOUND, Ssh(port=2201), "10.0.0.2"),
-        ("gateway", "gateway", PlaceKind.FOUND, Ssh(address="gateway:2201"), "10.0.0.2"),
-        ("localhost", "localhost", PlaceKind.FOUND, Ssh(), "10.0.0.2"),
-        ("127.0.0.1", "127.0.0.1", PlaceKind.FOUND, Ssh(port=2201), "10.0.0.2"),
+        ("a1", "a1.corp", AddressKind.RESOLVED, Ssh(), "a1,10.0.0.2,a1.corp"),
+        ("prod-a1", "prod-a1", AddressKind.FOUND, Ssh(), "prod-a1,10.0.0.2"),
+        ("a1", "gateway", AddressKind.FOUND, Ssh(port=2201), "a1,10.0.0.2"),
+        ("gateway", "gateway", AddressKind.FOUND, Ssh(port=2201), "10.0.0.2"),
+        ("gateway", "gateway", AddressKind.FOUND, Ssh(address="gateway:2201"), "10.0.0.2"),
+        ("localhost", "localhost", AddressKind.FOUND, Ssh(), "10.0.0.2"),
+        ("127.0.0.1", "127.0.0.1", AddressKind.FOUND, Ssh(port=2201), "10.0.0.2"),
     ],
 )
 def test_a_key_is_not_known_under_the_name_of_another_machine(
-    name: str, entry: str, kind: PlaceKind, ssh: Ssh, known_as: str
+    name: str, entry: str, kind: AddressKind, ssh: Ssh, known_as: str
 ) -> None:
-    place = Place(entry=entry, ip=AGENT.address, kind=kind)
+    place = ClusterAddress(entry=entry, ip=AGENT.address, kind=kind)
     agent = replace(AGENT, name=name, place=place, ssh=ssh, learned_ssh_port=22)
     assert f"\n{known_as} ssh-ed25519 AAAAa" in written(replace(CLUSTER, hosts=(MASTER, agent)))[ssh_client.KNOWN_HOSTS]
 
@@ -134,7 +134,7 @@ def test_the_port_comes_from_the_host_and_is_remembered_for_runs_without_it(tmp_
 
     state = ClusterState(tmp_path)
     state.learned.write_text(learned.as_text(whole.origins.learned))
-    later = learned.applied(declared, learned.read(state))
+    later = learned.apply_to(declared, learned.read(state))
     assert written(resolve_ssh_ports(later, {"m1": with_port(22)})) == written(whole)
 
     assert resolve_ssh_ports(later, {"a1": with_port(22)}).origins.learned.ssh_ports == (("m1", 22),)

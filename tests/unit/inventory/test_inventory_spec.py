@@ -33,14 +33,14 @@ KEY_PACKAGES = ("mesosctl.model", "mesosctl.tasks.sections")
 
 KEYS_WITHOUT_FIELD = {
     # The loader turns these into `Cluster.hosts`.
-    *(f"Cluster.{key}" for key in LISTS.values()),
-    "Cluster.ssh",
-    "Cluster.host_settings",
+    *(f"DeclaredCluster.{key}" for key in LISTS.values()),
+    "DeclaredCluster.ssh",
+    "DeclaredCluster.host_settings",
     # A second spelling of `proxy.no_proxy`.
-    "Cluster.no_proxy",
+    "DeclaredCluster.no_proxy",
     # The model cannot import the classes of components, so their values are in `Cluster.own`.
-    "Cluster.monitoring",
-    "Cluster.ingress",
+    "DeclaredCluster.monitoring",
+    "DeclaredCluster.ingress",
     # In an entry of `host_settings`: the hosts that it is for, and an address that replaces the listed one.
     "Host.hosts",
     "Host.address",
@@ -51,8 +51,8 @@ OTHER_DEFAULTS = {
     "Mesos.cluster": None,
     "Host.address": None,
     "Host.ssh": None,
-    "Cluster.name": None,
-    "Cluster.hosts": {},
+    "DeclaredCluster.name": None,
+    "DeclaredCluster.hosts": {},
     "Clusterd.name": REQUIRED,
 }
 """The keys whose default differs from that of their field. The loader computes the value of most."""

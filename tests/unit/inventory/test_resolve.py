@@ -1,17 +1,20 @@
 """`resolve_cluster` gives its final answer the first time, whatever the site's names and networks are."""
 
 import random
-from dataclasses import replace
+import re
+from dataclasses import fields, replace
 from pathlib import Path
 
 import pytest
 
+import mesosctl
 from mesosctl.facts import assumed
 from mesosctl.facts.identity import IdentityFacts
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.facts.network import Interface, NetworkFacts
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.resolve import resolve_cluster
+from mesosctl.model import Cluster
 from mesosctl.support.addresses import is_address
 
 BLANK = assumed("debian")
@@ -116,6 +119,27 @@ def test_a_refresh_keeps_the_edition_that_was_chosen_with_the_facts_of_all_serve
 
     assert resolve_cluster(new, only_the_agent, refresh_only=True).defaults == new.defaults
     assert resolve_cluster(new, only_the_agent).defaults < new.defaults
+
+
+def test_without_facts_only_the_type_changes():
+    """A provisional ZooKeeper id, for example, must not be remembered as one that a server has had."""
+    declared = declare(["10.0.0.1"], ["10.0.0.2"])
+
+    cluster = resolve_cluster(declared)
+
+    assert not isinstance(declared, Cluster)
+    assert isinstance(cluster, Cluster)
+    assert all(getattr(cluster, field.name) is getattr(declared, field.name) for field in fields(cluster) if field.init)
+
+
+def test_only_resolve_cluster_makes_a_cluster():
+    """mypy checks that components get a `Cluster`, which proves nothing if other code can construct one."""
+    home = Path(mesosctl.__file__).parent
+    constructs = re.compile(r"(?<![\w.])(?<!class )Cluster\(")
+
+    found = {str(path.relative_to(home)) for path in home.rglob("*.py") if constructs.search(path.read_text())}
+
+    assert found == {"inventory/resolve.py", "ansible/memory.py"}  # the second one unpickles a resolved cluster
 
 
 def test_resolving_stores_nothing(tmp_path):

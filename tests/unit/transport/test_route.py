@@ -16,7 +16,7 @@ from mesosctl.inspection import pages
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster, Host, Role, Ssh
-from mesosctl.model.places import Place, PlaceKind
+from mesosctl.model.addresses import AddressKind, ClusterAddress
 from mesosctl.tasks.marathon.component import Marathons
 from mesosctl.tasks.mesos.master import Masters
 from mesosctl.tasks.status import HostStatus
@@ -98,7 +98,7 @@ def test_the_way_follows_that_of_ssh(host: Host, configuration: str, way: Way, s
     ],
 )
 def test_an_entry_is_direct_if_it_leads_to_the_address_that_the_survey_found(entry: str, port: int, way: Way) -> None:
-    place = Place(entry=entry, ip="10.0.0.11", kind=PlaceKind.FOUND)
+    place = ClusterAddress(entry=entry, ip="10.0.0.11", kind=AddressKind.FOUND)
     assert way_to(replace(server(ssh=Ssh(port=port)), place=place)) is way
 
 

@@ -2,7 +2,9 @@
 
 The inventory has whatever the operator would type after `ssh`: a name, an alias, `localhost`, a public address. That is
 the host's *entry*. The control machine connects to it, and the record knows the host by it. Services need an address
-that the other hosts reach, which `mesosctl.tasks.network.addresses` finds in the survey.
+that the other hosts reach, which `mesosctl.tasks.network.addresses` finds in the hosts' facts.
+
+In the stored record and on `Host`, such an address is called a *place*.
 """
 
 from __future__ import annotations
@@ -12,7 +14,9 @@ from enum import StrEnum
 from mesosctl.support.frozen import frozen
 
 
-class PlaceKind(StrEnum):
+class AddressKind(StrEnum):
+    """How an address was found."""
+
     GIVEN = "given"
     """`host_settings` has the address."""
     RESOLVED = "resolved"
@@ -24,10 +28,12 @@ class PlaceKind(StrEnum):
 
 
 @frozen(kw_only=True)
-class Place:
+class ClusterAddress:
+    """The address at which the other hosts reach the host with this entry."""
+
     entry: str
     ip: str
-    kind: PlaceKind
+    kind: AddressKind
     further_ips: tuple[str, ...] = ()
     """The other addresses of a `NAME`. Programs that resolve it themselves may use any of them."""
     agent_listens_on_all: bool = False
@@ -36,4 +42,4 @@ class Place:
     @property
     def address(self) -> str:
         """What the other hosts connect to."""
-        return self.entry if self.kind is PlaceKind.NAME else self.ip
+        return self.entry if self.kind is AddressKind.NAME else self.ip
