@@ -1,4 +1,9 @@
-"""Offers, inverse offers, and the operations that a framework performs on them, of `mesos.v1`."""
+"""The Mesos messages for resource offers, and for the operations that a framework performs on them.
+
+The master offers an agent's free resources to a framework (a scheduler), which accepts the offer with operations such
+as launching tasks. The classes mirror the messages of the same names in the protobuf package `mesos.v1`. The number in
+each `Annotated` is the protobuf field number; `wire.py` explains the notation.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +27,11 @@ from mesosctl.runtime.protocol.wire import WireEnum, WireMessage, written
 
 
 class Offer(WireMessage):
+    """Resources of one agent that the master offers to a framework."""
+
     class Operation(WireMessage):
+        """Something that a framework does with offered resources. `type` says which of the other fields is set."""
+
         class Type(WireEnum):
             UNKNOWN = "UNKNOWN", 0
             LAUNCH = "LAUNCH", 1
@@ -99,6 +108,8 @@ class Offer(WireMessage):
 
 
 class InverseOffer(WireMessage):
+    """The master's request that a framework give resources back, usually because an agent is due for maintenance."""
+
     id: Annotated[OfferID, 1]
     framework_id: Annotated[FrameworkID, 3]
     unavailability: Annotated[Unavailability, 5]
@@ -108,6 +119,8 @@ class InverseOffer(WireMessage):
 
 
 class Filters(WireMessage):
+    """Sent when accepting or declining an offer: for how long the unused resources should not be offered again."""
+
     refuse_seconds: Annotated[float, 1] = written(5.0)
 
 
@@ -125,6 +138,8 @@ class OperationState(WireEnum):
 
 
 class OperationStatus(WireMessage):
+    """One status update of an operation."""
+
     state: Annotated[OperationState, 2]
     operation_id: Annotated[OperationID | None, 1] = None
     message: Annotated[str | None, 3] = None
@@ -135,6 +150,8 @@ class OperationStatus(WireMessage):
 
 
 class Operation(WireMessage):
+    """An operation as the master and the agent track it: the request, with its status updates."""
+
     info: Annotated[Offer.Operation, 3]
     latest_status: Annotated[OperationStatus, 4]
     uuid: Annotated[UUID, 6]

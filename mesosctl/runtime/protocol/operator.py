@@ -1,4 +1,9 @@
-"""The parts that the operator APIs of masters and agents share: `mesos.v1.master` and `mesos.v1.agent`."""
+"""The messages that the operator API of the Mesos master and that of the agent have in common.
+
+The operator API (`/api/v1`) lets administrators and tools inspect and control a server. Mesos defines these messages
+twice, in the protobuf packages `mesos.v1.master` and `mesos.v1.agent`; here `master.py` and `agent.py` share them. The
+number in each `Annotated` is the protobuf field number; `wire.py` explains the notation.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +15,7 @@ from mesosctl.runtime.protocol.wire import UInt32, UInt64, WireMessage
 
 
 class CommonCall:
-    """Parts of both `Call` messages."""
+    """The nested messages that the master's and the agent's `Call` share."""
 
     class GetMetrics(WireMessage):
         timeout: Annotated[DurationInfo | None, 1] = None
@@ -29,7 +34,7 @@ class CommonCall:
 
 
 class CommonResponse:
-    """Parts of both `Response` messages."""
+    """The nested messages that the master's and the agent's `Response` share."""
 
     class GetHealth(WireMessage):
         healthy: Annotated[bool, 1]

@@ -1,7 +1,8 @@
-"""Converts messages to protobuf bytes and back, with Google's protobuf runtime.
+"""Encodes Mesos messages as protobuf and decodes them, using Google's protobuf library.
 
-The runtime gets a proto2 file that is generated from the structs, so there is no second definition. Type names never
-appear in the encoding, so all messages that one root needs are in one flat file.
+Our messages are msgspec structs (see `wire.py`), and there are no `.proto` files. Instead, a proto2 descriptor is
+generated from the structs at run time, so each message is defined only once. Type names never appear in the encoding,
+so a top-level ("root") message and all messages inside it go into one flat descriptor, under made-up names.
 """
 
 from __future__ import annotations
@@ -29,7 +30,10 @@ _LABELS = {
 
 
 def to_protobuf(message: WireMessage) -> bytes:
-    """Encode as protobuf. Raises ValueError if a number does not fit its field or a text is not Unicode."""
+    """Return the message encoded as protobuf.
+
+    Raise ValueError if a number does not fit its field, or if a string is not valid Unicode.
+    """
     values = msgspec.to_builtins(message, builtin_types=(bytes,))
     if _has_map(type(message)):
         values = _with_entries(type(message), values)
@@ -38,9 +42,10 @@ def to_protobuf(message: WireMessage) -> bytes:
 
 
 def from_protobuf(message: type[M], data: bytes) -> M:
-    """Decode the message in `data`. Unknown fields and enum numbers are dropped. Raises DecodeError.
+    """Decode `data` as a message of the given class. Raise DecodeError if that fails.
 
-    Unlike Mesos' parser, this one refuses texts that are not UTF-8.
+    Unknown fields and unknown enum numbers are dropped. Unlike Mesos' parser, this one refuses strings that are not
+    UTF-8.
     """
     try:
         parsed = _binding(message).FromString(data)
@@ -50,7 +55,7 @@ def from_protobuf(message: type[M], data: bytes) -> M:
 
 
 def prepare(message: type[WireMessage]) -> None:
-    """Generate what a kind of message needs. The first time takes long."""
+    """Generate and cache the protobuf class and the reader for a message class, so that its first use is not slow."""
     _binding(message)
     _reader(message)
     _map_paths(message)
@@ -58,12 +63,13 @@ def prepare(message: type[WireMessage]) -> None:
 
 @cache
 def _binding(root: type[WireMessage]) -> Any:
-    """Return the runtime's class for `root`. Generating it takes some milliseconds, once per root."""
+    """Return the protobuf library's class for the message `root`. Generating it takes some milliseconds, once."""
     messages = _reachable(root)
     names = {message: f"M{index}" for index, message in enumerate(messages)}
     file = descriptor_pb2.FileDescriptorProto(name="mesosctl.proto", package="mesosctl", syntax="proto2")
     for message in messages:
         _describe(file.message_type.add(name=names[message]), message, names)
+
     pool = descriptor_pool.DescriptorPool()
     pool.Add(file)
     return message_factory.GetMessageClass(pool.FindMessageTypeByName(f"mesosctl.{names[root]}"))
@@ -72,19 +78,25 @@ def _binding(root: type[WireMessage]) -> Any:
 def _describe(
     proto: descriptor_pb2.DescriptorProto, message: type[WireMessage], names: dict[type[WireMessage], str]
 ) -> None:
+    """Add the fields of a message class to its protobuf descriptor `proto`.
+
+    `names` gives the generated type name of each message class that a field may refer to.
+    """
     scope = f".mesosctl.{proto.name}"
     for field in fields(message):
         slot = proto.field.add(name=field.name, number=field.number, label=_LABELS[field.label])
         if field.label == "map":
+            # A map is encoded as a repeated message with a key and a value. The code below sets the value's type.
             entry = proto.nested_type.add(name=f"Entry{field.number}")
             entry.field.add(name="key", number=1, label=_FieldProto.LABEL_OPTIONAL, type=_FieldProto.TYPE_STRING)
             value = entry.field.add(name="value", number=2, label=_FieldProto.LABEL_OPTIONAL)
             slot.type, slot.type_name = _FieldProto.TYPE_MESSAGE, f"{scope}.{entry.name}"
             slot = value
+
         if field.kind == "message":
             slot.type, slot.type_name = _FieldProto.TYPE_MESSAGE, f".mesosctl.{names[field.type]}"
         elif field.kind == "enum":
-            # The values of an enum share a name space with their siblings: each enum gets a message around it.
+            # The values of sibling enums share one namespace, so each enum is wrapped in a message of its own.
             holder = proto.nested_type.add(name=f"Enum{field.number}")
             enum = holder.enum_type.add(name="Values")
             for member in field.type:
@@ -95,8 +107,9 @@ def _describe(
 
 
 def _reachable(root: type[WireMessage]) -> list[type[WireMessage]]:
-    """Return `root` and all messages that its fields refer to."""
+    """Return `root` and all message classes that its fields refer to, directly or indirectly."""
     reached = [root]
+    # The list grows during the loop. The dict removes duplicates and keeps their order.
     for message in reached:
         reached += {f.type: None for f in fields(message) if f.kind == "message" and f.type not in reached}
     return reached
@@ -104,22 +117,27 @@ def _reachable(root: type[WireMessage]) -> list[type[WireMessage]]:
 
 @cache
 def _has_map(message: type[WireMessage]) -> bool:
+    """Return whether the message, or any message inside it, has a map field."""
     return any(field.label == "map" for reached in _reachable(message) for field in fields(reached))
 
 
 @cache
 def _map_paths(message: type[WireMessage]) -> dict[str, Field]:
-    """The fields of `message` that are maps or lead to one."""
+    """Return the fields of `message` that are maps or contain one, by name."""
     return {f.name: f for f in fields(message) if f.label == "map" or (f.kind == "message" and _has_map(f.type))}
 
 
 def _with_entries(message: type[WireMessage], values: dict[str, Any]) -> dict[str, Any]:
-    """Return `values` with maps as lists of entries, as they are encoded. Unchanged if there are none."""
+    """Return a message's values with each map, at any depth, turned into a list of entries with `key` and `value`.
+
+    That is the form in which protobuf encodes a map. If there are no maps, `values` itself is returned.
+    """
     changed: dict[str, Any] = {}
     for name, field in _map_paths(message).items():
         value = values.get(name)
         if not value:
             continue
+
         if field.label == "map":
             deep = field.kind == "message" and _has_map(field.type)
             changed[name] = [
@@ -129,12 +147,13 @@ def _with_entries(message: type[WireMessage], values: dict[str, Any]) -> dict[st
             changed[name] = [_with_entries(field.type, item) for item in value]
         else:
             changed[name] = _with_entries(field.type, value)
+
     return {**values, **changed} if changed else values
 
 
 @cache
 def _reader(message: type[WireMessage]) -> Callable[[Any], WireMessage]:
-    """Return a function that creates the struct from the runtime's message."""
+    """Return a function that converts a message parsed by the protobuf library into our struct."""
     converters = {f.number: (f.name, _converter(f)) for f in fields(message)}
 
     def read(parsed: Any) -> WireMessage:
@@ -148,7 +167,7 @@ def _reader(message: type[WireMessage]) -> Callable[[Any], WireMessage]:
 
 
 def _converter(field: Field) -> Callable[[Any], Any] | None:
-    """Return the conversion of a field's value from protobuf's runtime to ours, or None if they are the same."""
+    """Return a function that converts a parsed field's value to our representation, or None if none is needed."""
     one = _single(field)
     if field.label == "repeated":
         return (lambda values: tuple(map(one, values))) if one else tuple
@@ -158,6 +177,7 @@ def _converter(field: Field) -> Callable[[Any], Any] | None:
 
 
 def _single(field: Field) -> Callable[[Any], Any] | None:
+    """Return a function that converts a single value of the field's type, or None if none is needed."""
     if field.kind == "enum":
         members: dict[int, WireEnum] = {member.number: member for member in field.type}
         return members.__getitem__
@@ -165,7 +185,7 @@ def _single(field: Field) -> Callable[[Any], Any] | None:
         inner = field.type
 
         def read_inner(parsed: Any) -> WireMessage:
-            # Looked up late: a message may contain itself.
+            # The reader is looked up only now, because a message may contain itself, which would recurse forever.
             return _reader(inner)(parsed)
 
         return read_inner
@@ -173,7 +193,7 @@ def _single(field: Field) -> Callable[[Any], Any] | None:
 
 
 def _text(value: str | bytes) -> str:
-    # The runtime returns bytes for invalid UTF-8, which JSON could not contain.
+    # For invalid UTF-8 the protobuf library returns bytes, which could not be written as JSON later.
     if isinstance(value, bytes):
         raise TypeError("not Unicode")
     return value

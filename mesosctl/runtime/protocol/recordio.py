@@ -1,17 +1,19 @@
-"""RecordIO, the framing of Mesos' streams: the length of a record in decimal, a newline, the record.
+"""RecordIO, the format in which Mesos' streaming HTTP APIs separate their messages.
 
-Incremental and without I/O: takes bytes as they arrive, and returns complete records.
+Each record is preceded by its length in decimal and a newline. The decoder does no I/O: it is fed bytes as they arrive,
+and returns the records that are complete.
 """
 
 from __future__ import annotations
 
 from mesosctl.runtime.protocol.errors import RecordError
 
-_LENGTH_DIGITS = 20  # those of 2^64 - 1
+# The number of digits in the largest length, 2^64 - 1.
+_LENGTH_DIGITS = 20
 
 
 def frame(record: bytes) -> bytes:
-    """Return the record with its frame."""
+    """Return the record with its length prefix, ready to be sent."""
     return b"%d\n%b" % (len(record), record)
 
 
@@ -22,12 +24,17 @@ class RecordDecoder:
         self._max_record_bytes = max_record_bytes
         self._buffer = bytearray()
         self._length: int | None = None
+        """The length of the record that is being received, or None until its prefix has been read."""
         self._failed: RecordError | None = None
 
     def feed(self, chunk: bytes) -> list[bytes]:
-        """Return the records that `chunk` completes. Raises RecordError, then and on every later call."""
+        """Add a chunk of the stream, and return the records that it completes.
+
+        Raise RecordError if the stream is malformed. Every later call then raises the same error.
+        """
         if self._failed:
             raise self._failed
+
         self._buffer += chunk
         records = []
         start = 0
@@ -43,24 +50,29 @@ class RecordDecoder:
         except RecordError as error:
             self._failed = error
             raise
+
         del self._buffer[:start]
         return records
 
     def close(self) -> None:
-        """The stream has ended. Raises RecordError if that was within a record."""
+        """Tell the decoder that the stream has ended. Raise RecordError if it ended in the middle of a record."""
         if self._failed:
             raise self._failed
         if self._buffer or self._length is not None:
             raise RecordError("The stream ended in the middle of a record")
 
     def _read_length(self, start: int) -> tuple[int, int | None]:
-        """Return the start and length of the record after `start`, or None if the length is incomplete."""
+        """Parse the length prefix at position `start` in the buffer, and return where the record begins and its length.
+
+        Return `(start, None)` if the prefix has not arrived completely yet.
+        """
         newline = self._buffer.find(b"\n", start, start + _LENGTH_DIGITS + 1)
         digits = bytes(self._buffer[start : newline if newline >= 0 else start + _LENGTH_DIGITS + 1])
         if (digits and not digits.isdigit()) or (newline == start) or len(digits) > _LENGTH_DIGITS:
             raise RecordError(f"Failed to decode length '{digits.decode('ascii', 'replace')}'")
         if newline < 0:
             return start, None
+
         length = int(digits)
         if length > self._max_record_bytes:
             raise RecordError(f"A record of {length} bytes is more than the {self._max_record_bytes} allowed")

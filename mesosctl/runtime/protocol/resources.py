@@ -1,4 +1,9 @@
-"""Values, attributes, resources with their reservations, disks and volumes, images, devices and roles of `mesos.v1`."""
+"""The Mesos messages for resources and what belongs to them: reservations, disks, volumes, images and roles.
+
+The classes mirror the messages of the same names in the protobuf package `mesos.v1`, and only hold data. Arithmetic on
+resources is in `mesosctl.runtime.resources`. The number in each `Annotated` is the protobuf field number; `wire.py`
+explains the notation.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +24,8 @@ from mesosctl.runtime.protocol.wire import UInt64, WireEnum, WireMessage, writte
 
 
 class Value(WireMessage):
+    """A number, a list of ranges, a set of strings or a text. `type` says which of the other fields is set."""
+
     class Type(WireEnum):
         SCALAR = "SCALAR", 0
         RANGES = "RANGES", 1
@@ -49,6 +56,8 @@ class Value(WireMessage):
 
 
 class Attribute(WireMessage):
+    """A named property of an agent, such as its rack, which frameworks can use to place tasks."""
+
     name: Annotated[str, 1]
     type: Annotated[Value.Type, 2]
     scalar: Annotated[Value.Scalar | None, 3] = None
@@ -58,6 +67,8 @@ class Attribute(WireMessage):
 
 
 class Image(WireMessage):
+    """A container image, in the Docker or the Appc format."""
+
     class Type(WireEnum):
         APPC = "APPC", 1
         DOCKER = "DOCKER", 2
@@ -88,6 +99,8 @@ class MountPropagation(WireMessage):
 
 
 class Volume(WireMessage):
+    """A volume to mount at `container_path`. Its content comes from `host_path`, `image` or `source`."""
+
     class Mode(WireEnum):
         RW = "RW", 1
         RO = "RO", 2
@@ -168,6 +181,8 @@ class Volume(WireMessage):
 
 
 class Resource(WireMessage):
+    """An amount of one resource of an agent, such as `cpus`, `mem` or `ports`, with its reservations and disk."""
+
     class AllocationInfo(WireMessage):
         role: Annotated[str | None, 1] = None
 
@@ -235,6 +250,8 @@ class Resource(WireMessage):
 
 
 class OfferFilters(WireMessage):
+    """The least resources that an offer must contain to be of use to a framework."""
+
     class ResourceQuantities(WireMessage):
         quantities: Annotated[dict[str, Value.Scalar], 1] = field(default_factory=dict)
 
@@ -268,11 +285,15 @@ class DeviceWhitelist(WireMessage):
 
 
 class WeightInfo(WireMessage):
+    """The weight of a role, which determines its fair share of the cluster's resources."""
+
     weight: Annotated[float, 1]
     role: Annotated[str | None, 2] = None
 
 
 class Role(WireMessage):
+    """A role, with its weight, the frameworks that use it, and the resources allocated to it."""
+
     name: Annotated[str, 1]
     weight: Annotated[float, 2]
     frameworks: Annotated[tuple[FrameworkID, ...], 3] = ()
@@ -280,5 +301,7 @@ class Role(WireMessage):
 
 
 class Request(WireMessage):
+    """A framework's request for resources, which is only a hint to the master."""
+
     agent_id: Annotated[AgentID | None, 1] = None
     resources: Annotated[tuple[Resource, ...], 2] = ()

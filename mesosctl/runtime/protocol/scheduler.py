@@ -1,4 +1,9 @@
-"""The scheduler API (`/api/v1/scheduler` of a master): `mesos.v1.scheduler`."""
+"""The messages of the Mesos scheduler API, which a master serves at `/api/v1/scheduler`.
+
+A framework's scheduler sends `Call` messages to the master, and after subscribing gets a stream of `Event` messages
+back. The classes mirror those of the protobuf package `mesos.v1.scheduler`. The number in each `Annotated` is the
+protobuf field number; `wire.py` explains the notation.
+"""
 
 from __future__ import annotations
 
@@ -24,6 +29,8 @@ from mesosctl.runtime.protocol.wire import Int32, WireEnum, WireMessage
 
 
 class AttributeConstraint(WireMessage):
+    """A condition on one attribute of an agent, or on its host name, region or zone."""
+
     class Selector(WireMessage):
         class PseudoattributeType(WireEnum):
             UNKNOWN = "UNKNOWN", 0
@@ -65,6 +72,11 @@ class AttributeConstraint(WireMessage):
 
 
 class OfferConstraints(WireMessage):
+    """Limits the agents whose resources are offered to a framework, for each of its roles.
+
+    An agent is offered if it meets all constraints of at least one group.
+    """
+
     class RoleConstraints(WireMessage):
         class Group(WireMessage):
             attribute_constraints: Annotated[tuple[AttributeConstraint, ...], 1] = ()
@@ -75,6 +87,8 @@ class OfferConstraints(WireMessage):
 
 
 class Event(WireMessage):
+    """A message from the master to a scheduler. `type` says which of the other fields is set."""
+
     class Type(WireEnum):
         UNKNOWN = "UNKNOWN", 0
         SUBSCRIBED = "SUBSCRIBED", 1
@@ -139,6 +153,8 @@ class Event(WireMessage):
 
 
 class Response(WireMessage):
+    """The master's direct response to a call. Most calls have none, and are answered with events."""
+
     class Type(WireEnum):
         UNKNOWN = "UNKNOWN", 0
         RECONCILE_OPERATIONS = "RECONCILE_OPERATIONS", 1
@@ -151,6 +167,8 @@ class Response(WireMessage):
 
 
 class Call(WireMessage):
+    """A request from a scheduler to the master. `type` says which of the other fields holds its details."""
+
     class Type(WireEnum):
         UNKNOWN = "UNKNOWN", 0
         SUBSCRIBE = "SUBSCRIBE", 1

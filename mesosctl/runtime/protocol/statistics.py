@@ -1,4 +1,9 @@
-"""Resource usage of containers of `mesos.v1`: CPU, memory, disk, block devices, network and perf counters."""
+"""The Mesos messages in which an agent reports what containers use: CPU, memory, disk, network and perf counters.
+
+The main one is `ResourceStatistics`, and most others are parts of it. The classes mirror the messages of the same names
+in the protobuf package `mesos.v1`. The number in each `Annotated` is the protobuf field number; `wire.py` explains the
+notation.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +17,8 @@ from mesosctl.runtime.protocol.wire import Int64, UInt32, UInt64, WireMessage
 
 
 class TrafficControlStatistics(WireMessage):
+    """The counters of one Linux queueing discipline (see tc(8))."""
+
     id: Annotated[str, 1]
     backlog: Annotated[UInt64 | None, 2] = None
     bytes: Annotated[UInt64 | None, 3] = None
@@ -106,6 +113,8 @@ class UdpStatistics(WireMessage):
 
 
 class SNMPStatistics(WireMessage):
+    """The kernel's counters for each network protocol, under the names that they have in `/proc/net/snmp`."""
+
     ip_stats: Annotated[IpStatistics | None, 1] = None
     icmp_stats: Annotated[IcmpStatistics | None, 2] = None
     tcp_stats: Annotated[TcpStatistics | None, 3] = None
@@ -120,6 +129,8 @@ class DiskStatistics(WireMessage):
 
 
 class PerfStatistics(WireMessage):
+    """The counters of Linux perf events, sampled for `duration` seconds from `timestamp`."""
+
     timestamp: Annotated[float, 1]
     duration: Annotated[float, 2]
     cycles: Annotated[UInt64 | None, 3] = None
@@ -176,6 +187,8 @@ class PerfStatistics(WireMessage):
 
 
 class ResourceStatistics(WireMessage):
+    """What one container uses at `timestamp`, and its limits. A field is None if it was not measured."""
+
     timestamp: Annotated[float, 1]
     processes: Annotated[UInt32 | None, 30] = None
     threads: Annotated[UInt32 | None, 31] = None
@@ -224,6 +237,8 @@ class ResourceStatistics(WireMessage):
 
 
 class ResourceUsage(WireMessage):
+    """What each executor on an agent is allocated and uses, and the agent's total resources."""
+
     class Executor(WireMessage):
         class Task(WireMessage):
             name: Annotated[str, 1]

@@ -1,4 +1,9 @@
-"""Tasks, executors, checks and task statuses of `mesos.v1`."""
+"""The Mesos messages for tasks: how they are launched, checked and reported on.
+
+A task is a unit of work that a framework starts on an agent, and an executor is the process that runs it there. The
+classes mirror the messages of the same names in the protobuf package `mesos.v1`. The number in each `Annotated` is the
+protobuf field number; `wire.py` explains the notation.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +17,7 @@ from mesosctl.runtime.protocol.resources import Resource, Value
 from mesosctl.runtime.protocol.wire import Int32, UInt32, WireEnum, WireMessage, written
 
 UNLIMITED = 1e8
-"""A limit of this many cpus or megabytes means none. It stands in for infinity, which JSON has no number for."""
+"""A limit of this many CPUs or megabytes means that there is no limit. JSON has no number for infinity."""
 
 
 class TaskState(WireEnum):
@@ -33,6 +38,8 @@ class TaskState(WireEnum):
 
 
 class CheckInfo(WireMessage):
+    """A periodic check whose results are only reported to the framework. Unlike a health check, it kills no task."""
+
     class Type(WireEnum):
         UNKNOWN = "UNKNOWN", 0
         COMMAND = "COMMAND", 1
@@ -59,6 +66,8 @@ class CheckInfo(WireMessage):
 
 
 class HealthCheck(WireMessage):
+    """A periodic health check. The executor kills the task after `consecutive_failures` failures in a row."""
+
     class Type(WireEnum):
         UNKNOWN = "UNKNOWN", 0
         COMMAND = "COMMAND", 1
@@ -88,6 +97,8 @@ class HealthCheck(WireMessage):
 
 
 class CheckStatusInfo(WireMessage):
+    """The latest result of a task's check (`CheckInfo`)."""
+
     class Command(WireMessage):
         exit_code: Annotated[Int32 | None, 1] = None
 
@@ -116,6 +127,8 @@ class Ports(WireMessage):
 
 
 class DiscoveryInfo(WireMessage):
+    """Information about a task or an executor that is meant for service discovery systems."""
+
     class Visibility(WireEnum):
         FRAMEWORK = "FRAMEWORK", 0
         CLUSTER = "CLUSTER", 1
@@ -131,6 +144,8 @@ class DiscoveryInfo(WireMessage):
 
 
 class ExecutorInfo(WireMessage):
+    """The description of an executor: the default one, or a framework's own command."""
+
     class Type(WireEnum):
         UNKNOWN = "UNKNOWN", 0
         DEFAULT = "DEFAULT", 1
@@ -151,6 +166,12 @@ class ExecutorInfo(WireMessage):
 
 
 class TaskInfo(WireMessage):
+    """A framework's description of a task to launch.
+
+    `limits` has the most that the task may use of each resource. Higher values, including infinity, are lowered to
+    `UNLIMITED`.
+    """
+
     name: Annotated[str, 1]
     task_id: Annotated[TaskID, 2]
     agent_id: Annotated[AgentID, 3]
@@ -174,14 +195,20 @@ class TaskInfo(WireMessage):
 
 
 class TaskGroupInfo(WireMessage):
+    """Tasks that are launched together by one executor, as the containers of a pod are."""
+
     tasks: Annotated[tuple[TaskInfo, ...], 1] = ()
 
 
 class TaskResourceLimitation(WireMessage):
+    """The resources whose limit a task has exceeded."""
+
     resources: Annotated[tuple[Resource, ...], 1] = ()
 
 
 class TaskStatus(WireMessage):
+    """A status update of a task. If it has a `uuid`, it is resent until the framework acknowledges it."""
+
     class Source(WireEnum):
         SOURCE_MASTER = "SOURCE_MASTER", 0
         SOURCE_AGENT = "SOURCE_AGENT", 1
@@ -243,6 +270,8 @@ class TaskStatus(WireMessage):
 
 
 class Task(WireMessage):
+    """A launched task with its current state, as the master and the agent record it."""
+
     name: Annotated[str, 1]
     task_id: Annotated[TaskID, 2]
     framework_id: Annotated[FrameworkID, 3]

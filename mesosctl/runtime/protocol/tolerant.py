@@ -1,8 +1,11 @@
-"""Parses JSON into messages as leniently as Mesos does, and reports errors in its words.
+"""Parses JSON into Mesos messages as leniently as Apache Mesos does, with the same error messages.
 
-The codec uses it if the strict decoder refuses a body. Mesos accepts null for unset, numbers and booleans in strings, a
-single value instead of a list, and unknown values of optional enums (dropped). Errors are found in its order: the
-fields of an object by name, then all missing required fields together.
+`codec.py` falls back on this parser when its strict decoder refuses a body. Mesos accepts null for an unset field,
+numbers and booleans inside strings, and a single value instead of a list. It drops unknown values of optional enums.
+
+Parsing has three steps, so that errors are found in the same order as in Mesos. First the fields are converted, in the
+order of their names, into a "draft" of nested dicts. Then all missing required fields are reported together. Finally
+the structs are built from the draft.
 """
 
 from __future__ import annotations
@@ -26,12 +29,12 @@ _RANGES = {
     "uint64": (0, 2**64 - 1),
 }
 _SURROGATE = re.compile(r"\\u[dD][89a-fA-F]")
-"""Half of a character in JSON. Only both halves together are valid."""
+"""Matches an escaped UTF-16 surrogate, which is only valid in JSON as half of a pair."""
 _BASE64 = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/")
 
 
 def from_json(message: type[M], body: bytes) -> M:
-    """Return the message in a JSON body. Raises DecodeError."""
+    """Parse a JSON body into a message of the given class. Raise DecodeError if that fails."""
     try:
         value = parse(body)
     except DecodeError as error:
@@ -43,12 +46,12 @@ def from_json(message: type[M], body: bytes) -> M:
 
 
 def parse(body: bytes) -> Any:
-    """Parse any JSON. Raises DecodeError."""
+    """Parse JSON into plain Python values. Raise DecodeError if it is malformed."""
     return _parse(body.decode("utf-8", "replace"))
 
 
 def from_value(message: type[M], value: object) -> M:
-    """Return the message in parsed JSON. Raises DecodeError."""
+    """Convert JSON that is already parsed into a message of the given class. Raise DecodeError if it does not fit."""
     if not isinstance(value, dict):
         raise DecodeError("Expecting a JSON object")
     draft = _draft(message, value)
@@ -58,10 +61,12 @@ def from_value(message: type[M], value: object) -> M:
 
 
 def _parse(text: str) -> Any:
+    """Parse JSON, and raise DecodeError with Mesos' wording if it is malformed."""
     try:
         value = json.loads(text, parse_constant=_refuse)
         if _SURROGATE.search(text):
-            json.dumps(value, ensure_ascii=False).encode()  # refuses half a character
+            # Encoding fails if a surrogate has no partner.
+            json.dumps(value, ensure_ascii=False).encode()
         return value
     except json.JSONDecodeError as error:
         if error.msg == "Extra data":
@@ -73,11 +78,15 @@ def _parse(text: str) -> Any:
 
 
 def _refuse(constant: str) -> NoReturn:
+    """Refuse `NaN` and `Infinity`, which Python's parser would accept although they are not JSON."""
     raise ValueError(constant)
 
 
 def _draft(message: type[WireMessage], values: dict[str, Any]) -> dict[str, Any]:
-    """Convert the values of a message, by field name. Nested messages are converted in the same way."""
+    """Return the converted values of a message's fields, by name. Unknown fields are ignored.
+
+    A nested message becomes a dict of the same kind.
+    """
     known = {field.name: field for field in fields(message)}
     draft: dict[str, Any] = {}
     for name in sorted(values.keys() & known.keys()):
@@ -85,6 +94,7 @@ def _draft(message: type[WireMessage], values: dict[str, Any]) -> dict[str, Any]
         if field.label == "map":
             draft[name] = _map(field, values[name])
             continue
+
         converted = list(_values(field, values[name]))
         if field.label == "repeated":
             draft[name] = converted
@@ -94,6 +104,7 @@ def _draft(message: type[WireMessage], values: dict[str, Any]) -> dict[str, Any]
 
 
 def _map(field: Field, value: Any) -> dict[str, Any]:
+    """Convert the JSON object of a map field. Entries whose value is null are dropped."""
     if value is None:
         return {}
     if not isinstance(value, dict):
@@ -103,9 +114,14 @@ def _map(field: Field, value: Any) -> dict[str, Any]:
 
 
 def _values(field: Field, value: Any) -> Iterator[Any]:
-    """Return the values of a field in one JSON value: none for null, several for an array."""
+    """Yield the converted values that one JSON value gives a field: none for null, and several for an array.
+
+    An unknown enum value yields nothing, unless the field is required. Raise DecodeError if the JSON type does not fit
+    the field.
+    """
     if value is None:
         return
+
     if isinstance(value, list):
         if field.label != "repeated":
             raise DecodeError(f"Not expecting a JSON array for field '{field.name}'")
@@ -138,10 +154,13 @@ def _json_type(value: Any) -> str:
 
 
 def _bytes(field: Field, text: str) -> bytes:
+    """Decode base64, ignoring whitespace, missing padding, and everything after the first `=`."""
     digits = "".join(text.split()).split("=", 1)[0]
     if wrong := next((digit for digit in digits if digit not in _BASE64), None):
         raise DecodeError(f"Failed to base64 decode bytes field '{field.name}': Invalid character '{wrong}'")
-    if len(digits) % 4 == 1:  # six bits do not make a byte
+
+    # A single leftover digit has only six bits, which do not make a byte.
+    if len(digits) % 4 == 1:
         digits = digits[:-1]
     return base64.b64decode(digits + "=" * (-len(digits) % 4))
 
@@ -154,11 +173,17 @@ def _bool(field: Field, value: Any) -> bool:
 
 
 def _number(field: Field, value: Any) -> int | float:
+    """Return the value for a numeric field, from a JSON number or from a string that contains one.
+
+    A fraction is truncated for an integer field. Raise DecodeError if the number is out of the field's range.
+    """
     if field.kind == "double" and value in ("Infinity", "-Infinity"):
         return math.inf if value == "Infinity" else -math.inf
+
     number = _unquote(field, value, "number")
     if isinstance(number, bool) or not isinstance(number, int | float):
         raise DecodeError(f"Not expecting a JSON {_json_type(value)} for field '{field.name}'")
+
     try:
         if field.kind == "double":
             return float(number)
@@ -171,7 +196,7 @@ def _number(field: Field, value: Any) -> int | float:
 
 
 def _unquote(field: Field, value: Any, expected: str) -> Any:
-    """Return the JSON number or boolean that a string contains, or another value unchanged."""
+    """Return the JSON number or boolean that a string contains. A value that is not a string is returned as it is."""
     if not isinstance(value, str):
         return value
     try:
@@ -184,9 +209,11 @@ def _unquote(field: Field, value: Any, expected: str) -> Any:
 
 
 def _missing(message: type[WireMessage], draft: dict[str, Any], path: str) -> Iterator[str]:
+    """Yield the path of each required field that a draft lacks: first its own, then those of nested messages."""
     for field in fields(message):
         if field.label == "required" and field.name not in draft:
             yield f"{path}{field.name}"
+
     for field in sorted(fields(message), key=lambda field: field.number):
         if field.kind != "message" or field.name not in draft:
             continue
@@ -202,6 +229,7 @@ def _missing(message: type[WireMessage], draft: dict[str, Any], path: str) -> It
 
 
 def _build(message: type[M], draft: dict[str, Any]) -> M:
+    """Create the message's struct, and those nested in it, from a complete draft."""
     values: dict[str, Any] = {}
     for field in fields(message):
         if field.name in draft:

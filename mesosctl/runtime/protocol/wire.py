@@ -1,13 +1,17 @@
-"""The building blocks of messages: the base struct, enums, number types, and functions that read a definition.
+"""The base classes and number types with which the Mesos messages in this package are defined.
 
-One class defines a message for both encodings. A field is `name: Annotated[type, number]`: the name is its JSON
-name, the number its protobuf field number. The type says the rest:
+Mesos speaks both JSON and protobuf, and one class defines a message for both. A field is written as
+`name: Annotated[type, number]`, where `name` is its name in JSON and `number` is its protobuf field number. The type
+and the default say what kind of field it is:
 
-- no default: required. `X | None = None`: optional, None when unset. `tuple[X, ...] = ()`: repeated.
-  `dict[str, X]`: a protobuf map.
-- `written(value)`: a default that Mesos writes in JSON even where the field was never set.
+- A field without a default is required.
+- `X | None = None` is optional, and is None when it is not set.
+- `tuple[X, ...] = ()` is repeated.
+- `dict[str, X]` is a protobuf map.
+- `= written(value)` is a default that appears in the JSON even if the field was never set, as it does in Mesos.
 
-Unset fields are not written. Messages are immutable and can be shared; `msgspec.structs.replace` makes a changed copy.
+Other fields that are not set are left out of the encoding. Messages are immutable, so they can be shared, and
+`msgspec.structs.replace` makes a changed copy. The encoders and decoders inspect a message class with `fields`.
 """
 
 from __future__ import annotations
@@ -46,11 +50,14 @@ _PLAIN: dict[Any, Kind] = {str: "string", bytes: "bytes", bool: "bool", float: "
 
 @dataclass_transform(frozen_default=True, field_specifiers=(msgspec.field,))
 class WireMessage(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
-    """Base of all messages. `gc=False` is safe: messages are trees, they cannot refer back to themselves."""
+    """The base class of all messages.
+
+    It is safe to exempt them from garbage collection (`gc=False`), because a message is a tree and has no cycles.
+    """
 
 
 class WireEnum(StrEnum):
-    """Base of all enums: a member's value is its name on the wire in JSON, `number` its protobuf number."""
+    """The base class of all enums. A member's value is its name in JSON, and its `number` is used in protobuf."""
 
     _value_: str
     number: int
@@ -63,14 +70,14 @@ class WireEnum(StrEnum):
 
 
 def written(value: T) -> T:
-    """Declare a default that is written in JSON all the same."""
-    # msgspec leaves out plain defaults only; one that comes from a factory is written.
+    """Declare a field's default, such that the field is written to JSON even when it has that value."""
+    # msgspec leaves out only plain defaults. One that comes from a factory is written.
     return msgspec.field(default_factory=lambda: value)
 
 
 @dataclass(frozen=True)
 class Field:
-    """A field of a message, as annotated. `type` is the class of a message or enum."""
+    """The description of one field of a message class. For a message or an enum, `type` is its class."""
 
     name: str
     number: int
@@ -88,7 +95,7 @@ def fields(message: type[WireMessage]) -> tuple[Field, ...]:
 
 
 def head(number: int, length: int) -> bytes:
-    """Return the bytes before an embedded message in protobuf: the field's number and the length."""
+    """Return the bytes that precede an embedded message in protobuf: the field's tag, and the message's length."""
     return _varint(number << 3 | 2) + _varint(length)
 
 
@@ -102,8 +109,11 @@ def _varint(number: int) -> bytes:
 
 
 def _field(name: str, annotation: Any, required: bool) -> Field:
+    """Return the description of a field, worked out from its annotation `Annotated[type, number]`."""
     inner, *marks, number = get_args(annotation)
     label: Label = "required" if required else "optional"
+
+    # The container around the value's type, if any, determines the label.
     origin = get_origin(inner)
     if origin is tuple:
         label, inner = "repeated", get_args(inner)[0]
@@ -111,6 +121,8 @@ def _field(name: str, annotation: Any, required: bool) -> Field:
         label, inner = "map", get_args(inner)[1]
     elif origin in (Union, types.UnionType):
         inner = next(option for option in get_args(inner) if option is not type(None))
+
+    # An integer type such as `UInt32` is itself annotated, and its last annotation is its kind.
     if get_origin(inner) is Annotated:
         inner, *marks = get_args(inner)
     if marks:
