@@ -84,26 +84,26 @@ def _describe(
     """
     scope = f".mesosctl.{proto.name}"
     for field in fields(message):
-        slot = proto.field.add(name=field.name, number=field.number, label=_LABELS[field.label])
+        field_proto = proto.field.add(name=field.name, number=field.number, label=_LABELS[field.label])
         if field.label == "map":
             # A map is encoded as a repeated message with a key and a value. The code below sets the value's type.
             entry = proto.nested_type.add(name=f"Entry{field.number}")
             entry.field.add(name="key", number=1, label=_FieldProto.LABEL_OPTIONAL, type=_FieldProto.TYPE_STRING)
             value = entry.field.add(name="value", number=2, label=_FieldProto.LABEL_OPTIONAL)
-            slot.type, slot.type_name = _FieldProto.TYPE_MESSAGE, f"{scope}.{entry.name}"
-            slot = value
+            field_proto.type, field_proto.type_name = _FieldProto.TYPE_MESSAGE, f"{scope}.{entry.name}"
+            field_proto = value
 
         if field.kind == "message":
-            slot.type, slot.type_name = _FieldProto.TYPE_MESSAGE, f".mesosctl.{names[field.type]}"
+            field_proto.type, field_proto.type_name = _FieldProto.TYPE_MESSAGE, f".mesosctl.{names[field.type]}"
         elif field.kind == "enum":
             # The values of sibling enums share one namespace, so each enum is wrapped in a message of its own.
             holder = proto.nested_type.add(name=f"Enum{field.number}")
             enum = holder.enum_type.add(name="Values")
             for member in field.type:
                 enum.value.add(name=member.value, number=member.number)
-            slot.type, slot.type_name = _FieldProto.TYPE_ENUM, f"{scope}.{holder.name}.Values"
+            field_proto.type, field_proto.type_name = _FieldProto.TYPE_ENUM, f"{scope}.{holder.name}.Values"
         else:
-            slot.type = _FieldProto.Type.Value(f"TYPE_{field.kind.upper()}")
+            field_proto.type = _FieldProto.Type.Value(f"TYPE_{field.kind.upper()}")
 
 
 def _reachable(root: type[WireMessage]) -> list[type[WireMessage]]:
@@ -139,9 +139,10 @@ def _with_entries(message: type[WireMessage], values: dict[str, Any]) -> dict[st
             continue
 
         if field.label == "map":
-            deep = field.kind == "message" and _has_map(field.type)
+            values_have_maps = field.kind == "message" and _has_map(field.type)
             changed[name] = [
-                {"key": key, "value": _with_entries(field.type, item) if deep else item} for key, item in value.items()
+                {"key": key, "value": _with_entries(field.type, item) if values_have_maps else item}
+                for key, item in value.items()
             ]
         elif field.label == "repeated":
             changed[name] = [_with_entries(field.type, item) for item in value]
@@ -168,12 +169,14 @@ def _reader(message: type[WireMessage]) -> Callable[[Any], WireMessage]:
 
 def _converter(field: Field) -> Callable[[Any], Any] | None:
     """Return a function that converts a parsed field's value to our representation, or None if none is needed."""
-    one = _single(field)
+    convert_item = _single(field)
     if field.label == "repeated":
-        return (lambda values: tuple(map(one, values))) if one else tuple
+        return (lambda values: tuple(map(convert_item, values))) if convert_item else tuple
     if field.label == "map":
-        return lambda entries: {_text(entry.key): one(entry.value) if one else entry.value for entry in entries}
-    return one
+        return lambda entries: {
+            _text(entry.key): convert_item(entry.value) if convert_item else entry.value for entry in entries
+        }
+    return convert_item
 
 
 def _single(field: Field) -> Callable[[Any], Any] | None:

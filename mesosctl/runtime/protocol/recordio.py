@@ -68,7 +68,9 @@ class RecordDecoder:
         """
         newline = self._buffer.find(b"\n", start, start + _LENGTH_DIGITS + 1)
         digits = bytes(self._buffer[start : newline if newline >= 0 else start + _LENGTH_DIGITS + 1])
-        if (digits and not digits.isdigit()) or (newline == start) or len(digits) > _LENGTH_DIGITS:
+        has_other_characters = bool(digits) and not digits.isdigit()
+        is_empty_line = newline == start
+        if has_other_characters or is_empty_line or len(digits) > _LENGTH_DIGITS:
             raise RecordError(f"Failed to decode length '{digits.decode('ascii', 'replace')}'")
         if newline < 0:
             return start, None

@@ -73,7 +73,7 @@ def _parse(text: str) -> Any:
             raise DecodeError(f"Parsed JSON included non-whitespace trailing characters: {text[error.pos :]}") from None
         near = text[error.pos :].lstrip().split("\n", 1)[0]
         raise DecodeError(f"syntax error at line {error.lineno} near: {near}") from None
-    except (ValueError, RecursionError):  # thousands of digits, NaN, half a character, or a tower of brackets
+    except (ValueError, RecursionError):  # a huge number, NaN, a lone surrogate, or nesting that is too deep
         raise DecodeError("syntax error at line 1 near: ") from None
 
 
@@ -87,10 +87,10 @@ def _draft(message: type[WireMessage], values: dict[str, Any]) -> dict[str, Any]
 
     A nested message becomes a dict of the same kind.
     """
-    known = {field.name: field for field in fields(message)}
+    fields_by_name = {field.name: field for field in fields(message)}
     draft: dict[str, Any] = {}
-    for name in sorted(values.keys() & known.keys()):
-        field = known[name]
+    for name in sorted(values.keys() & fields_by_name.keys()):
+        field = fields_by_name[name]
         if field.label == "map":
             draft[name] = _map(field, values[name])
             continue
@@ -109,8 +109,8 @@ def _map(field: Field, value: Any) -> dict[str, Any]:
         return {}
     if not isinstance(value, dict):
         raise DecodeError(f"Not expecting a JSON {_json_type(value)} for field '{field.name}'")
-    inner = Field("value", 2, "optional", field.kind, field.type)
-    return {key: converted for key in sorted(value) for converted in _values(inner, value[key])}
+    value_field = Field("value", 2, "optional", field.kind, field.type)
+    return {key: converted for key in sorted(value) for converted in _values(value_field, value[key])}
 
 
 def _values(field: Field, value: Any) -> Iterator[Any]:
@@ -156,8 +156,8 @@ def _json_type(value: Any) -> str:
 def _bytes(field: Field, text: str) -> bytes:
     """Decode base64, ignoring whitespace, missing padding, and everything after the first `=`."""
     digits = "".join(text.split()).split("=", 1)[0]
-    if wrong := next((digit for digit in digits if digit not in _BASE64), None):
-        raise DecodeError(f"Failed to base64 decode bytes field '{field.name}': Invalid character '{wrong}'")
+    if invalid_digit := next((digit for digit in digits if digit not in _BASE64), None):
+        raise DecodeError(f"Failed to base64 decode bytes field '{field.name}': Invalid character '{invalid_digit}'")
 
     # A single leftover digit has only six bits, which do not make a byte.
     if len(digits) % 4 == 1:

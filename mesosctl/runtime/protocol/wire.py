@@ -110,23 +110,23 @@ def _varint(number: int) -> bytes:
 
 def _field(name: str, annotation: Any, required: bool) -> Field:
     """Return the description of a field, worked out from its annotation `Annotated[type, number]`."""
-    inner, *marks, number = get_args(annotation)
+    value_type, *metadata, number = get_args(annotation)
     label: Label = "required" if required else "optional"
 
     # The container around the value's type, if any, determines the label.
-    origin = get_origin(inner)
+    origin = get_origin(value_type)
     if origin is tuple:
-        label, inner = "repeated", get_args(inner)[0]
+        label, value_type = "repeated", get_args(value_type)[0]
     elif origin is dict:
-        label, inner = "map", get_args(inner)[1]
+        label, value_type = "map", get_args(value_type)[1]
     elif origin in (Union, types.UnionType):
-        inner = next(option for option in get_args(inner) if option is not type(None))
+        value_type = next(option for option in get_args(value_type) if option is not type(None))
 
     # An integer type such as `UInt32` is itself annotated, and its last annotation is its kind.
-    if get_origin(inner) is Annotated:
-        inner, *marks = get_args(inner)
-    if marks:
-        return Field(name, number, label, marks[-1])
-    if inner in _PLAIN:
-        return Field(name, number, label, _PLAIN[inner])
-    return Field(name, number, label, "enum" if issubclass(inner, WireEnum) else "message", inner)
+    if get_origin(value_type) is Annotated:
+        value_type, *metadata = get_args(value_type)
+    if metadata:
+        return Field(name, number, label, metadata[-1])
+    if value_type in _PLAIN:
+        return Field(name, number, label, _PLAIN[value_type])
+    return Field(name, number, label, "enum" if issubclass(value_type, WireEnum) else "message", value_type)
