@@ -1,5 +1,9 @@
-"""Parses addresses of masters: `zk://[user:password@]host[:port],…/path`, `host[:port]`, `[ip][:port]`, or a file
-with one of these."""
+"""Parses the address at which agents and frameworks find the Mesos master. It has one of these forms:
+
+zk://[user:password@]host[:port],…/path     the leader is looked up in ZooKeeper
+host[:port] or [IPv6 address][:port]        a single master
+file:///path                                a file that contains one of the other forms
+"""
 
 from __future__ import annotations
 
@@ -17,22 +21,25 @@ ZOOKEEPER_PORT = 2181
 
 
 class ZooKeeperUrl(msgspec.Struct, frozen=True):
-    """`servers` is host:port, separated by commas; `path` begins with a slash and ends without one."""
+    """A parsed `zk://` URL."""
 
     servers: str
+    """The ZooKeeper servers as host:port, separated by commas."""
     path: str
+    """The path of the masters' nodes. It has a leading slash, but no trailing one."""
     user: str | None = None
     password: str | None = None
     others: tuple[str, ...] = ()
-    """Further logins, as user:password. What this client makes belongs to all of its logins."""
+    """Additional credentials, each as user:password. The nodes that a client creates belong to all of its users."""
 
     @property
     def credentials(self) -> str | None:
-        """The credentials for ZooKeeper's scheme "digest"."""
+        """The URL's user:password for ZooKeeper's authentication scheme "digest", or None if it has none."""
         return None if self.user is None else f"{self.user}:{self.password}"
 
     @property
     def logins(self) -> tuple[str, ...]:
+        """All credentials with which the client authenticates."""
         return self.others if self.credentials is None else (self.credentials, *self.others)
 
 
@@ -48,7 +55,7 @@ MasterAddress = ZooKeeperUrl | HostPort
 
 
 def parse_master(text: str) -> MasterAddress:
-    """Parse any of the forms above. Raises ValueError, and OSError if a file cannot be read."""
+    """Parse a master's address in any form. Raises ValueError, and OSError if a file cannot be read."""
     text = text.strip()
     if text.startswith(FILE_SCHEME):
         text = Path(text.removeprefix(FILE_SCHEME)).read_text(encoding="utf-8").strip()
@@ -56,24 +63,28 @@ def parse_master(text: str) -> MasterAddress:
 
 
 def parse_zookeeper(text: str) -> ZooKeeperUrl:
-    """Parse a `zk://` address by Mesos' rules: the first slash ends the servers, the last `@` before it the
-    credentials, and nothing is decoded.
+    """Parse a `zk://` URL. Raises ValueError.
 
-    Raises ValueError.
+    The rules are those of Mesos. The path begins at the first slash, the credentials end at the last `@` before it, and
+    percent escapes are not decoded.
     """
     if not text.startswith(ZOOKEEPER_SCHEME):
         raise ValueError("Expecting 'zk://' at the beginning of the URL")
+
     before, slash, path = text.removeprefix(ZOOKEEPER_SCHEME).partition("/")
     credentials, at, servers = before.rpartition("@")
     path = path.rstrip("/")
     if not slash or not path:
         raise ValueError("Expecting a (chroot) path for ZooKeeper ('/' is not supported)")
+
     hosts = servers.split(",")
     if not all(hosts):
         raise ValueError("Expecting ZooKeeper's servers as host:port,host:port")
+
     user, colon, password = credentials.partition(":")
     if at and not (user and colon):
         raise ValueError("Expecting credentials for ZooKeeper as user:password")
+
     return ZooKeeperUrl(
         servers=",".join(host if ":" in host else f"{host}:{ZOOKEEPER_PORT}" for host in hosts),
         path=f"/{path}",
@@ -83,7 +94,7 @@ def parse_zookeeper(text: str) -> ZooKeeperUrl:
 
 
 def with_logins(url: ZooKeeperUrl, file: str | None) -> ZooKeeperUrl:
-    """The address with the further logins that a file has. Raises ValueError."""
+    """Return the URL with the additional credentials from `file` (`--zk_logins`), if given. Raises ValueError."""
     if file is None:
         return url
     if url.credentials is None:
@@ -92,8 +103,7 @@ def with_logins(url: ZooKeeperUrl, file: str | None) -> ZooKeeperUrl:
 
 
 def parse_host(text: str) -> HostPort:
-    """Parse a name or an address, with an optional port after a colon (default: 5050) and IPv6 in brackets. Raises
-    ValueError."""
+    """Parse `host[:port]`. An IPv6 address must be in brackets, and the port defaults to 5050. Raises ValueError."""
     if text.startswith("["):
         host, bracket, rest = text[1:].partition("]")
         colon, port = rest[:1], rest[1:]
@@ -105,6 +115,7 @@ def parse_host(text: str) -> HostPort:
         raise ValueError(
             f"Expecting a master as host:port, zk://host:port/path or file:///path, not '{text.rpartition('@')[2]}'"
         )
+
     number = int(port) if colon else MASTER_PORT
     if not 0 < number < 2**16:
         raise ValueError(f"Not a port: {number}")

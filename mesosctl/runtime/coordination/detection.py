@@ -1,7 +1,9 @@
-"""Detects the leading master: a stream of `MasterInfo` from ZooKeeper, or the one master that an address names.
+"""Finds the leading Mesos master, and reports each change of leader.
 
-In ZooKeeper the candidates are the children `json.info_…` of the path, each with a MasterInfo as JSON. The lowest
-sequence number leads. Other children are ignored.
+With a `zk://` address, the leader is looked up in ZooKeeper. Each master that takes part in the election (a candidate)
+has a sequential node `json.info_NUMBER` below the URL's path, which contains its MasterInfo as JSON. The candidate with
+the lowest number leads, and other children of the path are ignored. With a host:port address, that one master is always
+the leader.
 """
 
 from __future__ import annotations
@@ -24,6 +26,7 @@ from mesosctl.runtime.protocol.errors import DecodeError
 log = logging.getLogger(__name__)
 
 LABEL = "json.info_"
+"""The prefix of the name of each candidate's node."""
 SESSION_TIMEOUT_SECONDS = 10.0
 RETRY_SECONDS = 1.0
 
@@ -31,12 +34,13 @@ RETRY_SECONDS = 1.0
 async def detect(
     master: str, session_timeout: float = SESSION_TIMEOUT_SECONDS
 ) -> AsyncGenerator[MasterInfo | None, None]:
-    """Yield the leading master, again whenever it changes, and None while there is no leader. Never ends.
+    """Yield the leading master, and yield again whenever the leader changes. None means that no leader is known.
 
-    `master` is one of the forms of `coordination.address`. For host:port the leader never changes, and its `id` is
-    empty. If ZooKeeper cannot be reached for `session_timeout` seconds, the leader is unknown. Close the iterator
-    (`contextlib.aclosing`) to end the session with ZooKeeper. Raises ValueError if `master` has none of the forms, and
-    OSError if its file cannot be read.
+    `master` is an address in one of the forms that `coordination.address` describes. For host:port, the leader never
+    changes and its `id` is empty. If ZooKeeper is unreachable for `session_timeout` seconds, None is yielded.
+
+    The iterator never ends. Close it (`contextlib.aclosing`) to end the ZooKeeper session. Raises ValueError for an
+    invalid address, and OSError if the address is a file that cannot be read.
     """
     address = parse_master(master)
     if isinstance(address, HostPort):
@@ -49,13 +53,16 @@ async def detect(
 
 
 def endpoint(master: MasterInfo) -> str:
-    """The address of a master's API: ip:port."""
+    """Return the address of a master's API as ip:port."""
     ip = master.address.ip if master.address and master.address.ip else _ip_text(master.ip)
     return str(HostPort(ip, master.address.port if master.address else master.port))
 
 
 async def leader_at(session: ZooKeeperSession, path: str, *, watch: bool) -> MasterInfo | None:
-    """Return the candidate with the lowest number. With `watch` the session reports when that may have changed."""
+    """Return the MasterInfo of the candidate with the lowest number, or None if there is none or it is unreadable.
+
+    With `watch`, the session calls its callback when the result may have changed.
+    """
     while True:
         try:
             names = await session.children(path, watch=watch)
@@ -63,6 +70,7 @@ async def leader_at(session: ZooKeeperSession, path: str, *, watch: bool) -> Mas
         except NoNodeError:
             if not watch or await session.exists(path, watch=True) is None:
                 return None  # otherwise it was created in between, and its children are not watched yet
+
     for name in candidates(names):
         try:
             content, _ = await session.get(f"{path}/{name}")
@@ -77,7 +85,7 @@ async def leader_at(session: ZooKeeperSession, path: str, *, watch: bool) -> Mas
 
 
 def candidates(names: list[str]) -> list[str]:
-    """Return the names of candidates among the children of the path, the leader's first."""
+    """Return those of the child nodes `names` that are candidates, in order of their numbers. The first one leads."""
     numbered = [(name.removeprefix(LABEL), name) for name in names if name.startswith(LABEL)]
     return [name for number, name in sorted((pair for pair in numbered if pair[0].isdecimal()), key=_number)]
 
@@ -87,10 +95,16 @@ def _number(numbered: tuple[str, str]) -> int:
 
 
 async def _leaders(url: ZooKeeperUrl, session_timeout: float) -> AsyncGenerator[MasterInfo | None, None]:
+    """Yield the leader that ZooKeeper reports, at first and after each change.
+
+    The last known leader stays valid during a short loss of connection. After `session_timeout` seconds without a
+    connection, None is yielded.
+    """
     loop = asyncio.get_running_loop()
     changed = asyncio.Event()
     session = ZooKeeperSession(url, session_timeout, changed.set)
     session.start()
+
     known: MasterInfo | None = None
     is_told = False
     last_seen, was_connected = loop.time(), False
@@ -103,7 +117,9 @@ async def _leaders(url: ZooKeeperUrl, session_timeout: float) -> AsyncGenerator[
                 log.warning("Cannot get the leader from ZooKeeper at %s: %s", url.servers, _said(error))
                 leader = known
                 loop.call_later(RETRY_SECONDS, changed.set)
-            if session.connected or was_connected:  # this loop sleeps for as long as a connection lasts
+
+            # The loop sleeps for as long as a connection lasts, so `was_connected` means that it was up until just now.
+            if session.connected or was_connected:
                 last_seen = loop.time()
             was_connected = session.connected
             left = last_seen + session_timeout - loop.time()
@@ -126,7 +142,7 @@ async def _wait(changed: asyncio.Event, seconds: float | None) -> None:
 
 
 async def _resolve(address: HostPort) -> MasterInfo:
-    """Return the master at an address, once its name can be resolved."""
+    """Return a MasterInfo for the master at a fixed address. Retries until the host name can be resolved."""
     while True:
         try:
             address_infos = await asyncio.get_running_loop().getaddrinfo(
@@ -136,6 +152,7 @@ async def _resolve(address: HostPort) -> MasterInfo:
         except OSError as error:
             log.warning("Cannot look up the master %s: %s", address, error)
             await asyncio.sleep(RETRY_SECONDS)
+
     ip = str(min(address_infos, key=_prefer_ipv4)[4][0])
     return MasterInfo(
         id="",
@@ -152,7 +169,9 @@ def _prefer_ipv4(found: tuple[socket.AddressFamily, object, object, object, obje
 
 
 def ip_number(ip: str) -> int:
-    """Return the `ip` of a MasterInfo: an IPv4 address as a number in network order, 0 for any other."""
+    """Return the value for `MasterInfo.ip`: an IPv4 address as a number in network byte order, 0 for other
+    addresses.
+    """
     try:
         return int.from_bytes(ipaddress.IPv4Address(ip).packed, sys.byteorder)
     except ValueError:

@@ -1,16 +1,19 @@
-"""A master's candidacy: an ephemeral sequential node next to those of the other candidates. The lowest number leads.
+"""Enters a master in the leader election on ZooKeeper, and tracks whether it leads.
 
-The result is checked again several times within the session timeout. A leader writes its node each time, because a
-server that is cut off from the others still answers reads. The session lasts for nearly the timeout after the last
-successful check was sent. Until then (`valid`) no unknown candidate can lead, even if the connection breaks or the
-whole process stands still. Only the end of the process frees its place earlier (see `release`).
+Each candidate creates an ephemeral sequential node below a common path. The one with the lowest number leads.
 
-    uncertain    no check has succeeded recently enough: no leader is known
+A leader that is cut off from ZooKeeper must step down before a successor can be elected. So it holds a lease, `valid`,
+which it measures with its own clock and which always ends before ZooKeeper can expire the session. Each successful
+check of the election renews the lease, and there are several checks per session timeout. While the lease lasts, no
+other master can take over, even if the connection breaks or this process freezes. The lead passes on earlier only if
+this process exits (see `release`).
+
+A leader also writes to its node in every check, because a ZooKeeper server that has lost its quorum still answers
+reads. A candidate is in one of three states:
+
+    uncertain    the lease has run out, so no leader is known
     following    another candidate's node is the lowest
     leading      this session's node is the lowest, and a quorum has accepted a write to it
-
-The invariant is that `valid` ends before ZooKeeper can expire the session. A leader that is cut off therefore steps
-down by its own clock before a successor is elected.
 """
 
 from __future__ import annotations
@@ -38,22 +41,28 @@ log = logging.getLogger(__name__)
 
 CHECKS_PER_TIMEOUT = 4
 LASTING = 0.85
-"""The part of the session timeout that is certain: servers report sessions to their leader about once a second."""
+"""The length of the lease, as a fraction of the session timeout.
+
+It is less than 1 because ZooKeeper's servers report live sessions to their own leader only about once a second.
+"""
 RETRY_SECONDS = 0.5
 RECONNECT_SECONDS = 2.0
-"""More than the longest pause between a session's attempts to connect."""
+"""How long a candidate waits for a connection in order to close its session.
+
+This is longer than the longest pause between the session's attempts to connect.
+"""
 
 
 def monotonic() -> float:
-    """Seconds that also pass while the machine sleeps."""
+    """Return the time in seconds of a monotonic clock that keeps running while the machine is suspended."""
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
 class Election:
-    """Takes part in an election. Needs a running event loop. `run` takes part until it is cancelled."""
+    """One master's part in the election. Create it in a running event loop, and call `run`."""
 
     def __init__(self, url: ZooKeeperUrl, info: MasterInfo, session_timeout: float) -> None:
-        """`info` is what others read about this master. `session_timeout` is in seconds."""
+        """`info` is what this master publishes in its node. `session_timeout` is in seconds."""
         self.url = url
         self.leader: MasterInfo | None = None
         """The leader, as far as it is known."""
@@ -61,9 +70,11 @@ class Election:
         """Whether this master leads. It is true at most once: a master that was deposed must exit."""
         self.changed = asyncio.Event()
         """Set when `leader` or `leads` changes; the waiter clears it."""
+
         self._due = asyncio.Event()
         self.session = ZooKeeperSession(url, session_timeout, self._due.set)
         self._releaser = SessionReleaser(url)
+
         self._info = info
         self._timeout = session_timeout
         self._valid_until = 0.0
@@ -72,18 +83,19 @@ class Election:
 
     @property
     def valid(self) -> bool:
-        """Whether the known leader is certain."""
+        """Whether the lease still holds, so that the known leader is certain."""
         return monotonic() < self._valid_until
 
     @property
     def _patience(self) -> float:
-        """Seconds to wait for a check: a leader waits no longer than it may lead."""
+        """The seconds that a check may take. A leader waits only until its lease ends."""
         return max(RETRY_SECONDS, self._valid_until - monotonic()) if self.leads else self._timeout
 
     async def run(self) -> None:
-        """Never returns. Ends the session when cancelled, so that another master leads at once.
+        """Take part in the election until cancelled, and keep `leader` and `leads` up to date.
 
-        Raises PermissionError if ZooKeeper does not let this master write below its path.
+        On cancellation the session is closed, so that another master can lead at once. Raises PermissionError if
+        ZooKeeper does not let this master write below its path.
         """
         self.session.start()
         try:
@@ -108,23 +120,30 @@ class Election:
                     except KazooException as error:
                         log.warning("Cannot take part in the election: %r", error)
                         pause = min(pause, RETRY_SECONDS)
-                # One failed check does not depose a leader, or each restart of a ZooKeeper server could cause a
-                # failover.
+
+                # Only the end of the lease deposes a leader. If one failed check did, each restart of a ZooKeeper
+                # server could cause a failover.
                 if not self.valid:
                     self._know(None, leads=False)
-                # Wake up no later than the end of `valid`, to step down in time.
+
+                # Wake up no later than the end of the lease, to step down in time.
                 await self._wait(min(pause, max(0.0, self._valid_until - monotonic()) or pause))
         finally:
             has_place = self.valid
-            self._valid_until = 0.0  # another one leads as soon as the session is closed
+            # Give up the lease first, because another master leads as soon as the session is closed.
+            self._valid_until = 0.0
             try:
                 await self._leave(has_place=has_place)
             finally:
                 self._releaser.dismiss()
 
     async def _leave(self, *, has_place: bool) -> None:
-        """Close the session. That takes a connection, which a candidate that is restarted right after ZooKeeper has yet
-        to make again. Without it, the successor would wait for the whole session timeout."""
+        """Close the session. With `has_place`, which means that the lease still held, first wait briefly for a
+        connection.
+
+        Closing needs a connection, and a candidate that is restarted right after ZooKeeper may not have reconnected
+        yet. If the session is left open, the successor has to wait for the whole session timeout.
+        """
         try:
             with suppress(TimeoutError):
                 async with asyncio.timeout(RECONNECT_SECONDS):
@@ -135,9 +154,10 @@ class Election:
             await self.session.close()
 
     async def _check(self) -> None:
-        """Make sure that this master is a candidate, find the leader, and extend `valid`."""
-        # The session's timeout may already be running while an answer is on its way, so `valid` counts from here.
+        """Make sure that this master is a candidate, find the leader, and renew the lease."""
+        # ZooKeeper's timeout may already be running while an answer is on its way, so the lease counts from here.
         asked = monotonic()
+
         if self._node is None:
             await self.session.ensure(self.url.path)
         names = await self._candidates()
@@ -145,12 +165,14 @@ class Election:
         if not await self._is_own(names):
             self._node = await self._enter(names)
             names = await self._candidates()
+
         leading = names[0] if names else None
         if leading != self._leading_node or self.leader is None:
             leader = await self._read(leading) if leading else None
         else:
             leader = self.leader
         self._leading_node = leading
+
         leads = leading is not None and leading == self._node
         if leads:
             await self.session.set(f"{self.url.path}/{leading}", encode(self._info))
@@ -161,25 +183,28 @@ class Election:
         return candidates(await self.session.children(self.url.path, watch=True))
 
     async def _is_own(self, names: list[str]) -> bool:
-        """Check whether the node that was created still belongs to this session."""
+        """Return whether the node that this master created is among `names`, and belongs to the current session."""
         if self._node not in names:
             return False
         state = await self.session.exists(f"{self.url.path}/{self._node}")
         return state is not None and state.owner_session_id == self.session.id
 
     async def _enter(self, names: list[str]) -> str:
-        """Return the name of this session's node: one whose creation was not confirmed, or a new one."""
-        # A second node would leave the first without a master that knows it. Once that is the lowest, nobody leads.
+        """Return the name of this session's candidate node, and create the node if there is none."""
+        # An earlier creation may have succeeded although its answer was lost. Creating a second node would orphan the
+        # first, and nobody would lead once the orphan had the lowest number.
         for name in names:
             state = await self.session.exists(f"{self.url.path}/{name}")
             if state is not None and state.owner_session_id == self.session.id:
                 return name
+
         prefix = f"{self.url.path}/{LABEL}"
         made = await self.session.create(prefix, encode(self._info), ephemeral=True, sequence=True)
         log.info("Joined the election as %s", made)
         return made.rpartition("/")[2]
 
     async def _read(self, name: str) -> MasterInfo | None:
+        """Return the MasterInfo in a candidate's node, or None if the node is gone or unreadable."""
         with suppress(NoNodeError):
             content, _ = await self.session.get(f"{self.url.path}/{name}")
             try:

@@ -1,4 +1,8 @@
-"""The request `multiRead` of ZooKeeper 3.6, which kazoo lacks. Requests, not bytes, are what makes reading slow."""
+"""Adds ZooKeeper's `multiRead` request (since 3.6), which reads many nodes at once, to the client library kazoo.
+
+The time that it takes to read the registry depends on the number of requests, not on the number of bytes.
+`ZooKeeperSession.get_many` sends this request.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +13,7 @@ from kazoo.protocol.serialization import GetData, MultiHeader, Transaction, int_
 
 
 class MultiRead:
-    """A request for the contents of several nodes, in the form that kazoo's connection sends."""
+    """A request for the contents of several nodes. It has the interface that kazoo's connection expects of requests."""
 
     type = 22
 
@@ -20,7 +24,7 @@ class MultiRead:
         return bytes(Transaction([GetData(path, None) for path in self._paths]).serialize())
 
     def deserialize(self, answer: bytes, offset: int) -> list[bytes | Exception]:
-        """Return the content of each node, or why it cannot be read."""
+        """Return, for each node, its content or the exception that says why it cannot be read."""
         results: list[bytes | Exception] = []
         while True:
             header, offset = MultiHeader.deserialize(answer, offset)

@@ -1,7 +1,8 @@
-"""Protects znodes that everybody may change, once the programs that write them have credentials for ZooKeeper.
+"""Adds ACLs to existing ZooKeeper nodes when a cluster that ran without ZooKeeper credentials gets some.
 
-The leader does this when it takes over. While a candidate has no credentials yet, nothing changes: it could not lead
-then. The path itself is protected last, so it tells whether everything below it is.
+Nodes that were created without credentials are "open": every client may change them. A newly elected leader replaces
+their ACLs. It waits until all candidates in the election have credentials, because one without them could no longer
+lead. The top node of the path is protected last, so its ACL shows whether the whole tree is done.
 """
 
 from __future__ import annotations
@@ -19,13 +20,16 @@ log = logging.getLogger(__name__)
 
 RETRY_SECONDS = 2.0
 AT_ONCE = 8
-"""Nodes that are changed at the same time, so that the leader's own requests to ZooKeeper are not delayed."""
+"""How many sibling nodes are changed at the same time. A small number avoids delaying the leader's own requests."""
 _ROOTS = ("/zookeeper/quota", "/zookeeper", "/")
-"""The nodes that a new ensemble lets everybody change."""
+"""The nodes that everybody may change in a new ZooKeeper ensemble."""
 
 
 async def protect_root(session: ZooKeeperSession) -> None:
-    """Let only the session's logins create nodes at the top of the tree. Existing nodes of others keep their rights."""
+    """Allow only the session's users to create nodes at the top of ZooKeeper's tree. Retries until that is done.
+
+    The existing nodes of other programs keep their ACLs.
+    """
     while True:
         try:
             for path in _ROOTS:
@@ -43,8 +47,14 @@ async def protect_root(session: ZooKeeperSession) -> None:
 
 
 class Protection:
+    """Replaces the ACLs of the nodes below one path, and provides the ACL that new nodes there should get."""
+
     def __init__(self, session: ZooKeeperSession, path: str, election: str | None = None) -> None:
-        """`election`: the path of the candidates, if it is below `path`. Then everything else below is hidden, too."""
+        """`election` is the path of the candidates' nodes, if they are in a subtree of `path` instead of directly in
+        it.
+
+        In that case only `path` itself and the election stay readable for everybody, and all other nodes are hidden.
+        """
         self._session = session
         self._path = path
         self._election = election or path
@@ -53,7 +63,10 @@ class Protection:
         """For new nodes below the path, except candidates."""
 
     async def is_missing(self) -> bool:
-        """Check whether there is something to protect. Until then, new nodes are open as well."""
+        """Return whether this client has credentials while the path is still open, and set `acl` accordingly.
+
+        New nodes are created open too, until `run` protects the path.
+        """
         if self._session.url.credentials is None:
             return False
         try:
@@ -87,6 +100,7 @@ class Protection:
             await asyncio.sleep(RETRY_SECONDS)
 
     async def _open_candidates(self) -> list[str]:
+        """Return the candidates whose nodes are open, which shows that they have no credentials."""
         open_names = []
         for name in candidates(await self._session.children(self._election)):
             try:
@@ -97,7 +111,10 @@ class Protection:
         return open_names
 
     async def _protect(self, path: str, acl: list[ACL]) -> None:
-        """Protect a node, after those below it, including those that were created in the meantime."""
+        """Protect all nodes below `path`, and then set `acl` on `path` itself.
+
+        The children are listed again until no new ones appear, to catch nodes that are created in the meantime.
+        """
         done: set[str] = set()
         is_protected = False
         try:
@@ -106,6 +123,7 @@ class Protection:
                 for start in range(0, len(below), AT_ONCE):
                     await asyncio.gather(*(self._protect(*child) for child in below[start : start + AT_ONCE]))
                 done.update(new)
+
                 if not is_protected:
                     await self._session.set_acl(path, acl)
                     is_protected = True

@@ -1,7 +1,7 @@
-"""Storage of the registry: values by key that a master must not lose. The master gives the keys their meaning.
+"""Key-value storage for the registry, the state that a Mesos master must keep across restarts and failovers.
 
-`Storage` is the interface. Elected masters use ZooKeeper (`registry_zookeeper`), a single master a file, and tests
-memory.
+The keys and values mean nothing to this module. `Storage` is the interface. A single master uses `FileStorage`, tests
+use `MemoryStorage`, and masters that elect a leader use ZooKeeper (see `registry_zookeeper`).
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ from mesosctl.runtime.stored_data import UnknownFormatError
 from mesosctl.shared.durable_folders import sync_folder
 
 Changes = Mapping[str, bytes | None]
-"""New values by key; None removes one."""
+"""The new value for each key. None deletes the key."""
 
 MAX_VALUE_BYTES = 512 * 1024
-"""The largest value: ZooKeeper accepts no message above 1 MB."""
+"""The size limit for a value. ZooKeeper accepts no message above 1 MB."""
 
 
 class DeposedError(Exception):
@@ -39,16 +39,17 @@ class Storage(Protocol):
     """Used by one master, one call at a time: first `take_over`, then any number of `apply`."""
 
     async def take_over(self) -> dict[str, bytes]:
-        """Return all values, once no earlier master can change them any more.
+        """Lock out all earlier masters, and return all stored values.
 
-        Raises OSError, KazooException, and UnknownFormatError before anything is changed.
+        Raises OSError and KazooException. If the data have an unknown format, UnknownFormatError is raised before
+        anything is changed.
         """
         ...
 
     async def apply(self, changes: Changes) -> None:
-        """Make changes. They are durable when it returns. Each value changes completely or not at all.
+        """Store changes durably. Each value changes completely or not at all.
 
-        Raises DeposedError, TooLargeError, and OSError if it cannot write.
+        Raises DeposedError, TooLargeError, and OSError if writing fails.
         """
         ...
 
@@ -86,17 +87,18 @@ NAME = "registry"
 COMPACT_ABOVE_BYTES = 1 << 20
 
 _MARKER = b'{"format":'
-"""No change begins like this, because values are strings."""
+"""The start of a format marker. A line of changes cannot begin like this, because its values are strings."""
 _encode = msgspec.json.Encoder().encode
 _decode = msgspec.json.Decoder(dict[str, bytes | None]).decode
 
 
 class FileStorage:
-    """A file of changes in their order, each synced to disk before it counts.
+    """Stores the registry in an append-only file, which is synced to disk after each change.
 
-    Each line is a checksum and a JSON object of base64 values by key, null for a removal. An unfinished last line after
-    a crash is cut off, because nobody was told that it was written. If most of the file is outdated, a new one is
-    written next to it and renamed. A first line with a marker belongs to a later format (see `stored_data`).
+    Each line has a checksum and a JSON object that maps keys to base64 values, or to null for a deletion. An incomplete
+    last line, left by a crash, is cut off; that change was never confirmed. When most of the file is outdated, a
+    compacted file is written and renamed over it. If the first line is a format marker, the file was written by a later
+    release (see `stored_data`).
     """
 
     def __init__(self, work_dir: str) -> None:
@@ -107,8 +109,10 @@ class FileStorage:
         self._compact_above = COMPACT_ABOVE_BYTES
 
     async def take_over(self) -> dict[str, bytes]:
-        """Raises UnknownFormatError, and OSError if the file cannot be read, is damaged, or is used by another
-        master."""
+        """Lock the file, and return all values.
+
+        Raises UnknownFormatError, and OSError if the file cannot be read, is damaged, or is in use by another master.
+        """
         return await asyncio.to_thread(self._open)
 
     async def apply(self, changes: Changes) -> None:
@@ -120,12 +124,14 @@ class FileStorage:
                 file.close()
 
     def _open(self) -> dict[str, bytes]:
+        """Take the lock, load the values, and open the file for appending. Return a copy of the values."""
         self._path.parent.mkdir(parents=True, exist_ok=True)
         self._lock = self._path.with_suffix(".lock").open("wb")
         try:
             fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             raise OSError(f"Another program keeps its registry in {self._path}") from None
+
         whole = self._read()
         self._file = self._path.open("ab")
         if self._file.tell() > whole:
@@ -136,15 +142,17 @@ class FileStorage:
         return dict(self._values)
 
     def _read(self) -> int:
-        """Apply all complete lines, and return the length of the file up to their end."""
+        """Load all complete lines into memory, and return the file's length up to their end."""
         content = self._path.read_bytes() if self._path.exists() else b""
         marker = content.partition(b"\n")[0].partition(b" ")[2]
         if marker.startswith(_MARKER):
             raise UnknownFormatError(str(self._path), marker)
+
         length = 0
         while (end := content.find(b"\n", length)) >= 0:
             changes = _parse(content[length:end])
             if changes is None:
+                # A crash can only damage the last line.
                 if content.find(b"\n", end + 1) >= 0:
                     raise OSError(f"The registry {self._path} is damaged at byte {length}")
                 break
@@ -162,6 +170,7 @@ class FileStorage:
             self._compact_above = COMPACT_ABOVE_BYTES + 2 * self._file.tell()
 
     def _compact(self) -> None:
+        """Replace the file with one that has only the current values."""
         assert self._file is not None
         beside = self._path.with_suffix(".new")
         new = beside.open("wb")
@@ -184,7 +193,7 @@ def _line(changes: Changes) -> bytes:
 
 
 def _parse(line: bytes) -> Changes | None:
-    """Parse a line. Returns None if it is incomplete."""
+    """Return the changes in a line, or None if its checksum is wrong."""
     checksum, _, body = line.partition(b" ")
     if checksum != b"%08x" % zlib.crc32(body):
         return None

@@ -1,10 +1,11 @@
-"""The registry in ZooKeeper: a node for each value, below `<path>/registry`. So a change writes little, and no node
-grows with the cluster.
+"""Stores the registry, the master's durable key-value state, in ZooKeeper.
 
-`registry` itself holds the number of the last master that took over, followed by the marker of a later format (see
-`stored_data`). Every change is a transaction that checks the version of that node, so a deposed master cannot change
-anything, however late it wakes up. The values are spread over 64 nodes, because ZooKeeper lists the children of a node
-in one message of at most 1 MB.
+Each value has its own node, `<path>/registry/SHARD/KEY`, so a change writes little and no node grows with the cluster.
+The values are spread over 64 shards, because ZooKeeper lists a node's children in one message of at most 1 MB.
+
+The node `registry` holds a counter, which each master increments when it takes over. (Later releases may add a format
+marker there; see `stored_data`.) Every change is a transaction that first checks the version of that node. A master
+that has lost the lead therefore cannot change anything, however late it wakes up.
 """
 
 from __future__ import annotations
@@ -30,22 +31,30 @@ log = logging.getLogger(__name__)
 SHARDS = 64
 MAX_TRANSACTION_BYTES = 512 * 1024
 READS_AT_ONCE = 256
-"""kazoo blocks its caller at a few more unsent requests."""
+"""How many nodes are read concurrently. With a few more unsent requests, kazoo would block the caller."""
 NODES_PER_REQUEST = 64
 RETRY_SECONDS = 0.1
 MAX_LOSSES = 5
-"""Consecutive lost connections at a change above MAX_TRANSACTION_BYTES, after which it counts as too large.
-ZooKeeper has no other way to say so (`jute.maxbuffer`, 1 MB)."""
+"""After this many consecutive lost connections, a change above MAX_TRANSACTION_BYTES is considered too large.
+
+Closing the connection is ZooKeeper's only way to reject a request above `jute.maxbuffer` (1 MB).
+"""
 
 Operation = Callable[[Any], None]
+"""A function that adds one operation to a transaction of kazoo."""
 
 
 class ZooKeeperStorage:
+    """The implementation of `registry.Storage` on ZooKeeper."""
+
     def __init__(
         self, session: ZooKeeperSession, path: str, election: str | None = None, *, protects_root: bool = False
     ) -> None:
-        """`path` is the masters' own. The caller keeps the session. `election`: the path of the candidates if it is
-        another one. Then only this path is readable for everybody. `protects_root`: see `protect_root`.
+        """Store below `path`, through a session that the caller opens and closes.
+
+        `election` is the path of the candidates' nodes, if that is not `path` itself. In that case the registry is
+        hidden from clients without credentials (see `Protection`). With `protects_root`, the top of ZooKeeper's tree
+        gets an ACL too (see `protect_root`).
         """
         self._session = session
         self._root = f"{path}/registry"
@@ -57,14 +66,20 @@ class ZooKeeperStorage:
         """The existing nodes."""
 
     async def take_over(self) -> dict[str, bytes]:
+        """Lock out earlier masters by incrementing the counter, and return all values.
+
+        If nodes need ACLs, they are added in the background.
+        """
         is_missing = await self._protection.is_missing()
         if is_missing or self._protects_root:
             self._protecting = keep_running(lambda: self._protect(is_missing))
+
         await self._session.ensure(self._root, self._protection.acl)
         content, state = await self._session.get(self._root)
         number = read_counter(content, f"The ZooKeeper node {self._root}") + 1
         self._version = state.version + 1
         await self._commit([methodcaller("set_data", self._root, b"%d" % number, version=state.version)])
+
         await self._make_shards()
         shards = await asyncio.gather(*map(self._nodes, range(SHARDS)))
         paths = [path for shard in shards for path in shard]
@@ -73,6 +88,7 @@ class ZooKeeperStorage:
         return dict(zip(keys, await self._read(paths), strict=True))
 
     async def apply(self, changes: Changes) -> None:
+        """Write changes in as many transactions as their size requires, and retry each after a lost connection."""
         for part in _parts(changes):
             losses = 0
             while True:
@@ -90,6 +106,7 @@ class ZooKeeperStorage:
                             f" raise jute.maxbuffer on its servers"
                         ) from None
                     await asyncio.sleep(RETRY_SECONDS)
+
             for key, value in part.items():
                 (self._present.discard if value is None else self._present.add)(self._node(key))
 
@@ -98,7 +115,8 @@ class ZooKeeperStorage:
             self._protecting.cancel()
 
     async def _read(self, paths: list[str]) -> list[bytes]:
-        # An old server drops the connection when asked for many nodes at once, which a few nodes are not worth.
+        """Return the contents of nodes, in order. Uses `multiRead` for many nodes, if the server supports it."""
+        # A server before 3.6 drops the connection on `multiRead`. For only a few nodes, that risk is not worth it.
         read = self._read_together if len(paths) > READS_AT_ONCE else self._read_singly
         contents: list[bytes] = []
         while part := paths[len(contents) : len(contents) + READS_AT_ONCE]:
@@ -118,6 +136,7 @@ class ZooKeeperStorage:
         return [content for content, _ in await asyncio.gather(*map(self._session.get, paths))]
 
     def _guard(self, transaction: Any) -> None:
+        """Make a transaction fail if another master has taken over the registry."""
         transaction.check(self._root, self._version)
 
     def _operations(self, changes: Changes) -> Iterator[Operation]:
@@ -132,7 +151,9 @@ class ZooKeeperStorage:
                 yield methodcaller("create", path, value, acl=self._protection.acl)
 
     async def _look_again(self, changes: Changes) -> None:
-        """List the nodes again: a transaction without an answer may have changed them."""
+        """Check again which of the changed keys have nodes. A transaction whose answer was lost may have been
+        applied.
+        """
         for path in map(self._node, changes):
             while True:
                 try:
@@ -143,7 +164,10 @@ class ZooKeeperStorage:
             (self._present.discard if stat is None else self._present.add)(path)
 
     async def _commit(self, operations: Iterable[Operation]) -> None:
-        """Raises DeposedError if the first operation, which checks a version, fails."""
+        """Run operations as one transaction. The first must check the version of the node `registry`.
+
+        Raises DeposedError if that check fails, and OSError if another operation does.
+        """
         results = await self._session.transaction([*operations])
         if isinstance(results[0], BadVersionError | NoNodeError):
             raise DeposedError("Another master has taken over the registry")

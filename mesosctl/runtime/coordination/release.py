@@ -1,10 +1,11 @@
-"""Ends the ZooKeeper session of a candidate that has died, so that the next one leads without waiting for the timeout.
+"""Closes the ZooKeeper session of a process that has died, so that a new leader is elected without a session timeout.
 
-A candidate starts a shell and writes its session to it through a pipe. The kernel closes that pipe when the candidate
-has exited, and never while it only hangs. The shell then runs this module, which resumes the session and closes it.
+Each candidate in a leader election starts a watchdog shell, and writes its session's id and password to the shell
+through a pipe. The kernel closes the pipe when the candidate exits, but not when it merely hangs. The shell then runs
+this module as a program, which resumes the session and closes it.
 
-The session's password exists only in the memory of these processes. No unit or start script takes part, so it works
-however the candidate was started. If the shell is killed too, the session expires as usual.
+The session's password exists only in the memory of these processes. No systemd unit or start script is involved, so
+this works however the candidate was started. If the shell is killed too, the session expires as usual.
 """
 
 from __future__ import annotations
@@ -26,10 +27,10 @@ log = logging.getLogger(__name__)
 
 MODULE = "mesosctl.runtime.coordination.release"
 PATIENCE_SECONDS = 10
-"""For reaching ZooKeeper. systemd restarts the candidate only after that."""
+"""How long the watchdog tries to reach ZooKeeper. systemd restarts the candidate only when the watchdog is done."""
 
-# A waiting shell costs neither memory nor time at the start. systemd sends it SIGTERM as soon as the candidate is gone.
-# `printf` is built in, so the line appears in no list of processes.
+# The watchdog is a shell because that costs almost no memory or startup time while it waits. It ignores SIGTERM, which
+# systemd sends as soon as the candidate is gone. `printf` is a builtin, so the password appears in no process list.
 _WAIT_THEN_RUN = """trap '' HUP INT TERM
 last=
 while read -r line; do last=$line; done
@@ -38,14 +39,14 @@ while read -r line; do last=$line; done
 
 
 class _Orphan(msgspec.Struct, frozen=True):
-    """What it takes to resume a session."""
+    """The session of a dead candidate, with everything that is needed to resume it."""
 
     url: ZooKeeperUrl
     key: SessionKey
 
 
 class SessionReleaser:
-    """The candidate's side. Call `dismiss` once it has closed its session itself."""
+    """The candidate's handle on its watchdog shell. Call `dismiss` after closing the session normally."""
 
     def __init__(self, url: ZooKeeperUrl) -> None:
         self._url = url
@@ -53,7 +54,10 @@ class SessionReleaser:
         self._key: SessionKey | None = None
 
     def entrust(self, key: SessionKey) -> None:
-        """Have this session, and no earlier one, closed when this process has exited."""
+        """Tell the watchdog to close this session, instead of any earlier one, when this process exits.
+
+        Starts the watchdog if it is not running. A failure is only logged.
+        """
         try:
             if self._shell is None or self._shell.poll() is not None:
                 self.dismiss()
@@ -66,6 +70,7 @@ class SessionReleaser:
             log.warning("If this process dies, its successor must wait for the session timeout: %s", error)
 
     def dismiss(self) -> None:
+        """Kill the watchdog, so that it closes no session."""
         shell, self._shell, self._key = self._shell, None, None
         if shell is not None:
             with shell:  # closes the pipe, and waits
@@ -73,14 +78,14 @@ class SessionReleaser:
 
 
 def _start_shell() -> subprocess.Popen[bytes]:
-    """Raises OSError."""
+    """Start the watchdog shell. Raises OSError."""
     release = [sys.executable, "-I" if sys.flags.isolated else "-P", "-m", MODULE]
     command = ["/bin/sh", "-c", _WAIT_THEN_RUN, "release-session", *release]
     return subprocess.Popen(command, stdin=subprocess.PIPE, bufsize=0, start_new_session=True)
 
 
 def _release(orphan: _Orphan) -> str:
-    """Close the session, and say what happened. Waits for as long as ZooKeeper cannot be reached."""
+    """Resume and close a session, and return a message about the outcome. Blocks while ZooKeeper is unreachable."""
     client = new_client(orphan.url, PATIENCE_SECONDS, resume=orphan.key)
     client.start_async().wait()
     resumed = client.client_id
@@ -90,13 +95,14 @@ def _release(orphan: _Orphan) -> str:
 
 
 def _end(message: str, status: int) -> NoReturn:
-    """Exit without waiting for kazoo's threads."""
+    """Print a message and exit at once, without waiting for kazoo's threads."""
     with suppress(OSError):  # the reader of the candidate's output may be gone
         os.write(sys.stderr.fileno(), f"{message}\n".encode())
     os._exit(status)
 
 
 def main() -> None:
+    """Read a session from standard input and close it. The watchdog shell runs this when the candidate has exited."""
     failure = "Cannot close the ZooKeeper session of the exited process, so it must expire"
     signal.signal(signal.SIGALRM, lambda *_: _end(f"{failure}: no answer in {PATIENCE_SECONDS} s", 1))
     signal.alarm(PATIENCE_SECONDS)

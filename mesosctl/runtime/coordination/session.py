@@ -1,7 +1,8 @@
-"""A ZooKeeper session for asyncio: kazoo's threads report to the event loop.
+"""An asyncio interface to ZooKeeper, on top of the threaded client library kazoo.
 
-kazoo connects, pings and reconnects by itself, with a new session after one has expired. Requests that are unanswered
-when the connection breaks fail with `ConnectionLoss`; they may or may not have been carried out.
+Leader election, leader detection and the registry all use `ZooKeeperSession`. kazoo connects, pings and reconnects by
+itself, and opens a new session when the old one has expired. Requests that are unanswered when the connection breaks
+fail with `ConnectionLoss`; they may or may not have been carried out.
 """
 
 from __future__ import annotations
@@ -52,14 +53,18 @@ __all__ = [
 _RETRY_DELAYS = {"max_tries": -1, "delay": 0.1, "backoff": 2, "max_delay": 1.0}
 """How kazoo reconnects, in seconds."""
 _ATTEMPTS_PER_TIMEOUT = 3
-"""At least. A server that is starting may accept a connection and never answer on it."""
+"""The minimum number of attempts to connect within one session timeout.
+
+Several are needed because a server that is starting may accept a connection and never answer on it.
+"""
 REPEAT_SECONDS = 60.0
 
 
 class Seldom(logging.Filter):
-    """Lets each message through once a minute, because kazoo logs every attempt to connect, several a second.
+    """A log filter that passes each distinct message only once a minute.
 
-    Each session has a thread of kazoo's, which would end if this raised an error.
+    kazoo logs every attempt to connect, several times a second. The filter runs in the kazoo threads of all sessions,
+    and an exception in it would end such a thread.
     """
 
     def __init__(self, monotonic: Callable[[], float] = time.monotonic) -> None:
@@ -80,14 +85,17 @@ class Seldom(logging.Filter):
 
 
 def _has_no_password(record: logging.LogRecord) -> bool:
-    """At the level DEBUG and below, kazoo logs all requests and answers, with the passwords of logins and sessions."""
+    """Log filter: drop the records that contain the password of a user or a session.
+
+    At the level DEBUG and below, kazoo logs all requests and answers, including those passwords.
+    """
     arguments = record.args if isinstance(record.args, tuple) else ()
     has_secret_message = any(type(argument).__name__ in ("Auth", "Connect") for argument in arguments)
     return not has_secret_message and "session_passwd" not in str(record.msg)
 
 
 def _without_use_ssl(record: logging.LogRecord) -> bool:
-    """kazoo reports `use_ssl: False` for every connection, because TLS is added by `_handler`."""
+    """Log filter: remove `use_ssl: False` from kazoo's messages. It is misleading, because `_make_handler` adds TLS."""
     if "use_ssl" in str(record.msg):
         record.msg, record.args = record.getMessage().partition(", use_ssl")[0], ()
     return True
@@ -100,11 +108,12 @@ log.addFilter(Seldom())
 
 
 def _handler(seconds: float, context: ssl.SSLContext | None) -> Any:
-    """kazoo's threads, which give each server `seconds` to connect, so that all are tried within a session's timeout,
-    as by ZooKeeper's own client.
+    """Return a kazoo handler that connects with a timeout of `seconds` per server, and with TLS if `context` is given.
 
-    By default kazoo gives the first server all of that time. If it cannot be reached, the session ends before another
-    one is tried. kazoo's own TLS is not used, because it always trusts the system's authorities too.
+    By default, kazoo spends the whole session timeout on the first server. If that is unreachable, the session expires
+    before another is tried. With a shorter timeout all servers are tried in time, as by ZooKeeper's own client.
+
+    kazoo's own TLS support is not used, because it always trusts the system's CAs too.
     """
     handler = SequentialThreadingHandler()
     connect_plain, select_plain = handler.create_connection, handler.select
@@ -114,7 +123,7 @@ def _handler(seconds: float, context: ssl.SSLContext | None) -> Any:
         return context.wrap_socket(plain, server_hostname=hostname) if context else plain
 
     def select(readers: list[Any], writers: list[Any], errors: list[Any], timeout: float | None = None) -> Any:
-        # One TLS record can hold several answers. The kernel knows nothing of those that OpenSSL has read already.
+        # One TLS record can hold several answers. select(2) does not see those that OpenSSL has already read.
         decrypted = [reader for reader in readers if isinstance(reader, ssl.SSLSocket) and reader.pending()]
         return (decrypted, [], []) if decrypted else select_plain(readers, writers, errors, timeout)
 
@@ -125,7 +134,7 @@ def _handler(seconds: float, context: ssl.SSLContext | None) -> Any:
 
 
 class SessionKey(msgspec.Struct, frozen=True):
-    """Whoever has this can act as the session, or end it."""
+    """The id and password of a session. Whoever has them can resume the session or close it."""
 
     id: int
     password: bytes
@@ -135,11 +144,14 @@ class SessionKey(msgspec.Struct, frozen=True):
 
 
 def new_client(url: ZooKeeperUrl, timeout: float, resume: SessionKey | None = None) -> Any:
-    """Return a client of kazoo that is not started. Raises ValueError if the environment's TLS settings are wrong."""
+    """Return a kazoo client that has not been started. Raises ValueError if the environment's TLS settings are
+    wrong.
+    """
     from kazoo.client import KazooClient  # slow to import, and many programs do not use ZooKeeper
     from kazoo.retry import KazooRetry
 
-    # kazoo waits for a server's first answer for the timeout divided by the number of entries.
+    # kazoo waits for a server's first answer for the timeout divided by the number of hosts in its list. Repeating the
+    # servers in the list shortens that wait.
     servers = url.servers.split(",")
     attempts = servers * math.ceil(_ATTEMPTS_PER_TIMEOUT / len(servers))
     return KazooClient(
@@ -155,12 +167,15 @@ def new_client(url: ZooKeeperUrl, timeout: float, resume: SessionKey | None = No
 
 
 class ZooKeeperSession:
-    """A ZooKeeper session. Must be created in the running event loop that uses it. `changed` is called, without
-    arguments, whenever the connection or the session changes, and when a watch fires.
+    """A ZooKeeper session with coroutine methods. Create it in the running event loop that uses it.
+
+    The callback `changed` is called on that loop whenever the connection or the session changes, or a watch fires.
     """
 
     def __init__(self, url: ZooKeeperUrl, timeout: float, changed: Callable[[], None]) -> None:
-        """`timeout` of the session, in seconds. Raises ValueError if the environment's TLS settings are wrong."""
+        """`timeout` is the session timeout in seconds. Raises ValueError if the environment's TLS settings are
+        wrong.
+        """
         self.url = url
         """Includes the password."""
         self._changed = changed
@@ -188,13 +203,13 @@ class ZooKeeperSession:
 
     @property
     def id(self) -> int | None:
-        """The id that ephemeral nodes name as their owner. None without a session."""
+        """The session's id, which its ephemeral nodes have as their owner. None while there is no connection."""
         key = self.key
         return key.id if key else None
 
     @property
     def key(self) -> SessionKey | None:
-        """None while there is no connection."""
+        """The session's id and password, or None while there is no connection."""
         client_id = self._client.client_id
         return SessionKey(*client_id) if client_id and client_id[0] else None
 
@@ -209,9 +224,9 @@ class ZooKeeperSession:
         return data_and_stat
 
     async def get_many(self, paths: Sequence[str]) -> list[bytes]:
-        """Return the contents of nodes, with one request. Raises NoNodeError.
+        """Return the contents of several nodes, read with one request. Raises NoNodeError.
 
-        A server before 3.6 closes the connection: that raises UnimplementedError or ConnectionLoss.
+        A server before ZooKeeper 3.6 closes the connection instead, which raises UnimplementedError or ConnectionLoss.
         """
         pending = self._client.handler.async_result()
         self._client._call(MultiRead(paths), pending)
@@ -237,28 +252,29 @@ class ZooKeeperSession:
         ephemeral: bool = False,
         sequence: bool = False,
     ) -> str:
-        """Create a node, with the session's usual ACL or another one, and return its path. Raises NodeExistsError,
-        NoNodeError."""
+        """Create a node and return its path. `acl` defaults to the session's. Raises NodeExistsError and
+        NoNodeError.
+        """
         made: str = await self._wait(
             self._client.create_async(path, value, acl=acl or self.acl, ephemeral=ephemeral, sequence=sequence)
         )
         return made
 
     async def is_open(self, path: str) -> bool:
-        """Check whether everybody may change this node or what is below it. Raises NoNodeError."""
+        """Return whether a node's ACL gives everybody any permission beyond reading. Raises NoNodeError."""
         acl, _ = await self._wait(self._client.get_acls_async(path))
         return any(entry.id.scheme == "world" and entry.perms & ~Permissions.READ for entry in acl)
 
     async def set_acl(self, path: str, acl: list[ACL]) -> None:
-        """Raises NoNodeError, and NoAuthError for a node of somebody else."""
+        """Replace a node's ACL. Raises NoNodeError, and NoAuthError if the node belongs to another user."""
         await self._wait(self._client.set_acls_async(path, acl))
 
     async def delete(self, path: str) -> None:
-        """Raises NoNodeError."""
+        """Delete a node. Raises NoNodeError."""
         await self._wait(self._client.delete_async(path))
 
     async def ensure(self, path: str, acl: list[ACL] | None = None) -> None:
-        """Create a path with all missing parents. Existing nodes of others are not changed."""
+        """Create a node and all of its missing parents. Nodes that already exist are not changed."""
         made = ""
         for part in path.strip("/").split("/"):
             made += f"/{part}"
@@ -269,8 +285,10 @@ class ZooKeeperSession:
                 pass
 
     async def transaction(self, operations: Sequence[Callable[[Any], None]]) -> list[Any]:
-        """Do all operations or none. Each is called with kazoo's transaction. Returns the results; one of them is an
-        exception if none was carried out.
+        """Carry out several operations atomically, and return their results.
+
+        Each operation is a function that adds itself to kazoo's transaction. If the transaction failed, nothing was
+        changed, and the results contain an exception.
         """
         transaction = self._client.transaction()
         for operation in operations:
@@ -285,12 +303,12 @@ class ZooKeeperSession:
         self._report()
 
     def _report(self) -> None:
-        """Called by kazoo's threads."""
+        """Schedule the callback `changed` on the event loop. kazoo's threads call this."""
         if not self._loop.is_closed():
             self._loop.call_soon_threadsafe(self._changed)
 
     async def _wait(self, result: Any) -> Any:
-        """Return the result of one of kazoo's asynchronous calls. Raises what it raised."""
+        """Wait for one of kazoo's asynchronous results, and return its value or raise its exception."""
         future: asyncio.Future[Any] = self._loop.create_future()
 
         def settle() -> None:
@@ -310,5 +328,9 @@ class ZooKeeperSession:
 
 
 def _acl(url: ZooKeeperUrl) -> list[ACL]:
-    """As Mesos sets it: everyone may read what a user with credentials made, and change it where there are none."""
+    """Return the ACL for new nodes, as Mesos chooses it.
+
+    With credentials, everybody may read the nodes but only their creator may change them. Without credentials,
+    everybody may change them.
+    """
     return OPEN_ACL_UNSAFE if url.credentials is None else [*CREATOR_ALL_ACL, *READ_ACL_UNSAFE]

@@ -1,5 +1,6 @@
-"""A client of the Docker engine, over its socket (https://docs.docker.com/reference/api/engine/).
+"""Runs tasks in Docker containers, through the engine's API (https://docs.docker.com/reference/api/engine/).
 
-`engine` makes the calls; `create` and `parameters` translate, without I/O, a task into the container that it asks for.
-The agent and the executors of docker tasks share this package.
+`engine` makes the API calls over the engine's socket. `create` and `parameters` translate a task into the request that
+creates its container, and `container` runs that container. Both the agent and the executors of Docker tasks use this
+package.
 """

@@ -1,7 +1,7 @@
-"""Decodes the Docker engine's lists and its description of itself.
+"""Decodes the Docker engine's JSON responses to `docker ps`, `docker images` and `docker info` into structs.
 
-The engine does not always keep to its documentation. For example, it lists a container whose removal has failed halfway
-without a name, and writes null for empty lists. So all fields but the ids are optional.
+The engine does not always follow its documentation. For example, it lists a half-removed container without a name, and
+writes null for empty lists. All fields except the ids are therefore optional.
 """
 
 from __future__ import annotations
@@ -31,7 +31,10 @@ class ContainerSummary(msgspec.Struct, frozen=True, rename="pascal"):
 
     @property
     def name(self) -> str:
-        """Its own name, or else its id, which the engine accepts as well. Names with a second slash are of links."""
+        """The container's name or, if it has none, its id, which the engine accepts as well.
+
+        The engine also lists names with a second slash. They belong to links from other containers, and are skipped.
+        """
         own_names = (name.removeprefix("/") for name in self.names if "/" not in name.removeprefix("/"))
         return next(filter(None, own_names), self.id)
 
@@ -60,12 +63,15 @@ class EngineInfo(msgspec.Struct, frozen=True, rename="pascal"):
 
 
 def decode(answer: Any, kind: type[T]) -> T:
-    """Convert a JSON value. A field that is null gets its default. Raises msgspec.ValidationError."""
+    """Convert a parsed JSON value to `kind`. A null field gets its default. Raises msgspec.ValidationError."""
     return msgspec.convert(_without_nulls(answer), kind, strict=False)
 
 
 def decode_each(answer: Any, kind: type[T]) -> list[T]:
-    """Convert a JSON list, and leave out the items that make no sense. Raises msgspec.ValidationError."""
+    """Convert each item of a JSON list to `kind`, skipping invalid items with a warning.
+
+    Raises msgspec.ValidationError if `answer` is not a list.
+    """
     items = []
     for item in decode(answer, list[Any]):
         try:

@@ -1,7 +1,9 @@
-"""The container of a docker task, from its creation to its end, and the reports about it.
+"""Runs the Docker container of one task: creates and starts it, copies its output, stops it, and reports its exit.
 
-The executor runs it, not the agent, so that the task continues while the agent is away. Under live-restore it
-also continues while the engine is away: then a stop waits for the engine, and the host shows whether it still runs.
+This code runs in the task's executor, not in the agent, so that the task survives a restart of the agent. With Docker's
+live-restore, the container also survives while the Docker engine is down or not responding, which is called "away" here
+(`EngineAway`). A stop then waits a while for the engine, and otherwise signals and watches the container's first
+process directly on the host.
 """
 
 from __future__ import annotations
@@ -32,11 +34,12 @@ _POLL_SECONDS = 0.1
 _ANSWER_SECONDS = 10.0
 """An engine that takes longer to pass on a signal, or to describe a container, counts as away."""
 _GLANCE_SECONDS = 1.0
-"""The same for an engine that has already failed to answer."""
+"""The shorter timeout that replaces `_ANSWER_SECONDS` once the engine has failed to answer."""
 _RETURN_SECONDS = 30.0
-"""How long a stop waits for the engine, without which the last output and the exit status are lost."""
+"""How long a stop waits for the engine to come back. Without the engine, the last output and exit status are lost."""
 _LAST_OUTPUT_SECONDS = 1.0
 _KILLED = 137
+"""The exit code of a container that got SIGKILL."""
 _MEMORY_TRIES, _MEMORY_SECONDS = 10, 0.1
 _Protocol = NetworkInfo.Protocol
 
@@ -51,6 +54,8 @@ class Started(msgspec.Struct, frozen=True):
 
 
 class Ended(msgspec.Struct, frozen=True):
+    """How a container ended. `status` is encoded as by waitpid(2)."""
+
     status: int
     message: str
     reason: TaskStatus.Reason | None = None
@@ -60,7 +65,7 @@ _UNSEEN = Ended(_KILLED << 8, "Container ended while Docker's engine was away; i
 
 
 class DockerContainer:
-    """A container, from its creation to its end."""
+    """The container of one task. `run` drives it, while `stop`, `kill` and `execute` may be called concurrently."""
 
     def __init__(self, engine: Engine, place: ContainerPlace) -> None:
         self._engine = engine
@@ -78,28 +83,34 @@ class DockerContainer:
         """The container's own address, if it does not use the host's."""
 
     async def run(self, request: Json, started: Callable[[Started], None], secrets: Collection[str] = ()) -> Ended:
-        """Create and start the container, and pass on its output until it has ended.
+        """Create and start the container, copy its output until it exits, and return how it ended.
 
-        `secrets`: the variables that are left out of the reports. Raises EngineError.
+        `request` is the body of Docker's create call. `started` is called once the container runs. `secrets` are the
+        names of environment variables to leave out of that report. Raises EngineError.
         """
         name = self._place.name
         tty = bool(request.get("Tty"))
         await self._engine.create(name, request)
+
         attached = asyncio.Event()
         output = asyncio.create_task(self._copy_output(attached, tty=tty))
         try:
+            # Attach to the output before the start, so that none of it is lost.
             await _first(attached.wait(), output)
             await self._engine.start(name)
+
             details = await self._inspect()
             self._stop_signal = details["Config"].get("StopSignal") or self._stop_signal
             self._has_init = bool(details["HostConfig"].get("Init"))
             self._process = FirstProcess(details["State"]["Pid"], details["Id"])
+
             variables = details["Config"].get("Env") or ()
             details["Config"]["Env"] = [variable for variable in variables if variable.partition("=")[0] not in secrets]
             about = _started(details)
             networks = about.container_status.network_infos
             self.address = networks[0].ip_addresses[0].ip_address if networks else None
             started(about)
+
             if self._place.has_cpu_weight:
                 with suppress(EngineError, OSError):  # it may have ended already
                     await correct_weight(self._engine, details, self._place.weighed_cpus)
@@ -109,15 +120,16 @@ class DockerContainer:
         return await self._end(code)
 
     async def stop(self, delivered: Callable[[], None]) -> None:
-        """Ask the running container to stop, with SIGTERM or the signal that its image names.
+        """Ask the running container to stop, with SIGTERM or the stop signal of its image.
 
-        `delivered` is called once it has the signal, which takes a while if the engine is away.
+        `delivered` is called once the container has been signalled, which takes a while if the engine is away.
         """
         assert self._process is not None
         self._signalled.set()
         process, number = self._process, signal_number(self._stop_signal)
         self._is_engine_bypassed = not await self._wait_for_engine()
 
+        # A shell that runs the task's command would not pass the signal on, so its programs are signalled directly.
         if freeze_shell(process.pid, process.container_id, number, has_init=self._has_init):
             delivered()
             await stop_programs(process.pid, number)
@@ -133,7 +145,10 @@ class DockerContainer:
         await self._send("SIGKILL")
 
     async def _wait_for_engine(self) -> bool:
-        """Returns False if it stays away. A host that shuts down will not start it again."""
+        """Wait a limited time for the engine to answer, and return whether it did.
+
+        The wait is limited because a host that is shutting down will not start the engine again.
+        """
         with suppress(TimeoutError):
             async with asyncio.timeout(_RETURN_SECONDS):
                 while not await self._engine_answers(_ANSWER_SECONDS):
@@ -150,7 +165,9 @@ class DockerContainer:
         return True
 
     async def _send(self, signal: str) -> None:
-        """Send a signal through the engine, or else from the host. Returns when either has worked."""
+        """Send a signal to the container through the engine or, if that is away, from the host. Retries until one
+        works.
+        """
         while True:
             if self._is_engine_bypassed and self._process and self._process.signal(signal_number(signal)):
                 return
@@ -164,14 +181,16 @@ class DockerContainer:
                 self._is_engine_bypassed = True
 
     async def execute(self, command: CommandInfo, running: asyncio.Event) -> int:
-        """Run a command inside and return its exit code. `running` is set from its start to its end.
+        """Run a command inside the container, as for a health check, and return its exit code.
 
-        Raises EngineAway if the container may be fine, and otherwise OSError if the command cannot run.
+        `running` is set while the command runs. Raises EngineAway if the engine is away and the container may be fine,
+        and OSError if the command cannot run for another reason.
         """
         if command.value is None:
             raise ValueError("The command has no value")
         arguments = [SHELL, "-c", command.value] if command.shell else [command.value, *command.arguments[1:]]
         variables = [f"{name}={value}" for name, value in with_environment({}, command.environment).items()]
+
         try:
             return await self._engine.run(self._place.name, arguments, variables, running)
         except EngineError as error:
@@ -182,9 +201,10 @@ class DockerContainer:
             raise OSError(str(error)) from None
 
     async def _hold_back_if_ended(self) -> None:
-        """Never returns if the container's end is about to be reported: no check result may come before that.
+        """Block forever if the container has exited, so that no check result is reported ahead of its exit.
 
-        Raises OSError if it has ended and there is no engine to report it, so that its health check fails.
+        If it has exited while the engine is away, nobody will report the exit. OSError is raised then, so that the
+        health check fails.
         """
         try:
             details = await self._engine.inspect(self._place.name)
@@ -199,12 +219,14 @@ class DockerContainer:
         return self._process is not None and self._process.has_ended
 
     async def _end(self, code: int | None) -> Ended:
-        """Return the exit of the container. The engine may learn a moment later that it ran out of memory."""
+        """Return how the container ended. `code` is its exit code, or None if the engine could not report one."""
         if self._programs_stopped:
             return Ended(0, "Container exited after the stop signal")
         if code is None:
             return _UNSEEN
+
         try:
+            # The engine may learn only a moment later that an unexpected SIGKILL was due to a lack of memory.
             for _ in range(_MEMORY_TRIES):
                 details = await self._inspect()
                 state = details["State"]
@@ -222,7 +244,9 @@ class DockerContainer:
         return details
 
     async def _follow(self, output: asyncio.Task[None], *, tty: bool) -> int | None:
-        """Wait for the container's end, and return its exit code; None if it was stopped without the engine."""
+        """Wait until the container exits, and return its exit code, or None if it was stopped while the engine was
+        away.
+        """
         reported = asyncio.create_task(self._wait(output, tty=tty))
         unreported = asyncio.create_task(self._wait_without_engine())
         try:
@@ -233,7 +257,10 @@ class DockerContainer:
             unreported.cancel()
 
     async def _wait(self, output: asyncio.Task[None], *, tty: bool) -> int:
-        """Return the exit code, however long the engine is away. Raises EngineError if the container is gone."""
+        """Wait until the engine reports the exit code and the output has been copied, and return the code.
+
+        This outlasts any number of restarts of the engine. Raises EngineError if the container is gone.
+        """
         was_away = False
         try:
             while True:
@@ -242,12 +269,12 @@ class DockerContainer:
                     break
                 was_away = True
 
-                # The stream of output has ended with the engine.
+                # The output stream broke when the engine went away, so open it again.
                 await asyncio.sleep(_RETRY_SECONDS)
                 output.cancel()
                 output = asyncio.create_task(self._resume_output(tty=tty))
 
-            # A stream that was opened after the container's end is never closed.
+            # A stream that was opened after the container exited is never closed, hence the timeout.
             with suppress(EngineError, TimeoutError):
                 await asyncio.wait_for(output, _LAST_OUTPUT_SECONDS if was_away else None)
             return code
@@ -255,7 +282,10 @@ class DockerContainer:
             output.cancel()
 
     async def _exit_code(self) -> int:
-        """Raises EngineAway if the engine stops waiting for a container that still runs."""
+        """Ask the engine to wait for the container's exit, and return the exit code.
+
+        Raises EngineAway if the engine stops waiting while the container is still running.
+        """
         with suppress(EngineError):
             if (code := await self._engine.wait(self._place.name)) >= 0:
                 return code
@@ -266,9 +296,10 @@ class DockerContainer:
         return int(state["ExitCode"])
 
     async def _wait_without_engine(self) -> None:
-        """Return if a container that was told to stop has ended, and there is no engine to report that.
+        """Return once a container that was told to stop has exited, and the engine is not there to report it.
 
-        Any other end is left to the engine: only the exit status tells a finished job from a failed one.
+        A container that exits by itself is left to the engine, because only the exit status distinguishes a finished
+        job from a failed one.
         """
         await self._signalled.wait()
         while not self._has_ended():
@@ -281,6 +312,9 @@ class DockerContainer:
             await self._copy_output(asyncio.Event(), tty=tty)
 
     async def _copy_output(self, attached: asyncio.Event, *, tty: bool) -> None:
+        """Copy the container's stdout and stderr to those of this process. `attached` is set once the stream is
+        open.
+        """
         async for stream, chunk in self._engine.output(self._place.name, tty=tty, ready=attached.set):
             written = 0
             with suppress(OSError):  # a full disk must not stop the task
@@ -289,7 +323,7 @@ class DockerContainer:
 
 
 async def _first(ready: Coroutine[Any, Any, bool], output: asyncio.Task[None]) -> None:
-    """Wait until `ready` is set. Raises the error that ended the output before."""
+    """Wait for `ready`. If the task `output` finishes first, raise its error, or else EngineError."""
     waiting = asyncio.create_task(ready)
     await asyncio.wait({waiting, output}, return_when=asyncio.FIRST_COMPLETED)
     if not waiting.done():
@@ -299,6 +333,7 @@ async def _first(ready: Coroutine[Any, Any, bool], output: asyncio.Task[None]) -
 
 
 def _started(found: Json) -> Started:
+    """Build the report about a running container, with its IP addresses, from the engine's inspection of it."""
     settings = found["NetworkSettings"]
     networks = {} if found["HostConfig"]["NetworkMode"] == "host" else settings.get("Networks") or {}
     infos = []
@@ -310,6 +345,7 @@ def _started(found: Json) -> Started:
         ]
         if addresses:
             infos.append(NetworkInfo(name=name, ip_addresses=tuple(addresses)))
+
     first = infos[0].ip_addresses[0].ip_address if infos else ""
     return Started(
         ContainerStatus(network_infos=tuple(infos)),
@@ -319,6 +355,7 @@ def _started(found: Json) -> Started:
 
 
 def _ended(found: Json) -> Ended:
+    """Build the report about an exited container from the engine's inspection of it."""
     state = found["State"]
     code = int(state["ExitCode"])
     if state.get("OOMKilled") and code != 0:

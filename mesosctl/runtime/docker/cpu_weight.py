@@ -1,9 +1,12 @@
-"""Gives a container on cgroup v2 the same weight for each of its `cpus` as a command has.
+"""Chooses Docker's CPU shares so that, on cgroup v2, a container gets the same CPU weight per `cpus` as a plain task.
 
-Docker takes only the shares of cgroup v1, and its OCI runtime converts them. Older runtimes do that on a straight
-line, on which one processor weighs 39. Recent ones use a curve, on which one weighs 100, but a tenth 17. The engine
-does not say which it has. So a container starts with the shares for the line, and if that gives it another weight, it
-gets those for the curve. Writing the weight itself would not last: systemd restores its own value at each reload.
+Docker accepts only the shares of cgroup v1, and its OCI runtime converts them to a weight. Older runtimes convert
+linearly (the "line"), so that one CPU weighs 39. Recent ones use a curve, on which one CPU weighs 100 but a tenth
+weighs 17. The engine does not report which conversion it uses.
+
+A container therefore starts with the shares that are right for the line. If it ends up with the wrong weight, it gets
+the shares for the curve. Writing the weight directly would not last, because systemd restores its own value at each
+reload.
 """
 
 from __future__ import annotations
@@ -28,9 +31,10 @@ def shares_for_curve(cpus: float) -> int:
 
 
 async def correct_weight(engine: Engine, details: dict[str, Any], cpus: float) -> None:
-    """Correct a running container, unless a parameter chose its shares. `details`: its inspection.
+    """Switch a running container to the shares for the curve if its CPU weight is not the intended one.
 
-    Raises EngineError, and OSError if it has ended.
+    `details` is the engine's inspection of the container. Shares that a task's parameter has set are left alone. Raises
+    EngineError, and OSError if the container has exited.
     """
     if details["HostConfig"].get("CpuShares") != shares_for_line(cpus):
         return
@@ -40,7 +44,7 @@ async def correct_weight(engine: Engine, details: dict[str, Any], cpus: float) -
 
 
 def _shares(cpus: float, convert: Callable[[int], int]) -> int:
-    """Return the fewest shares that a runtime converts to the weight of these `cpus`."""
+    """Return the smallest number of shares that `convert` turns into the weight for `cpus`."""
     return _SHARES[min(bisect_left(_SHARES, cpu_weight(cpus), key=convert), len(_SHARES) - 1)]
 
 
@@ -49,6 +53,10 @@ def _on_line(shares: int) -> int:
 
 
 def _on_curve(shares: int) -> int:
-    """On logarithmic scales, the parabola through the least, the default and the greatest values of both versions."""
+    """Convert shares to a weight as recent OCI runtimes do.
+
+    On logarithmic scales, the curve is the parabola that maps the minimum, default and maximum shares to the minimum,
+    default and maximum weight.
+    """
     doublings = math.log2(shares)
     return math.ceil(10 ** ((doublings - 1) * (doublings + 126) / 612))

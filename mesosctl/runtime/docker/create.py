@@ -1,7 +1,10 @@
-"""Builds the body of Docker's create call from a task's ContainerInfo and CommandInfo.
+"""Builds the JSON body of Docker's "create container" call from a task's ContainerInfo and CommandInfo.
 
-The rules are those of Apache Mesos (src/docker/docker.cpp, `Docker::RunOptions::create`). A container of type MESOS
-with a Docker image is translated (`docker_info`), and its command is run as Mesos' own containerizer would.
+`create_request` is the entry point. Besides the task, it needs a `ContainerPlace`, which has the settings that the
+agent chose. The rules are those of Apache Mesos (src/docker/docker.cpp, `Docker::RunOptions::create`).
+
+A container of type MESOS with a Docker image is run by Docker too. It is translated (see `get_docker_info`), and its
+command is interpreted as Mesos' own containerizer would.
 """
 
 from __future__ import annotations
@@ -27,73 +30,77 @@ Json = dict[str, Any]
 
 NAME_PREFIX = "mesos-"
 LABEL_AGENT = "mesos.agent.work_dir"
-"""Label that marks the containers of an agent, because others may use the same engine."""
+"""The label that marks an agent's containers, because other agents and programs may use the same engine."""
 CPU_SHARES_PER_CPU = 1024
 MIN_CPU_SHARES = 2
 _CPUS_FOR_NONE = 0.1
-"""What a task without `cpus` weighs beside commands. Such a command has the weight of its executor."""
+"""The `cpus` that count for a task that requests none. A task without a container then has its executor's weight."""
 CFS_PERIOD_MICROSECONDS = 100_000
 MIN_CFS_QUOTA_MICROSECONDS = 1000
 MIN_MEMORY_BYTES = 32 * 2**20
 _MB = 2**20
 _UNBOUNDED_DRIVER = "json-file"
+"""The log driver that has no size limit by default."""
 _Network = ContainerInfo.DockerInfo.Network
 _FROM_HOST = MountPropagation(MountPropagation.Mode.HOST_TO_CONTAINER)
 _MODES = {_Network.HOST: "host", _Network.BRIDGE: "bridge", _Network.NONE: "none"}
 
 
 class SharedGroup(msgspec.Struct, frozen=True):
-    """The control group in which containers compete with commands."""
+    """The parent control group in which Docker containers compete for CPU with the tasks that run as plain
+    processes.
+    """
 
     parent: str
-    """As `docker run --cgroup-parent` takes it."""
+    """The group's name, as for `docker run --cgroup-parent`."""
     version: int
+    """The cgroup version, 1 or 2."""
 
 
 class ContainerPlace(msgspec.Struct, frozen=True):
-    """The agent's decisions about a container: its place, and the engine that runs it."""
+    """The settings that the agent chooses for a container: the engine, name, directories, limits and so on."""
 
     socket: str
     name: str
     sandbox: str
-    """The directory on the host."""
+    """The sandbox directory on the host."""
     mapped_sandbox: str
-    """The sandbox as the container sees it."""
+    """The path at which the sandbox is mounted in the container."""
     agent_work_dir: str
     cpus: float
     mem: float
     """In MB."""
     enable_cfs: bool = False
     binds: tuple[str, ...] = ()
-    """Persistent volumes, as `docker run --volume` takes them."""
+    """The persistent volumes, in the syntax of `docker run --volume`."""
     log_driver: str = ""
-    """The engine's default."""
+    """The engine's default log driver."""
     log_options: dict[str, str] = {}
-    """Limits for the driver json-file, which has none of its own. The task's parameters take precedence."""
+    """Size limits for the log driver json-file, which has none by default. The task's parameters take precedence."""
     variables: dict[str, str] = {}
-    """Those of `--executor_environment_variables`."""
+    """The environment variables from the agent's flag `--executor_environment_variables`."""
     secret_files: dict[str, str] = {}
     """The files of secret volumes, by `container_path`."""
     user: str | None = None
-    """`uid:gid`. None: the user that the command names, or else the image's."""
+    """`uid:gid`. If None, the command's user applies, or else the image's."""
     working_directory: str | None = None
-    """None: the image's."""
+    """If None, the image's working directory applies."""
     resolver: ContainerResolver | None = None
-    """None: the host has no names."""
+    """How containers reach mesosctl's DNS service. None if the host does not run it."""
     process_limit: int | None = None
-    """The task's parameter `pids-limit` takes precedence."""
+    """The maximum number of processes. The task's parameter `pids-limit` takes precedence."""
     shared_group: SharedGroup | None = None
-    """None: the engine chooses the control group. The task's parameter `cgroup-parent` takes precedence."""
+    """If None, the engine chooses the control group. The task's parameter `cgroup-parent` takes precedence."""
     has_cgroup_v2: bool = False
 
     @property
     def weighed_cpus(self) -> float:
-        """Those that count in the shared group."""
+        """The `cpus` that determine the container's weight in the shared group."""
         return self.cpus or _CPUS_FOR_NONE
 
     @property
     def has_cpu_weight(self) -> bool:
-        """Whether its shares stand for a weight of cgroup v2 (see `cpu_weight`)."""
+        """Whether the container's CPU shares must be chosen to give a certain cgroup v2 weight (see `cpu_weight`)."""
         return self.shared_group is not None and self.shared_group.version == 2
 
 
@@ -102,12 +109,16 @@ class RequestError(ValueError):
 
 
 def docker_info(container: ContainerInfo) -> ContainerInfo.DockerInfo:
-    """Return the DockerInfo of a container, or the equivalent for one of type MESOS. Raises RequestError."""
+    """Return a container's DockerInfo. For type MESOS with a Docker image, build an equivalent one.
+
+    Raises RequestError.
+    """
     image = docker_image(container)
     if image is None:
         if container.docker is None:
             raise RequestError("No docker info found in container info")
         return container.docker
+
     assert container.mesos is not None
     assert container.mesos.image is not None
     names = [info.name for info in container.network_infos if info.name]
@@ -119,6 +130,7 @@ def docker_info(container: ContainerInfo) -> ContainerInfo.DockerInfo:
         network = _Network.BRIDGE
     else:
         network = _Network.USER
+
     mappings = tuple(
         ContainerInfo.DockerInfo.PortMapping(mapping.host_port, mapping.container_port, mapping.protocol)
         for info in container.network_infos
@@ -135,15 +147,17 @@ def create_request(
     limits: tuple[float | None, float | None] = (None, None),
     environment: dict[str, str] | None = None,
 ) -> Json:
-    """Return the body of the create call.
+    """Return the body of the call that creates a task's container.
 
-    `resources` are the task's (only its ports may be published), `limits` its limits of cpus and memory (MB, both may
-    be infinite), `environment` the variables in addition to the command's. Raises RequestError and ParameterError.
+    `resources` are the task's resources; only ports among them may be published. `limits` are its limits for cpus and
+    for memory in MB, each of which may be infinite. `environment` has variables in addition to the command's. Raises
+    RequestError and ParameterError.
     """
     docker = docker_info(container)
     variables = with_environment(place.variables | (environment or {}), command.environment)
     variables |= {"MESOS_SANDBOX": place.mapped_sandbox, "MESOS_CONTAINER_NAME": place.name}
     volumes = [_bind(volume, place) for volume in container.volumes]
+
     body: Json = {
         "Image": docker.image,
         "Env": [f"{name}={value}" for name, value in variables.items()],
@@ -160,6 +174,7 @@ def create_request(
             **limits_of(place, *limits),
         },
     }
+
     if place.shared_group:
         body["HostConfig"]["CgroupParent"] = place.shared_group.parent
     if place.process_limit:
@@ -170,12 +185,16 @@ def create_request(
         body["User"] = user
     if place.working_directory:
         body["WorkingDir"] = place.working_directory
+
     _command(body, command, replaces_entrypoint=container.type is ContainerInfo.Type.MESOS)
     _network(body, container, docker, resources)
     _process_settings(body, container)
+
+    # The task's own `docker run` parameters come after the agent's settings, so that they take precedence.
     apply(body, docker.parameters)
     if place.resolver:
         _names(body["HostConfig"], place.resolver)
+
     logging = body["HostConfig"].get("LogConfig", {})
     if place.log_options and logging.get("Type", place.log_driver) == _UNBOUNDED_DRIVER:
         options = place.log_options | logging.get("Config", {})
@@ -184,8 +203,12 @@ def create_request(
 
 
 def _names(host: Json, resolver: ContainerResolver) -> None:
-    """Mount the resolv.conf of the names service, which follows the host's. Docker's own file is needed for the names
-    in a user-defined network, and for a task's search domains and options. A task's own servers take precedence."""
+    """Make a container use mesosctl's DNS service, unless the task configures DNS itself.
+
+    Where possible, the service's resolv.conf is mounted, because that file follows changes of the host's. In a
+    user-defined network, or if the task sets search domains or options, Docker must generate the file. Then only the
+    DNS servers are set.
+    """
     mode = host.get("NetworkMode") or "default"
     targets = [bind.split(":")[1] for bind in host["Binds"] if ":" in bind]
     targets += [mount.get("Target", "") for mount in host.get("Mounts", ())]
@@ -199,7 +222,10 @@ def _names(host: Json, resolver: ContainerResolver) -> None:
 
 
 def _user(name: str) -> str:
-    """The ids that a user has on the host, who owns the sandbox. A name that the host lacks is the image's."""
+    """Return a user's `uid:gid` on the host, which owns the sandbox.
+
+    A name that the host does not know is returned unchanged, to be looked up in the image.
+    """
     try:
         account = pwd.getpwnam(name)
     except KeyError:
@@ -208,9 +234,11 @@ def _user(name: str) -> str:
 
 
 def _command(body: Json, command: CommandInfo, *, replaces_entrypoint: bool) -> None:
-    """A shell command replaces the image's entrypoint; arguments are passed to it.
+    """Set `Entrypoint` and `Cmd` in the body.
 
-    With `replaces_entrypoint` a program does too, and its first argument is its own name.
+    A shell command replaces the image's entrypoint. Otherwise the program and its arguments are passed to the
+    entrypoint. With `replaces_entrypoint`, a program replaces the entrypoint too, and its first argument is taken to be
+    its own name.
     """
     if command.shell:
         if command.value is None:
@@ -218,9 +246,11 @@ def _command(body: Json, command: CommandInfo, *, replaces_entrypoint: bool) -> 
         body["Entrypoint"] = ["/bin/sh"]
         body["Cmd"] = ["-c", command.value]
         return
+
     if replaces_entrypoint and command.value is not None:
         body["Entrypoint"] = [command.value, *command.arguments[1:]]
         return
+
     arguments = [*([command.value] if command.value is not None else []), *command.arguments]
     if arguments:
         body["Cmd"] = arguments
@@ -242,18 +272,20 @@ def _process_settings(body: Json, container: ContainerInfo) -> None:
 
 
 def limits_of(place: ContainerPlace, cpus_limit: float | None = None, mem_limit: float | None = None) -> Json:
-    """Return the part of the body with the container's limits."""
+    """Return the fields of `HostConfig` that set the container's CPU shares, CPU quota and memory limits."""
     limits: Json = {}
     cpus = place.weighed_cpus if place.shared_group else place.cpus
     if place.has_cpu_weight:
         limits["CpuShares"] = shares_for_line(cpus)
     elif cpus > 0:
         limits["CpuShares"] = max(int(CPU_SHARES_PER_CPU * cpus), MIN_CPU_SHARES)
+
     default_ceiling = place.cpus if place.enable_cfs else math.inf
     ceiling = default_ceiling if cpus_limit is None else cpus_limit
     if 0 < ceiling < math.inf:
         quota = max(int(CFS_PERIOD_MICROSECONDS * ceiling), MIN_CFS_QUOTA_MICROSECONDS)
         limits |= {"CpuPeriod": CFS_PERIOD_MICROSECONDS, "CpuQuota": quota}
+
     memory = mem_limit if mem_limit is not None else place.mem
     if 0 < memory < math.inf:
         limits["Memory"] = max(int(memory * _MB), MIN_MEMORY_BYTES)
@@ -264,9 +296,10 @@ def limits_of(place: ContainerPlace, cpus_limit: float | None = None, mem_limit:
 
 
 def _bind(volume: Volume, place: ContainerPlace) -> str:
-    """Return a volume as `docker run --volume` takes it. An anonymous one is only a path of the container."""
+    """Return a volume in the syntax of `docker run --volume`. For an anonymous volume, that is just the target path."""
     target = posixpath.join(place.mapped_sandbox, volume.container_path)
     source, options = volume.host_path, _mode(volume)
+
     if volume.source:
         match volume.source.type:
             case Volume.Source.Type.DOCKER_VOLUME if volume.source.docker_volume:
@@ -283,17 +316,19 @@ def _bind(volume: Volume, place: ContainerPlace) -> str:
                 source, options = place.secret_files[volume.container_path], "ro"
             case other:
                 raise RequestError(f"Docker containers do not support volumes of type {other}")
+
     if source is None:
         return target
     return _path_bind(source, target, options, place)
 
 
 def _path_bind(source: str, target: str, options: str, place: ContainerPlace) -> str:
-    """`source` is a path of the host, or is relative to the sandbox."""
+    """Return `source:target:options` for a bind mount. `source` is absolute on the host, or relative to the sandbox."""
     if ":" in source or ":" in target:
         raise RequestError(f"The path '{source if ':' in source else target}' of a volume has a colon")
     if posixpath.isabs(source):
         return f"{source}:{target}:{options}"
+
     root, path, mode = _holder(source, place)
     _refuse_link_out(root, path)
     if mode == "ro":
@@ -302,10 +337,11 @@ def _path_bind(source: str, target: str, options: str, place: ContainerPlace) ->
 
 
 def _holder(path: str, place: ContainerPlace) -> tuple[str, str, str]:
-    """The directory of the host that holds a path of the sandbox, the path within it, and its mode.
+    """Find where a path in the container's sandbox is stored on the host.
 
-    Persistent volumes are in the sandbox only as the container sees it. On the host that path is an ordinary
-    directory, whose data the next task would not get.
+    Return the host directory (a persistent volume or the sandbox), the path within it, and its mode, "ro" or "rw".
+    Persistent volumes are mounted into the sandbox only inside the container. On the host, the same path is an ordinary
+    directory, and data written there would not reach the next task.
     """
     inside = PurePosixPath(posixpath.normpath(posixpath.join(place.mapped_sandbox, path)))
     volumes = [bind.rsplit(":", 2) for bind in place.binds]
@@ -316,7 +352,10 @@ def _holder(path: str, place: ContainerPlace) -> tuple[str, str, str]:
 
 
 def _refuse_link_out(directory: str, path: str) -> None:
-    """A fetched archive or a volume may contain a link to anywhere, and the engine would mount its target."""
+    """Raise RequestError if `path` leads out of `directory` through a symbolic link.
+
+    A fetched archive or a volume may contain a link to anywhere, and the engine would mount its target.
+    """
     root = posixpath.realpath(directory)
     written = posixpath.join(root, path)
     real = posixpath.realpath(written)
@@ -329,6 +368,7 @@ def _mode(volume: Volume) -> str:
 
 
 def _volume_drivers(container: ContainerInfo) -> str | None:
+    """Return the volume driver that a container asks for, if any. Raises RequestError if it asks for several."""
     names = {container.docker.volume_driver} if container.docker and container.docker.volume_driver else set()
     for volume in container.volumes:
         if volume.source and volume.source.docker_volume and volume.source.docker_volume.driver:
@@ -341,6 +381,10 @@ def _volume_drivers(container: ContainerInfo) -> str | None:
 def _network(
     body: Json, container: ContainerInfo, docker: ContainerInfo.DockerInfo, resources: Iterable[Resource]
 ) -> None:
+    """Set the network mode, host name and published ports in the body. Raises RequestError if they conflict.
+
+    Each published host port must be among the task's `resources`.
+    """
     mode = _MODES.get(docker.network)
     if docker.network is _Network.USER:
         if len(container.network_infos) != 1 or not container.network_infos[0].name:
@@ -348,10 +392,12 @@ def _network(
         mode = container.network_infos[0].name
         body["NetworkingConfig"] = {"EndpointsConfig": {mode: {}}}
     body["HostConfig"]["NetworkMode"] = mode
+
     if container.hostname:
         if docker.network is _Network.HOST:
             raise RequestError("Unable to set hostname with host network mode")
         body["Hostname"] = container.hostname
+
     if docker.port_mappings and docker.network not in (_Network.BRIDGE, _Network.USER):
         raise RequestError("Port mappings are only supported for bridge and user-defined networks")
     offered = [
