@@ -71,8 +71,8 @@ def parse_zookeeper(text: str) -> ZooKeeperUrl:
     if not text.startswith(ZOOKEEPER_SCHEME):
         raise ValueError("Expecting 'zk://' at the beginning of the URL")
 
-    before, slash, path = text.removeprefix(ZOOKEEPER_SCHEME).partition("/")
-    credentials, at, servers = before.rpartition("@")
+    authority, slash, path = text.removeprefix(ZOOKEEPER_SCHEME).partition("/")
+    credentials, at, servers = authority.rpartition("@")
     path = path.rstrip("/")
     if not slash or not path:
         raise ValueError("Expecting a (chroot) path for ZooKeeper ('/' is not supported)")
@@ -107,11 +107,14 @@ def parse_host(text: str) -> HostPort:
     if text.startswith("["):
         host, bracket, rest = text[1:].partition("]")
         colon, port = rest[:1], rest[1:]
-        is_written_well = bool(bracket) and (colon == ":" or not rest)
+        is_well_formed = bool(bracket) and (colon == ":" or not rest)
     else:
         host, colon, port = text.partition(":")
-        is_written_well = ":" not in port
-    if not host or not is_written_well or (colon and not port.isdecimal()) or any(map(str.isspace, host)):
+        is_well_formed = ":" not in port
+
+    is_valid_host = bool(host) and not any(map(str.isspace, host))
+    is_valid_port = not colon or port.isdecimal()
+    if not (is_well_formed and is_valid_host and is_valid_port):
         raise ValueError(
             f"Expecting a master as host:port, zk://host:port/path or file:///path, not '{text.rpartition('@')[2]}'"
         )

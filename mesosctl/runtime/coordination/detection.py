@@ -69,13 +69,14 @@ async def leader_at(session: ZooKeeperSession, path: str, *, watch: bool) -> Mas
             break
         except NoNodeError:
             if not watch or await session.exists(path, watch=True) is None:
-                return None  # otherwise it was created in between, and its children are not watched yet
+                return None
+            # The path was created just now. List it again, so that its children are watched.
 
     for name in candidates(names):
         try:
             content, _ = await session.get(f"{path}/{name}")
         except NoNodeError:
-            continue  # it ended in between
+            continue  # the candidate has left since the children were listed
         try:
             return decode(MasterInfo, content)
         except DecodeError as error:
@@ -105,30 +106,32 @@ async def _leaders(url: ZooKeeperUrl, session_timeout: float) -> AsyncGenerator[
     session = ZooKeeperSession(url, session_timeout, changed.set)
     session.start()
 
-    known: MasterInfo | None = None
-    is_told = False
-    last_seen, was_connected = loop.time(), False
+    last_leader: MasterInfo | None = None
+    has_yielded = False
+    last_connected_at, was_connected = loop.time(), False
     try:
         while True:
             changed.clear()
             try:
-                leader = await leader_at(session, url.path, watch=True) if session.connected else known
+                leader = await leader_at(session, url.path, watch=True) if session.connected else last_leader
             except KazooException as error:
                 log.warning("Cannot get the leader from ZooKeeper at %s: %s", url.servers, _said(error))
-                leader = known
+                leader = last_leader
                 loop.call_later(RETRY_SECONDS, changed.set)
 
             # The loop sleeps for as long as a connection lasts, so `was_connected` means that it was up until just now.
             if session.connected or was_connected:
-                last_seen = loop.time()
+                last_connected_at = loop.time()
             was_connected = session.connected
-            left = last_seen + session_timeout - loop.time()
-            if left <= 0:
+            seconds_left = last_connected_at + session_timeout - loop.time()
+            if seconds_left <= 0:
                 leader = None
-            if (leader != known or not is_told) and (session.connected or left <= 0):
-                known, is_told = leader, True
+
+            is_new = leader != last_leader or not has_yielded
+            if is_new and (session.connected or seconds_left <= 0):
+                last_leader, has_yielded = leader, True
                 yield leader
-            await _wait(changed, None if session.connected or left <= 0 else left)
+            await _wait(changed, None if session.connected or seconds_left <= 0 else seconds_left)
     finally:
         await session.close()
 
@@ -164,8 +167,8 @@ async def _resolve(address: HostPort) -> MasterInfo:
     )
 
 
-def _prefer_ipv4(found: tuple[socket.AddressFamily, object, object, object, object]) -> bool:
-    return found[0] != socket.AF_INET
+def _prefer_ipv4(address_info: tuple[socket.AddressFamily, object, object, object, object]) -> bool:
+    return address_info[0] != socket.AF_INET
 
 
 def ip_number(ip: str) -> int:

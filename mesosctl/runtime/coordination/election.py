@@ -67,7 +67,7 @@ class Election:
         self.leader: MasterInfo | None = None
         """The leader, as far as it is known."""
         self.leads = False
-        """Whether this master leads. It is true at most once: a master that was deposed must exit."""
+        """Whether this master leads. It becomes true at most once, because a master that loses the lead must exit."""
         self.changed = asyncio.Event()
         """Set when `leader` or `leads` changes; the waiter clears it."""
 
@@ -129,11 +129,11 @@ class Election:
                 # Wake up no later than the end of the lease, to step down in time.
                 await self._wait(min(pause, max(0.0, self._valid_until - monotonic()) or pause))
         finally:
-            has_place = self.valid
+            has_lease = self.valid
             # Give up the lease first, because another master leads as soon as the session is closed.
             self._valid_until = 0.0
             try:
-                await self._leave(has_place=has_place)
+                await self._leave(has_place=has_lease)
             finally:
                 self._releaser.dismiss()
 
@@ -156,7 +156,7 @@ class Election:
     async def _check(self) -> None:
         """Make sure that this master is a candidate, find the leader, and renew the lease."""
         # ZooKeeper's timeout may already be running while an answer is on its way, so the lease counts from here.
-        asked = monotonic()
+        started_at = monotonic()
 
         if self._node is None:
             await self.session.ensure(self.url.path)
@@ -166,17 +166,17 @@ class Election:
             self._node = await self._enter(names)
             names = await self._candidates()
 
-        leading = names[0] if names else None
-        if leading != self._leading_node or self.leader is None:
-            leader = await self._read(leading) if leading else None
+        leading_node = names[0] if names else None
+        if leading_node != self._leading_node or self.leader is None:
+            leader = await self._read(leading_node) if leading_node else None
         else:
             leader = self.leader
-        self._leading_node = leading
+        self._leading_node = leading_node
 
-        leads = leading is not None and leading == self._node
+        leads = leading_node is not None and leading_node == self._node
         if leads:
-            await self.session.set(f"{self.url.path}/{leading}", encode(self._info))
-        self._valid_until = asked + self._timeout * LASTING
+            await self.session.set(f"{self.url.path}/{leading_node}", encode(self._info))
+        self._valid_until = started_at + self._timeout * LASTING
         self._know(leader, leads=leads)
 
     async def _candidates(self) -> list[str]:
@@ -199,9 +199,9 @@ class Election:
                 return name
 
         prefix = f"{self.url.path}/{LABEL}"
-        made = await self.session.create(prefix, encode(self._info), ephemeral=True, sequence=True)
-        log.info("Joined the election as %s", made)
-        return made.rpartition("/")[2]
+        path = await self.session.create(prefix, encode(self._info), ephemeral=True, sequence=True)
+        log.info("Joined the election as %s", path)
+        return path.rpartition("/")[2]
 
     async def _read(self, name: str) -> MasterInfo | None:
         """Return the MasterInfo in a candidate's node, or None if the node is gone or unreadable."""

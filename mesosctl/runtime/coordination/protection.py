@@ -60,7 +60,7 @@ class Protection:
         self._election = election or path
         self._hidden = CREATOR_ALL_ACL if election else session.acl
         self.acl: list[ACL] = session.acl if session.url.credentials is None else self._hidden
-        """For new nodes below the path, except candidates."""
+        """The ACL for new nodes below the path, other than candidates."""
 
     async def is_missing(self) -> bool:
         """Return whether this client has credentials while the path is still open, and set `acl` accordingly.
@@ -78,7 +78,7 @@ class Protection:
 
     async def run(self) -> None:
         """Protect the path and everything below it as soon as all candidates have credentials."""
-        is_told = False
+        has_warned = False
         while True:
             try:
                 open_candidates = await self._open_candidates()
@@ -87,8 +87,8 @@ class Protection:
                     await self._protect(self._path, self._session.acl)
                     log.info("Only clients with the credentials can change the data below %s in ZooKeeper", self._path)
                     return
-                if not is_told:
-                    is_told = True
+                if not has_warned:
+                    has_warned = True
                     log.warning(
                         "Anyone can change the data below %s in ZooKeeper until all candidates have credentials."
                         " These have none: %s",
@@ -107,7 +107,7 @@ class Protection:
                 if await self._session.is_open(f"{self._election}/{name}"):
                     open_names.append(name)
             except NoNodeError:
-                continue  # it ended in between
+                continue  # the candidate has left since the children were listed
         return open_names
 
     async def _protect(self, path: str, acl: list[ACL]) -> None:
@@ -115,20 +115,20 @@ class Protection:
 
         The children are listed again until no new ones appear, to catch nodes that are created in the meantime.
         """
-        done: set[str] = set()
+        done_names: set[str] = set()
         is_protected = False
         try:
-            while (new := sorted(set(await self._session.children(path)) - done)) or not is_protected:
-                below = [(f"{path}/{name}", self._acl_below(path, name)) for name in new]
-                for start in range(0, len(below), AT_ONCE):
-                    await asyncio.gather(*(self._protect(*child) for child in below[start : start + AT_ONCE]))
-                done.update(new)
+            while (new_names := sorted(set(await self._session.children(path)) - done_names)) or not is_protected:
+                children = [(f"{path}/{name}", self._acl_below(path, name)) for name in new_names]
+                for start in range(0, len(children), AT_ONCE):
+                    await asyncio.gather(*(self._protect(*child) for child in children[start : start + AT_ONCE]))
+                done_names.update(new_names)
 
                 if not is_protected:
                     await self._session.set_acl(path, acl)
                     is_protected = True
         except NoNodeError:
-            pass  # it was removed in between
+            pass  # the node was deleted in the meantime
         except NoAuthError:
             log.warning("Another ZooKeeper user created %s, and can still change it", path)
 

@@ -132,11 +132,13 @@ class FileStorage:
         except BlockingIOError:
             raise OSError(f"Another program keeps its registry in {self._path}") from None
 
-        whole = self._read()
+        complete_length = self._read()
         self._file = self._path.open("ab")
-        if self._file.tell() > whole:
-            log.warning("Discarding %d bytes of an unfinished change in %s", self._file.tell() - whole, self._path)
-            self._file.truncate(whole)
+        if self._file.tell() > complete_length:
+            log.warning(
+                "Discarding %d bytes of an unfinished change in %s", self._file.tell() - complete_length, self._path
+            )
+            self._file.truncate(complete_length)
         self._sync(self._file)
         sync_folder(self._path.parent)
         return dict(self._values)
@@ -161,7 +163,7 @@ class FileStorage:
         return length
 
     def _append(self, changes: Changes) -> None:
-        assert self._file is not None  # taken over
+        assert self._file is not None  # `take_over` has opened it
         update(self._values, changes)
         self._file.write(_line(changes))
         self._sync(self._file)
@@ -172,15 +174,15 @@ class FileStorage:
     def _compact(self) -> None:
         """Replace the file with one that has only the current values."""
         assert self._file is not None
-        beside = self._path.with_suffix(".new")
-        new = beside.open("wb")
+        new_path = self._path.with_suffix(".new")
+        new_file = new_path.open("wb")
         for key, value in self._values.items():
-            new.write(_line({key: value}))
-        self._sync(new)
-        beside.rename(self._path)
+            new_file.write(_line({key: value}))
+        self._sync(new_file)
+        new_path.rename(self._path)
         sync_folder(self._path.parent)
         self._file.close()
-        self._file = new
+        self._file = new_file
 
     def _sync(self, file: BinaryIO) -> None:
         file.flush()

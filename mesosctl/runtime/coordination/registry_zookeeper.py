@@ -63,16 +63,16 @@ class ZooKeeperStorage:
         self._protecting: asyncio.Task[None] | None = None
         self._version = -1
         self._present: set[str] = set()
-        """The existing nodes."""
+        """The paths of the value nodes that exist. A write must know whether to create a node or to set it."""
 
     async def take_over(self) -> dict[str, bytes]:
         """Lock out earlier masters by incrementing the counter, and return all values.
 
         If nodes need ACLs, they are added in the background.
         """
-        is_missing = await self._protection.is_missing()
-        if is_missing or self._protects_root:
-            self._protecting = keep_running(lambda: self._protect(is_missing))
+        needs_protection = await self._protection.is_missing()
+        if needs_protection or self._protects_root:
+            self._protecting = keep_running(lambda: self._protect(needs_protection))
 
         await self._session.ensure(self._root, self._protection.acl)
         content, state = await self._session.get(self._root)
@@ -175,8 +175,8 @@ class ZooKeeperStorage:
             if isinstance(result, KazooException):
                 raise OSError(f"ZooKeeper rejected a change to the registry: {result!r}")
 
-    async def _protect(self, own_path: bool) -> None:
-        if own_path:
+    async def _protect(self, protects_own_path: bool) -> None:
+        if protects_own_path:
             await self._protection.run()
         if self._protects_root:
             await protect_root(self._session)
@@ -185,8 +185,8 @@ class ZooKeeperStorage:
         present = set(await self._session.children(self._root))
         missing = [f"{self._root}/{_shard_name(shard)}" for shard in range(SHARDS) if _shard_name(shard) not in present]
         if missing:
-            make = [methodcaller("create", path, b"", acl=self._protection.acl) for path in missing]
-            await self._commit([self._guard, *make])
+            creations = [methodcaller("create", path, b"", acl=self._protection.acl) for path in missing]
+            await self._commit([self._guard, *creations])
 
     async def _nodes(self, shard: int) -> list[str]:
         parent = f"{self._root}/{_shard_name(shard)}"

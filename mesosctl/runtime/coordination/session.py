@@ -255,10 +255,10 @@ class ZooKeeperSession:
         """Create a node and return its path. `acl` defaults to the session's. Raises NodeExistsError and
         NoNodeError.
         """
-        made: str = await self._wait(
+        created_path: str = await self._wait(
             self._client.create_async(path, value, acl=acl or self.acl, ephemeral=ephemeral, sequence=sequence)
         )
-        return made
+        return created_path
 
     async def is_open(self, path: str) -> bool:
         """Return whether a node's ACL gives everybody any permission beyond reading. Raises NoNodeError."""
@@ -275,12 +275,12 @@ class ZooKeeperSession:
 
     async def ensure(self, path: str, acl: list[ACL] | None = None) -> None:
         """Create a node and all of its missing parents. Nodes that already exist are not changed."""
-        made = ""
+        prefix = ""
         for part in path.strip("/").split("/"):
-            made += f"/{part}"
+            prefix += f"/{part}"
             try:
-                if await self.exists(made) is None:
-                    await self.create(made, acl=acl)
+                if await self.exists(prefix) is None:
+                    await self.create(prefix, acl=acl)
             except NodeExistsError:
                 pass
 
@@ -296,8 +296,8 @@ class ZooKeeperSession:
         results: list[Any] = await self._wait(transaction.commit_async())
         return results
 
-    def _watcher(self, wanted: bool) -> Callable[[object], None] | None:
-        return (lambda event: self._report()) if wanted else None
+    def _watcher(self, watch: bool) -> Callable[[object], None] | None:
+        return (lambda event: self._report()) if watch else None
 
     def _listen(self, state: str) -> None:
         self._report()

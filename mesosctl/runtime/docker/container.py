@@ -75,12 +75,12 @@ class DockerContainer:
         self._process: FirstProcess | None = None
         self._signalled = asyncio.Event()
         self._is_engine_bypassed = False
-        """The engine has failed to answer during the stop, so signals are sent from the host."""
+        """Whether the engine has failed to answer during the stop, so that signals are sent from the host."""
         self._killed = False
         self._programs_stopped = False
-        """They have ended in time, and only their frozen shell was killed."""
+        """Whether the programs under the container's shell exited in time, so that only the frozen shell was killed."""
         self.address: str | None = None
-        """The container's own address, if it does not use the host's."""
+        """The container's own IP address. None if it uses the host's network."""
 
     async def run(self, request: Json, started: Callable[[Started], None], secrets: Collection[str] = ()) -> Ended:
         """Create and start the container, copy its output until it exits, and return how it ended.
@@ -106,10 +106,10 @@ class DockerContainer:
 
             variables = details["Config"].get("Env") or ()
             details["Config"]["Env"] = [variable for variable in variables if variable.partition("=")[0] not in secrets]
-            about = _started(details)
-            networks = about.container_status.network_infos
+            report = _started(details)
+            networks = report.container_status.network_infos
             self.address = networks[0].ip_addresses[0].ip_address if networks else None
-            started(about)
+            started(report)
 
             if self._place.has_cpu_weight:
                 with suppress(EngineError, OSError):  # it may have ended already
@@ -233,7 +233,7 @@ class DockerContainer:
                 if state["ExitCode"] != _KILLED or self._signalled.is_set() or state.get("OOMKilled"):
                     break
                 await asyncio.sleep(_MEMORY_SECONDS)
-        except EngineAway:  # without live-restore, it stops its containers and exits
+        except EngineAway:  # without live-restore, the engine stops its containers and then exits
             return Ended(code << 8, f"Container exited with status {code} when Docker's engine stopped")
         return _ended(details)
 
@@ -332,10 +332,10 @@ async def _first(ready: Coroutine[Any, Any, bool], output: asyncio.Task[None]) -
         raise EngineError("The container's output stream closed before it started")
 
 
-def _started(found: Json) -> Started:
+def _started(details: Json) -> Started:
     """Build the report about a running container, with its IP addresses, from the engine's inspection of it."""
-    settings = found["NetworkSettings"]
-    networks = {} if found["HostConfig"]["NetworkMode"] == "host" else settings.get("Networks") or {}
+    settings = details["NetworkSettings"]
+    networks = {} if details["HostConfig"]["NetworkMode"] == "host" else settings.get("Networks") or {}
     infos = []
     for name, network in networks.items():
         addresses = [
@@ -346,20 +346,20 @@ def _started(found: Json) -> Started:
         if addresses:
             infos.append(NetworkInfo(name=name, ip_addresses=tuple(addresses)))
 
-    first = infos[0].ip_addresses[0].ip_address if infos else ""
+    first_address = infos[0].ip_addresses[0].ip_address if infos else ""
     return Started(
         ContainerStatus(network_infos=tuple(infos)),
-        json.dumps([found]).encode(),
-        Labels((Label("Docker.NetworkSettings.IPAddress", first),)),
+        json.dumps([details]).encode(),
+        Labels((Label("Docker.NetworkSettings.IPAddress", first_address),)),
     )
 
 
-def _ended(found: Json) -> Ended:
+def _ended(details: Json) -> Ended:
     """Build the report about an exited container from the engine's inspection of it."""
-    state = found["State"]
+    state = details["State"]
     code = int(state["ExitCode"])
     if state.get("OOMKilled") and code != 0:
-        limit = found["HostConfig"].get("Memory", 0) // 2**20
+        limit = details["HostConfig"].get("Memory", 0) // 2**20
         message = f"Memory limit exceeded: Requested: {limit}MB; container exited with status {code}"
         return Ended(code << 8, message, TaskStatus.Reason.REASON_CONTAINER_LIMITATION_MEMORY)
     problem = f": {state['Error']}" if state.get("Error") else ""

@@ -24,7 +24,7 @@ from mesosctl.runtime.docker.parameters import apply, publish
 from mesosctl.runtime.names.published import RESOLV_CONF, ContainerResolver
 from mesosctl.runtime.process.task_process import with_environment
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo
-from mesosctl.runtime.protocol.resources import MountPropagation, Resource, Volume
+from mesosctl.runtime.protocol.resources import MountPropagation, Resource, Value, Volume
 
 Json = dict[str, Any]
 
@@ -121,12 +121,12 @@ def docker_info(container: ContainerInfo) -> ContainerInfo.DockerInfo:
 
     assert container.mesos is not None
     assert container.mesos.image is not None
-    names = [info.name for info in container.network_infos if info.name]
-    if len(names) > 1:
-        raise RequestError(f"A container can join only one network, not {', '.join(names)}")
-    if not names:
+    network_names = [info.name for info in container.network_infos if info.name]
+    if len(network_names) > 1:
+        raise RequestError(f"A container can join only one network, not {', '.join(network_names)}")
+    if not network_names:
         network = _Network.HOST
-    elif names == [BRIDGE_NETWORK]:
+    elif network_names == [BRIDGE_NETWORK]:
         network = _Network.BRIDGE
     else:
         network = _Network.USER
@@ -202,23 +202,27 @@ def create_request(
     return body
 
 
-def _names(host: Json, resolver: ContainerResolver) -> None:
+def _names(host_config: Json, resolver: ContainerResolver) -> None:
     """Make a container use mesosctl's DNS service, unless the task configures DNS itself.
 
     Where possible, the service's resolv.conf is mounted, because that file follows changes of the host's. In a
     user-defined network, or if the task sets search domains or options, Docker must generate the file. Then only the
     DNS servers are set.
     """
-    mode = host.get("NetworkMode") or "default"
-    targets = [bind.split(":")[1] for bind in host["Binds"] if ":" in bind]
-    targets += [mount.get("Target", "") for mount in host.get("Mounts", ())]
+    mode = host_config.get("NetworkMode") or "default"
+    targets = [bind.split(":")[1] for bind in host_config["Binds"] if ":" in bind]
+    targets += [mount.get("Target", "") for mount in host_config.get("Mounts", ())]
     has_own_file = not {RESOLV_CONF, "/etc"}.isdisjoint(map(posixpath.normpath, targets))
-    if host.get("Dns") or has_own_file or mode == "none" or mode.startswith("container:"):
+    needs_no_dns_settings = mode == "none" or mode.startswith("container:")
+    if host_config.get("Dns") or has_own_file or needs_no_dns_settings:
         return
-    if mode in ("host", "bridge", "default") and not host.get("DnsSearch") and not host.get("DnsOptions"):
-        host["Binds"].append(f"{resolver.host_file if mode == 'host' else resolver.bridge_file}:{RESOLV_CONF}:ro")
+
+    if mode in ("host", "bridge", "default") and not host_config.get("DnsSearch") and not host_config.get("DnsOptions"):
+        host_config["Binds"].append(
+            f"{resolver.host_file if mode == 'host' else resolver.bridge_file}:{RESOLV_CONF}:ro"
+        )
     else:
-        host["Dns"] = list(resolver.servers)
+        host_config["Dns"] = list(resolver.servers)
 
 
 def _user(name: str) -> str:
@@ -258,17 +262,17 @@ def _command(body: Json, command: CommandInfo, *, replaces_entrypoint: bool) -> 
 
 def _process_settings(body: Json, container: ContainerInfo) -> None:
     """Apply the terminal, the resource limits and the size of /dev/shm."""
-    host = body["HostConfig"]
+    host_config = body["HostConfig"]
     if container.tty_info:
         body["Tty"] = True
         if size := container.tty_info.window_size:
-            host["ConsoleSize"] = [size.rows, size.columns]
+            host_config["ConsoleSize"] = [size.rows, size.columns]
     for limit in container.rlimit_info.rlimits if container.rlimit_info else ():
         soft, hard = (-1 if value is None else value for value in (limit.soft, limit.hard))
         name = str(limit.type).removeprefix("RLMT_").lower()
-        host.setdefault("Ulimits", []).append({"Name": name, "Soft": soft, "Hard": hard})
+        host_config.setdefault("Ulimits", []).append({"Name": name, "Soft": soft, "Hard": hard})
     if container.linux_info and container.linux_info.shm_size:
-        host["ShmSize"] = container.linux_info.shm_size * _MB
+        host_config["ShmSize"] = container.linux_info.shm_size * _MB
 
 
 def limits_of(place: ContainerPlace, cpus_limit: float | None = None, mem_limit: float | None = None) -> Json:
@@ -400,13 +404,11 @@ def _network(
 
     if docker.port_mappings and docker.network not in (_Network.BRIDGE, _Network.USER):
         raise RequestError("Port mappings are only supported for bridge and user-defined networks")
-    offered = [
-        part
-        for resource in resources
-        if resource.name == "ports" and resource.ranges is not None
-        for part in resource.ranges.range
-    ]
+    port_ranges: list[Value.Range] = []
+    for resource in resources:
+        if resource.name == "ports" and resource.ranges is not None:
+            port_ranges += resource.ranges.range
     for mapping in docker.port_mappings:
-        if not any(part.begin <= mapping.host_port <= part.end for part in offered):
+        if not any(span.begin <= mapping.host_port <= span.end for span in port_ranges):
             raise RequestError(f"Port [{mapping.host_port}] not included in resources")
         publish(body, mapping.container_port, str(mapping.host_port), (mapping.protocol or "tcp").lower())
