@@ -1,4 +1,8 @@
-"""Derives the inventory's keys for the hosts' proxy from the files of each tool."""
+"""Derives the inventory's keys for the hosts' proxy from the files of each tool.
+
+Each tool's `Takeover` (`tasks/proxy/tool.py`) says which files are its own, and finds the settings in them. The
+inventory has one proxy for all tools and hosts, so the most common one is chosen, and the others become remarks.
+"""
 
 from __future__ import annotations
 
@@ -8,57 +12,60 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from mesosctl.model import NoProxy, Role
+from mesosctl.model import NoProxy, ProxyTools
 from mesosctl.takeover.draft import Draft
 from mesosctl.takeover.survey import Survey
-
-ASSIGNED = re.compile(r"""\b(https?|ftp|no)_?proxy["']?\s*[=:]\s*["']?([^\s"',;]+(?:,\s*[^\s"',;]+)*)""", re.IGNORECASE)
-"""A variable of a shell, a line of wgetrc or a drop-in of systemd, or a key of daemon.json."""
-APT = re.compile(r"""Acquire::(https?|ftp)::Proxy\s+"([^"]+)\"""", re.IGNORECASE)
-TOOLS = {
-    "profile": r"/etc/profile\.d/.*|/etc/environment",
-    "wget": r".*/\.?wgetrc",
-    "docker": r"/etc/systemd/system/docker\.service\.d/.*|/etc/(sysconfig|default)/docker|/etc/docker/daemon\.json",
-    "maven": r".*/settings\.xml",
-    "git": r".*/\.?gitconfig",
-    "packages": r"/etc/apt/.*|/etc/yum\.conf|/etc/dnf/dnf\.conf",
-}
-"""The tools of `proxy.tools`, and their files."""
+from mesosctl.tasks.proxy import sudo
+from mesosctl.tasks.proxy.tool import Takeover
+from mesosctl.tasks.proxy.tools import TOOLS
 
 
 class FoundSetting(NamedTuple):
     """A proxy setting in one file."""
 
     tool: str
+    """The switch of the tool whose file it is."""
     kind: str
     """`http`, `https`, `ftp` or `no`."""
     value: str
 
 
 def describe(surveys: Mapping[str, Survey], draft: Draft) -> None:
-    """Sets the keys below `proxy`, if any host uses one."""
-    by_host = {host: list(_settings(survey)) for host, survey in surveys.items()}
-    every = [setting for settings in by_host.values() for setting in settings]
-    addresses = [setting for setting in every if setting.kind != "no"]
+    """Set the keys below `proxy` in the draft, if any host uses a proxy."""
+    by_host = {host: list(_find_settings(survey)) for host, survey in surveys.items()}
+    all_settings = [setting for settings in by_host.values() for setting in settings]
+    addresses = [setting for setting in all_settings if setting.kind != "no"]
     if not addresses:
         return
-    chosen = _most_common(addresses)
+
+    chosen = _choose_most_common(addresses)
     for kind, address in chosen.items():
-        draft.values.setdefault("proxy", {})[kind] = _without_login(address)
-    _login(chosen, by_host, draft)
-    _exceptions([setting.value for setting in every if setting.kind == "no"], draft)
-    tools = {setting.tool for setting in addresses}
-    if any(survey.sudo_keeps_proxy for survey in surveys.values()):
-        tools.add("sudo")
-    if off := {tool: False for tool in (*TOOLS, "sudo") if tool not in tools}:
-        draft.values["proxy"]["tools"] = off
+        draft.values.setdefault("proxy", {})[kind] = _remove_login(address)
+    _set_login(chosen, by_host, draft)
+    _set_exceptions([setting.value for setting in all_settings if setting.kind == "no"], draft)
+
+    tools_in_use = {setting.tool for setting in addresses}
+    sudo_keeps_proxy = any(survey.sudo_keeps_proxy for survey in surveys.values())
+    _set_switches(tools_in_use, draft, sudo_keeps_proxy=sudo_keeps_proxy)
+
     for host, settings in by_host.items():
         _remark_other_proxies(host, settings, chosen, draft)
-        _remark_unset_tools(host, settings, tools, draft)
+        _remark_unset_tools(host, settings, tools_in_use, draft)
 
 
-def _most_common(addresses: Sequence[FoundSetting]) -> dict[str, str]:
-    """The proxy that most files have, by scheme."""
+def _set_switches(tools_in_use: set[str], draft: Draft, *, sudo_keeps_proxy: bool) -> None:
+    """Switch off the tools that have no proxy on any host, and switch on those that have one but are off by default."""
+    is_in_use = {tool.switch: tool.switch in tools_in_use for tool in TOOLS if tool.takeover}
+    is_in_use[sudo.TOOL.switch] = sudo_keeps_proxy
+
+    defaults = ProxyTools()
+    switches = {switch: is_on for switch, is_on in is_in_use.items() if not (is_on and getattr(defaults, switch))}
+    if switches:
+        draft.values["proxy"]["tools"] = switches
+
+
+def _choose_most_common(addresses: Sequence[FoundSetting]) -> dict[str, str]:
+    """Return the proxy that most files have, by scheme."""
     chosen = {}
     for kind in ("http", "https", "ftp"):
         if values := [setting.value for setting in addresses if setting.kind == kind]:
@@ -69,75 +76,53 @@ def _most_common(addresses: Sequence[FoundSetting]) -> dict[str, str]:
 def _remark_other_proxies(host: str, settings: Sequence[FoundSetting], chosen: Mapping[str, str], draft: Draft) -> None:
     for tool, kind, value in settings:
         if kind in chosen and value != chosen[kind]:
-            proxy = _without_login(value)
+            proxy = _remove_login(value)
             draft.remark(host, f"{tool} uses the proxy {proxy}, the inventory has one for all tools and hosts")
 
 
-def _remark_unset_tools(host: str, settings: Sequence[FoundSetting], tools: set[str], draft: Draft) -> None:
-    unset = tools - {"sudo"} - {setting.tool for setting in settings}
-    if Role.AGENT not in draft.hosts[host]["roles"]:
-        unset.discard("docker")
+def _remark_unset_tools(host: str, settings: Sequence[FoundSetting], tools_in_use: set[str], draft: Draft) -> None:
+    """Add a remark if a host lacks the proxy of a tool that has one on other hosts."""
+    roles = draft.hosts[host]["roles"]
+    tools_for_host = {tool.switch for tool in TOOLS if tool.role is None or tool.role in roles}
+    unset = (tools_in_use & tools_for_host) - {setting.tool for setting in settings}
     if unset:
         names = ", ".join(sorted(unset))
         draft.remark(host, f"no proxy is set there for {names}: bootstrap will set it, as on other hosts")
 
 
-def _settings(survey: Survey) -> Iterator[FoundSetting]:
+def _find_settings(survey: Survey) -> Iterator[FoundSetting]:
+    """Yield the proxy settings in all files that were fetched from a host."""
     for path, content in survey.files.items():
-        tool = next((tool for tool, pattern in TOOLS.items() if re.fullmatch(pattern, path)), "")
-        if not tool:
+        owner = _find_owner(path)
+        if not owner:
             continue
+
+        switch, takeover = owner
         text = "\n".join(line for line in content.splitlines() if not re.match(r"\s*(#|;|//)", line))
-        if tool == "maven":
-            yield from _maven(text)
-        elif tool == "git":
-            yield from _git(text)
-        elif tool == "packages":
-            yield from _apt_and_dnf(text)
-        elif path.endswith("daemon.json"):
-            yield from _assignments(tool, text.replace("-proxy", "_proxy"))
-        else:
-            yield from _assignments(tool, text)
+        for kind, value in takeover.find_settings(path, text):
+            yield FoundSetting(switch, kind, value if kind == "no" else _normalize_address(value))
 
 
-def _git(text: str) -> Iterator[FoundSetting]:
-    for match in re.finditer(r"^\s*proxy\s*=\s*(\S+)", text, re.MULTILINE):
-        yield FoundSetting("git", "http", _address(match[1]))
+def _find_owner(path: str) -> tuple[str, Takeover] | None:
+    """Return the switch and the `Takeover` of the first tool that claims a file."""
+    for tool in TOOLS:
+        if tool.takeover and re.fullmatch(tool.takeover.path_pattern, path):
+            return tool.switch, tool.takeover
+    return None
 
 
-def _apt_and_dnf(text: str) -> Iterator[FoundSetting]:
-    for match in APT.finditer(text):
-        yield FoundSetting("packages", match[1].lower(), _address(match[2]))
-    for match in re.finditer(r"^proxy\s*=\s*(\S+)", text, re.MULTILINE):
-        yield FoundSetting("packages", "http", _address(match[1]))
-
-
-def _assignments(tool: str, text: str) -> Iterator[FoundSetting]:
-    for match in ASSIGNED.finditer(text):
-        kind, value = match[1].lower(), match[2]
-        if "$" not in value:  # otherwise it refers to another variable
-            yield FoundSetting(tool, kind, value if kind == "no" else _address(value))
-
-
-def _maven(text: str) -> Iterator[FoundSetting]:
-    for proxy in re.findall(r"<proxy>(.*?)</proxy>", text, re.DOTALL):
-        fields = dict(re.findall(r"<(\w+)>\s*([^<]*?)\s*</", proxy))
-        if fields.get("active", "true") == "true" and "host" in fields:
-            protocol = "https" if fields.get("protocol") == "https" else "http"
-            yield FoundSetting("maven", protocol, _address(f"http://{fields['host']}:{fields.get('port', '8080')}"))
-
-
-def _address(text: str) -> str:
-    """The same address in one spelling."""
+def _normalize_address(text: str) -> str:
+    """Return an address with its scheme and a final slash, so that different spellings are equal."""
     text = text if "://" in text else f"http://{text}"
     return text if text.endswith("/") else f"{text}/"
 
 
-def _without_login(address: str) -> str:
+def _remove_login(address: str) -> str:
     return re.sub(r"://.*@", "://", address)
 
 
-def _login(chosen: Mapping[str, str], by_host: Mapping[str, list[FoundSetting]], draft: Draft) -> None:
+def _set_login(chosen: Mapping[str, str], by_host: Mapping[str, list[FoundSetting]], draft: Draft) -> None:
+    """Set the user name in the chosen addresses, and name a variable for the password, which is not written."""
     for address in chosen.values():
         if match := re.search(r"://([^:@/]*)(:.*)?@", address):
             draft.values["proxy"]["username"] = match[1]
@@ -150,12 +135,13 @@ def _login(chosen: Mapping[str, str], by_host: Mapping[str, list[FoundSetting]],
             return
 
 
-def _exceptions(lists: list[str], draft: Draft) -> None:
-    """Names, domains and networks that are reached directly. The cluster's own hosts are added anyway."""
+def _set_exceptions(lists: list[str], draft: Draft) -> None:
+    """Set `proxy.no_proxy` from the tools' lists. The cluster's own hosts are left out, as mesosctl adds them."""
     words = dict.fromkeys(word.strip() for text in lists for word in text.split(",") if word.strip())
     hosts: list[str] = list(NoProxy().hosts)
     by_kind: dict[str, Any] = {"domains": [], "cidrs": []}
     own = {name for host, keys in draft.hosts.items() for name in (host, keys.get("address"))}
+
     for word in words:
         if "/" in word:
             try:
@@ -166,6 +152,7 @@ def _exceptions(lists: list[str], draft: Draft) -> None:
             by_kind["domains"].append(word.lstrip("*."))
         elif word not in own and word not in hosts:
             hosts.append(word)
+
     chosen = {name: tuple(dict.fromkeys(values)) for name, values in by_kind.items() if values}
     if tuple(hosts) != NoProxy().hosts:
         chosen["hosts"] = tuple(hosts)

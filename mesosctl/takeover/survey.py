@@ -13,6 +13,7 @@ from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.tasks.mesos.master import unpacked_agents
+from mesosctl.tasks.proxy.tools import TOOLS
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -87,7 +88,13 @@ def survey(run: Run) -> dict[str, Survey]:
 def program(root: str = "") -> str:
     """The program for a host. Tests name another `root` than /."""
     text = importlib.resources.files(__package__).joinpath("survey.sh").read_text()
-    return f"root={shlex.quote(root)}\n{text}"
+    return f"root={shlex.quote(root)}\n{text.replace('@PROXY_FILES@', _list_proxy_files())}"
+
+
+def _list_proxy_files() -> str:
+    """Return the files in which any tool may have a proxy, as words for the shell, five to a line."""
+    words = [f'"$root"{path}' for tool in TOOLS if tool.takeover for path in tool.takeover.files]
+    return " \\\n\t".join(" ".join(words[start : start + 5]) for start in range(0, len(words), 5))
 
 
 def read(answer: PrintedValues) -> Survey:

@@ -92,8 +92,6 @@ send "$root"/etc/mesos-master/* "$root"/etc/mesos-agent/* "$root"/etc/mesos-slav
 	"$root"/etc/mesos-agent/attributes/* "$root"/etc/mesos-agent/resources/* "$root"/etc/marathon/conf/* \
 	/etc/default/mesos /etc/default/mesos-master /etc/default/mesos-agent /etc/default/mesos-slave /etc/default/marathon \
 	/etc/hosts /etc/selinux/config /etc/docker/daemon.json
-send_if '^[^#;]*proxy' "$root"/etc/profile.d/*.sh "$root"/etc/environment "$root"/etc/wgetrc "$root"/root/.wgetrc "$root"/etc/systemd/system/docker.service.d/*.conf \
-	"$root"/etc/sysconfig/docker "$root"/etc/default/docker "$root"/root/.m2/settings.xml "$root"/etc/gitconfig "$root"/root/.gitconfig \
-	"$root"/etc/apt/apt.conf "$root"/etc/apt/apt.conf.d/* "$root"/etc/yum.conf "$root"/etc/dnf/dnf.conf
+send_if '^[^#;]*proxy' @PROXY_FILES@
 ! grep -rqs '^[^#]*env_keep.*_proxy' "$root/etc/sudoers" "$root/etc/sudoers.d" || tell sudo proxy
 [ ! -e "$root/sys/fs/selinux/enforce" ] || tell selinux "$(cat "$root/sys/fs/selinux/enforce")"

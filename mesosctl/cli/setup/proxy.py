@@ -34,7 +34,7 @@ from mesosctl.errors import ExitCode, UsageError
 from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
 from mesosctl.inspection.proxy import proxy_processes, proxy_routes
 from mesosctl.inspection.proxy.proxy_review import RoutesReview, SettingsReview, checked_url
-from mesosctl.inspection.proxy.proxy_routes import TOOLS, Route, Way
+from mesosctl.inspection.proxy.proxy_routes import Route, Way
 from mesosctl.inspection.proxy.proxy_settings import ToolSetting
 from mesosctl.model import Cluster
 from mesosctl.model.report import Report
@@ -257,12 +257,12 @@ def _tables(routes_by_host: Mapping[str, tuple[frozenset[str], list[Route]]]) ->
     groups: dict[tuple[frozenset[str], tuple[Route, ...]], list[str]] = {}
     for host, (installed, routes) in routes_by_host.items():
         groups.setdefault((installed, tuple(routes)), []).append(host)
+
+    probes = proxy_routes.list_probes()
     for (installed, ways), hosts in groups.items():
         yield click.style(host_list(hosts, 80), bold=True)
-        yield from _table(ways, [tool for tool in TOOLS if tool in installed])
-        absent = [
-            tool for tool in TOOLS if tool not in installed and tool in ("curl", "wget", "git", "maven", "docker")
-        ]
+        yield from _table(ways, [probe.name for probe in probes if probe.name in installed])
+        absent = [probe.name for probe in probes if probe.is_reported_if_missing and probe.name not in installed]
         if absent:
             yield f"  not installed: {', '.join(absent)}"
         yield ""

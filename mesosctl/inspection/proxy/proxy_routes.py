@@ -1,7 +1,7 @@
-"""`proxy test`: the route that each tool takes to each address, as reported by the tools on the hosts.
+"""`proxy test`: whether each program on the hosts reaches each address directly or through the proxy.
 
-A tool that cannot connect names whom it tried to reach: the host of the address, or another one, which then is a proxy.
-The Docker daemon is not tried; it reports its settings, and Go's rules decide.
+Each tool's `RouteProbe` (`tasks/proxy/tool.py`) supplies the shell code that runs its program without a network. A
+program that cannot connect names the server that it tried to reach. If that is not the address's host, it is a proxy.
 """
 
 from __future__ import annotations
@@ -17,16 +17,16 @@ from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.engine.scripts import script
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection.proxy import go_proxy
-from mesosctl.model import Cluster, Host, Role
-from mesosctl.support.addresses import is_address
+from mesosctl.model import Cluster, Host
 from mesosctl.support.text import bracketed
 from mesosctl.tasks.common import no_proxy
+from mesosctl.tasks.proxy import shells
+from mesosctl.tasks.proxy.tool import ProbePhase, ProxyTool, RouteProbe
+from mesosctl.tasks.proxy.tools import TOOLS
 
 EXTERNAL = ("http://example.com/", "https://example.com/")
 """External addresses; nothing is sent there."""
 
-TOOLS = ("curl", "wget", "git", "git://", "apt", "dnf", "python", "maven", "docker")
 PORTS = {"http": 80, "https": 443, "git": 9418}
 
 PROXY = re.compile(r"(?:Could not resolve proxy:|Failed to connect to \S+ over proxy) (?P<host>\S+)")
@@ -71,7 +71,7 @@ class Route:
 
 
 def addresses(cluster: Cluster) -> list[str]:
-    """The default addresses to test: an external one, each entry of no_proxy, each node."""
+    """Return the addresses to test by default: an external one, each entry of no_proxy, and each node."""
     exceptions = cluster.proxy.no_proxy
     names = [name for name in exceptions.hosts if "*" not in name]
     names += [f"www.{domain}" for domain in exceptions.domains]
@@ -81,73 +81,165 @@ def addresses(cluster: Cluster) -> list[str]:
     return [*EXTERNAL, *dict.fromkeys(f"http://{bracketed(name)}/" for name in names)]
 
 
+def list_probes() -> list[RouteProbe]:
+    """Return the probes of all tools, in the order of their columns."""
+    return sorted((probe for tool in TOOLS for probe in tool.probes), key=lambda probe: probe.position)
+
+
 def gather(run: Run, wanted: Sequence[str]) -> dict[str, tuple[frozenset[str], list[Route]]]:
-    """The installed tools of each host, and the route that each takes to each address.
+    """Return the programs that each host has, and the route that each program takes to each address.
 
     Addresses with http:// are tried with git:// as well.
     """
     web = [address for address in wanted if not address.startswith("git://")]
     git = [re.sub("^http://", "git://", address) for address in wanted if not address.startswith("https://")]
     git = list(dict.fromkeys(git))
-    variables = {"home": "/root", "addresses": " ".join(web), "git_addresses": " ".join(git)}
-    text = script("inspection/proxy/proxy_env.sh", variables) + script("inspection/proxy/proxy_routes.sh", {})
+
+    text = build_program(web, git)
     answers = ask(run, "proxy test", lambda host: text)
     return {
-        host.name: (tools(answers[host.name]), list(read(run.cluster, host, answers[host.name], web, git)))
+        host.name: (_find_installed(answers[host.name]), list(read(run.cluster, host, answers[host.name], web, git)))
         for host in run.hosts
         if host.name in answers
     }
 
 
-def tools(answer: PrintedValues) -> frozenset[str]:
-    """The tools that are installed, of TOOLS."""
-    named = {"python3": ("python",), "mvn": ("maven",), "git": ("git", "git://")}
-    return frozenset(name for tool, _ in answer.pairs("tool") for name in named.get(tool, (tool,)))
+def build_program(web: Sequence[str], git: Sequence[str]) -> str:
+    """Return the shell program that tries the http(s):// addresses in `web` and the git:// addresses in `git`."""
+    probes = list_probes()
+    variables = {"home": "/root", "addresses": " ".join(web), "git_addresses": " ".join(git)}
+    parts = [
+        script("inspection/proxy/proxy_env.sh", variables),
+        script("inspection/proxy/proxy_routes.sh", {}),
+        *(probe.functions.removeprefix("\n") for probe in probes),
+        "\n",
+        *(f"{line}\n" for line in _build_main_lines(probes)),
+    ]
+    return "".join(parts)
+
+
+def _build_main_lines(probes: Sequence[RouteProbe]) -> list[str]:
+    """Return the end of the program: it reports which programs are installed, and then starts their probes."""
+    commands = dict.fromkeys(probe.command for probe in probes if not _has_path(probe))
+    commands_without_call = [probe.command for probe in probes if not probe.call]
+
+    def build_calls(phase: ProbePhase, indent: str) -> list[str]:
+        in_phase = [probe for probe in probes if probe.call and probe.phase is phase]
+        return [indent + _run_if_installed(probe, probe.call) for probe in in_phase]
+
+    return [
+        f"for _tool in {' '.join(commands)}; do",
+        '\tif has $_tool; then tell tool "$_tool"; fi',
+        "done",
+        *(_run_if_installed(probe, f"tell tool {probe.name}") for probe in probes if _has_path(probe)),
+        # A host that cannot cut a program off from the network runs none, because it might reach the address.
+        "if unshare -n true 2>/dev/null; then",
+        "\t_number=0",
+        "\tfor _address in $addresses; do",
+        "\t\t_number=$((_number + 1))",
+        f"\t\tfor _tool in {' '.join(commands_without_call)}; do",
+        '\t\t\tif has $_tool; then beside try_$_tool "$_address" $_number; fi',
+        "\t\tdone",
+        *build_calls(ProbePhase.EACH_ADDRESS, "\t\t"),
+        "\tdone",
+        *build_calls(ProbePhase.ONCE, "\t"),
+        "fi",
+        *build_calls(ProbePhase.ASK_SERVICE, ""),
+        "wait",
+    ]
+
+
+def _has_path(probe: RouteProbe) -> bool:
+    return probe.command.startswith("/")
+
+
+def _run_if_installed(probe: RouteProbe, statement: str) -> str:
+    """Return a line of shell code that runs a statement only if the probe's program is installed."""
+    condition = f"[ -x {probe.command} ]" if _has_path(probe) else f"has {probe.command}"
+    return f"if {condition}; then {statement}; fi"
+
+
+def _find_installed(answer: PrintedValues) -> frozenset[str]:
+    """Return the names of the probes whose programs a host has. It reports a command, or for a path the name."""
+    reported = {word for word, _ in answer.pairs("tool")}
+    return frozenset(probe.name for probe in list_probes() if reported & {probe.command, probe.name})
 
 
 def read(
     cluster: Cluster, host: Host, answer: PrintedValues, web: Sequence[str], git: Sequence[str]
 ) -> Iterator[Route]:
-    """The routes in a host's answer."""
-    said: dict[tuple[str, str], list[str]] = {}
+    """Yield the routes in a host's answer, each with its declared way."""
+    messages: dict[tuple[str, str], list[str]] = {}
     for line in answer.all("saw"):
-        tool, address, text = [*line.split(" ", 2), ""][:3]
-        said.setdefault((tool, address), []).append(text)
-    docker = dict(answer.pairs("docker"))
-    installed = tools(answer)
-    for tool in TOOLS:
-        if tool not in installed:
+        name, address, text = [*line.split(" ", 2), ""][:3]
+        messages.setdefault((name, address), []).append(text)
+
+    installed = _find_installed(answer)
+    for probe in list_probes():
+        if probe.name not in installed:
             continue
-        for address in git if tool == "git://" else web:
-            if tool == "docker":
-                way, via = _docker_way(docker, address)
+        for address in git if probe.speaks_git else web:
+            if probe.find_proxy:
+                way, via = _classify_proxy(probe.find_proxy(answer, address))
             else:
-                way, via = way_of(address, said.get((tool.removesuffix("://"), address), []))
-            declared = declared_way(cluster, host, tool, address)
-            excuse = _excuse(cluster, tool, address) if way is Way.PROXY and declared is Way.DIRECT else ""
-            yield Route(tool=tool, address=address, way=way, via=via, declared=declared, excuse=excuse)
+                # The messages about git:// addresses come from git too, and carry its name.
+                way, via = way_of(address, messages.get((probe.name.removesuffix("://"), address), []))
+
+            declared = declared_way(cluster, host, probe.name, address)
+            misses_exception = way is Way.PROXY and declared is Way.DIRECT
+            excuse = probe.find_excuse(cluster, urlsplit(address).hostname or "") if misses_exception else ""
+            yield Route(tool=probe.name, address=address, way=way, via=via, declared=declared, excuse=excuse)
+
+
+def declared_way(cluster: Cluster, host: Host, probe_name: str, address: str) -> Way | None:
+    """Return the way that a probe's program should take to an address, or None if the inventory leaves it open."""
+    tool, probe = _find_probe(probe_name)
+    inherits_proxy = probe.reads_variables and shells.TOOL.is_configured_on(cluster, host)
+    if not (tool.is_configured_on(cluster, host) or inherits_proxy):
+        return Way.DIRECT
+
+    proxy, parts = cluster.proxy, urlsplit(address)
+    if no_proxy.covers(cluster, parts.hostname or ""):
+        return Way.DIRECT
+    if no_proxy.is_built_in(cluster, parts.hostname or ""):
+        return Way.DIRECT if probe.obeys_built_in_exceptions else None
+
+    proxy_for_scheme = {"http": proxy.http, "https": proxy.https}.get(parts.scheme, proxy.http or proxy.https)
+    return Way.PROXY if proxy_for_scheme else None
+
+
+def _find_probe(name: str) -> tuple[ProxyTool, RouteProbe]:
+    return next((tool, probe) for tool in TOOLS for probe in tool.probes if probe.name == name)
+
+
+def _classify_proxy(proxy: str | None) -> tuple[Way, str]:
+    """Return the way and the proxy for a result of `RouteProbe.find_proxy`."""
+    if proxy is None:
+        return Way.UNKNOWN, ""
+    return (Way.PROXY if proxy else Way.DIRECT), proxy
 
 
 def way_of(address: str, lines: Sequence[str]) -> tuple[Way, str]:
-    """The route that a tool's message reveals, and the proxy."""
+    """Return the way and the proxy that a program's messages about an address reveal."""
     parts = urlsplit(address)
     target = (parts.hostname or "", parts.port or PORTS.get(parts.scheme, 0))
-    if stated := _stated_way(lines):
+    if stated := _find_stated_way(lines):
         return stated
     if parts.scheme == "git":
-        return _git_way(parts.hostname or "", lines)
+        return _find_git_way(parts.hostname or "", lines)
+
     for line in lines:
         if match := PROXY.search(line):
             return Way.PROXY, match["host"]
     for line in lines:
         for pattern in NAMED:
             if match := pattern.search(line):
-                return _compared(target, match.groupdict())
+                return _compare_with_target(target, match.groupdict())
     return Way.UNKNOWN, ""
 
 
-def _stated_way(lines: Sequence[str]) -> tuple[Way, str] | None:
-    """The route if a line states it outright, so that no error message has to be interpreted."""
+def _find_stated_way(lines: Sequence[str]) -> tuple[Way, str] | None:
+    """Return the route if a line states it outright, so that no error message has to be interpreted."""
     for line in lines:
         if line.startswith("direct"):
             return Way.DIRECT, ""
@@ -159,68 +251,16 @@ def _stated_way(lines: Sequence[str]) -> tuple[Way, str] | None:
     return None
 
 
-def _compared(target: tuple[str, int], named: Mapping[str, str | None]) -> tuple[Way, str]:
+def _compare_with_target(target: tuple[str, int], named: Mapping[str, str | None]) -> tuple[Way, str]:
     host, port = (named["host"] or "").strip("[]"), int(named.get("port") or 0)
     if host.lower() == target[0] and port in (0, target[1]):
         return Way.DIRECT, ""
     return Way.PROXY, f"{bracketed(host)}:{port}" if port else host
 
 
-def _git_way(host: str, lines: Sequence[str]) -> tuple[Way, str]:
-    """The route of git://: through a command of core.gitProxy, which git's trace names, or direct."""
+def _find_git_way(host: str, lines: Sequence[str]) -> tuple[Way, str]:
+    """Return the route of git://: through a command of core.gitProxy, which git's trace names, or direct."""
     for line in lines:
         if match := re.search(rf"run_command: (\S+) '?{re.escape(host)}'? \d+", line):
             return Way.PROXY, match[1]
     return (Way.DIRECT, "") if any("look up" in line or "connect to" in line for line in lines) else (Way.UNKNOWN, "")
-
-
-def _docker_way(settings: Mapping[str, str], address: str) -> tuple[Way, str]:
-    if not settings:
-        return Way.UNKNOWN, ""  # the daemon does not run
-    proxy = go_proxy.proxy_for(
-        address,
-        http=settings.get("HTTPProxy", ""),
-        https=settings.get("HTTPSProxy", ""),
-        no_proxy=settings.get("NoProxy", ""),
-    )
-    parts = urlsplit(proxy if "//" in proxy else f"//{proxy}")
-    return (Way.PROXY, f"{parts.hostname}:{parts.port or 80}") if proxy else (Way.DIRECT, "")
-
-
-def declared_way(cluster: Cluster, host: Host, tool: str, address: str) -> Way | None:
-    """The declared route of a tool to a host, or None if the inventory does not declare one."""
-    proxy, parts = cluster.proxy, urlsplit(address)
-    switches = proxy.tools
-    own = {
-        "git": switches.git,
-        "git://": switches.git,
-        "wget": switches.wget,
-        "maven": switches.maven,
-        "apt": switches.packages,
-    }
-    own |= {"dnf": switches.packages, "docker": switches.docker and host.has(Role.AGENT)}
-    inherits = tool not in ("maven", "docker", "git://")
-    on = own.get(tool, False) or (inherits and switches.profile)
-    if not proxy.configured or not on:
-        return Way.DIRECT
-    if no_proxy.covers(cluster, parts.hostname or ""):
-        return Way.DIRECT
-    if no_proxy.is_built_in(cluster, parts.hostname or ""):
-        return Way.DIRECT if tool in ("curl", "wget", "python") else None
-    given = {"http": proxy.http, "https": proxy.https}.get(parts.scheme, proxy.http or proxy.https)
-    return Way.PROXY if given else None
-
-
-def _excuse(cluster: Cluster, tool: str, address: str) -> str:
-    """Why a tool does not know that this address is reached directly, "" if it knows (see `no_proxy`)."""
-    host = urlsplit(address).hostname or ""
-    if tool == "dnf":
-        return "this tool supports no exceptions"
-    if tool == "docker":
-        is_node = host in no_proxy.nodes_for_docker(cluster)
-        return "it learns of new nodes at its next restart" if is_node else ""
-    if host in no_proxy.exact(cluster):
-        return ""
-    if is_address(host) and tool in ("wget", "git://", "apt", "python", "maven"):
-        return "this tool supports only addresses, not networks"
-    return "this tool supports domains only for its own sources" if tool == "apt" and not is_address(host) else ""

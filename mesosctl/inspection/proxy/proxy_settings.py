@@ -1,15 +1,14 @@
-"""`proxy show`: the proxy settings in force on the hosts, read from the tools, and those that the inventory declares.
+"""`proxy show`: the proxy settings that are in force on the hosts, next to those that the inventory declares.
 
-Credentials never appear; addresses with credentials have `***` in their place.
+Each tool's `SettingsReader` (`tasks/proxy/tool.py`) supplies the shell code that reads its settings, and their declared
+values. Credentials never appear: an address has `***` in their place.
 """
 
 from __future__ import annotations
 
-import base64
 import re
-from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, replace
-from xml.etree import ElementTree
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
@@ -17,13 +16,10 @@ from mesosctl.engine.scripts import script
 from mesosctl.facts import proxy as proxy_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.proxy.proxy_processes import AgentProxy
-from mesosctl.model import Cluster, Host, ProxyUrl, Role
-from mesosctl.tasks.common import no_proxy, proxy_url
-from mesosctl.tasks.proxy import docker_nodes, maven_settings
-from mesosctl.tasks.proxy import git as git_proxy
-
-HIDDEN = "***"
-TOOLS = ("profile", "wget", "git", "apt", "dnf", "maven", "docker", "sudo")
+from mesosctl.model import Cluster, Host
+from mesosctl.tasks.common import proxy_url
+from mesosctl.tasks.proxy.tool import HIDDEN, ProxyTool, SettingsReader
+from mesosctl.tasks.proxy.tools import TOOLS
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -45,19 +41,87 @@ class ToolSetting:
 
 
 def gather(run: Run, agents: Mapping[str, AgentProxy]) -> dict[str, list[ToolSetting]]:
-    """The settings of each host of a run, by host; those of tools that are not installed are left out."""
-    text = script("inspection/proxy/proxy_env.sh", {"home": "/root"}) + script("inspection/proxy/proxy_settings.sh", {})
+    """Return the settings on each host of a run. Those of programs that are not installed are left out."""
+    text = build_program()
     answers = ask(
         run, "proxy show", lambda host: text + script("facts/proxy.sh", proxy_facts.variables(run.cluster, host))
     )
+
     settings = {host.name: read(run.cluster, host, answers[host.name]) for host in run.hosts if host.name in answers}
     for name in settings.keys() & agents.keys():
-        settings[name] += _of_agent(run.cluster, agents[name])
+        settings[name] += _compare_agent_settings(run.cluster, agents[name])
     return settings
 
 
-def _of_agent(cluster: Cluster, running: AgentProxy) -> Iterator[ToolSetting]:
-    """What a running agent gives to new tasks."""
+def build_program() -> str:
+    """Return the shell program that prints the settings of every tool on a host."""
+    readers = [reader for _, reader in _list_readers()]
+    parts = [
+        script("inspection/proxy/proxy_env.sh", {"home": "/root"}),
+        script("inspection/proxy/proxy_settings.sh", {}),
+        *(reader.functions for reader in readers),
+        *(reader.script for reader in readers),
+    ]
+    return "".join(part.removeprefix("\n") for part in parts)
+
+
+def read(cluster: Cluster, host: Host, answer: PrintedValues) -> list[ToolSetting]:
+    """Return the settings in a host's answer, each with its declared value."""
+    files = proxy_facts.read(answer)
+    installed = {name for name, _ in answer.pairs("tool")}
+
+    settings: list[ToolSetting] = []
+    for tool, reader in _list_readers():
+        if reader.is_always_installed or reader.name in installed:
+            declared = reader.list_declared(cluster, files) if tool.is_configured_on(cluster, host) else {}
+            settings += _compare_settings(cluster, files, reader, _parse_present_settings(reader, answer), declared)
+    return settings
+
+
+def _list_readers() -> list[tuple[ProxyTool, SettingsReader]]:
+    """Return every reader with its tool, in the order of the output."""
+    readers = [(tool, reader) for tool in TOOLS for reader in tool.readers]
+    return sorted(readers, key=lambda pair: pair[1].position)
+
+
+def _parse_present_settings(reader: SettingsReader, answer: PrintedValues) -> dict[str, str]:
+    """Return the values that a host has reported for one program, by key."""
+    present = {}
+    for line in answer.all("setting"):
+        name, key, value = [*line.split(" ", 2), ""][:3]
+        if name == reader.name:
+            present[key] = value.strip()
+    return {**present, **reader.parse_settings(answer)}
+
+
+def _compare_settings(
+    cluster: Cluster,
+    files: proxy_facts.ProxyFiles,
+    reader: SettingsReader,
+    present: Mapping[str, str],
+    declared: Mapping[str, str],
+) -> Iterator[ToolSetting]:
+    """Yield each setting of one program that is declared or present. The declared ones come first."""
+    keys = [key for key, value in (*declared.items(), *present.items()) if value]
+    for key in dict.fromkeys(keys):
+        is_unordered = key in reader.unordered_keys
+        value = _normalize_value(present.get(key, ""), is_unordered=is_unordered)
+        expected = _normalize_value(declared.get(key, ""), is_unordered=is_unordered)
+
+        waits = False
+        if value != expected and reader.waits_for_restart:
+            waits = reader.waits_for_restart(cluster, files, key, value, expected)
+        yield ToolSetting(tool=reader.name, key=key, value=value, declared=expected, waits_for_restart=waits)
+
+
+def _normalize_value(value: str, *, is_unordered: bool) -> str:
+    """Remove the differences that mean nothing: how a program hides a login, and the order of a list."""
+    value = re.sub(r"//[^/@\s]*@", f"//{HIDDEN}@", value)
+    return " ".join(sorted(value.split())) if is_unordered else value
+
+
+def _compare_agent_settings(cluster: Cluster, running: AgentProxy) -> Iterator[ToolSetting]:
+    """Yield the settings that a running agent gives to new tasks."""
     tools = cluster.proxy.tools
     for tool, is_on, present in (
         ("agent", tools.profile, running.variables),
@@ -65,113 +129,15 @@ def _of_agent(cluster: Cluster, running: AgentProxy) -> Iterator[ToolSetting]:
     ):
         wanted = dict(proxy_url.variables(cluster)) if is_on else {}
         for key in dict.fromkeys([*wanted, *present]):
-            value, expected = _without_login(present.get(key, "")), _without_login(wanted.get(key, ""))
+            value, expected = _hide_login(present.get(key, "")), _hide_login(wanted.get(key, ""))
             if value == expected and present.get(key) != wanted.get(key):
                 value += " (another login)"
             yield ToolSetting(tool=tool, key=key, value=value, declared=expected)
 
 
-def _without_login(address: str) -> str:
-    """A password that was written by hand may have any character, and the address may lack its scheme."""
+def _hide_login(address: str) -> str:
+    """Return an address with `***` for its login.
+
+    A password that was written by hand may have any character, and the address may lack its scheme.
+    """
     return re.sub(r"^(\w+://)?.*@", rf"\1{HIDDEN}@", address)
-
-
-def read(cluster: Cluster, host: Host, answer: PrintedValues) -> list[ToolSetting]:
-    """The settings in a host's answer."""
-    present: dict[tuple[str, str], str] = {}
-    for line in answer.all("setting"):
-        tool, key, value = [*line.split(" ", 2), ""][:3]
-        present[tool, key] = value.strip()
-    if of_maven := answer.first("maven"):
-        present |= {("maven", key): value for key, value in _maven(base64.b64decode(of_maven)).items()}
-    files = proxy_facts.read(answer)
-    wanted = declared(cluster, host, files.apt_hosts)
-    installed = {"profile", *(tool for tool, _ in answer.pairs("tool"))}
-    keys = [key for key in dict.fromkeys([*wanted, *present]) if wanted.get(key) or present.get(key)]
-    settings = [
-        ToolSetting(
-            tool=tool,
-            key=key,
-            value=_comparable(key, present.get((tool, key), "")),
-            declared=_comparable(key, wanted.get((tool, key), "")),
-        )
-        for tool, key in sorted(keys, key=lambda pair: TOOLS.index(pair[0]))
-        if tool in installed
-    ]
-    return [replace(setting, waits_for_restart=_only_nodes_wait(cluster, setting, files)) for setting in settings]
-
-
-def _only_nodes_wait(cluster: Cluster, setting: ToolSetting, files: proxy_facts.ProxyFiles) -> bool:
-    if (setting.tool, setting.key) != ("docker", "NoProxy") or setting.value == setting.declared:
-        return False
-    is_written = any(",".join(docker_nodes.exceptions_in(text)) == setting.declared for text in files.docker.values())
-    return is_written and docker_nodes.may_add_only_nodes(cluster, setting.value.split(","))
-
-
-def declared(cluster: Cluster, host: Host, apt_hosts: Iterable[str] = ()) -> Mapping[tuple[str, str], str]:
-    """The declared settings of a host, by tool and key. `apt_hosts` are the servers of its package sources."""
-    if not cluster.proxy.configured:
-        return {}
-    return {(tool, key): value for tool, key, value in _declared(cluster, host, apt_hosts) if value}
-
-
-def _declared(cluster: Cluster, host: Host, apt_hosts: Iterable[str]) -> Iterator[tuple[str, str, str]]:
-    settings, tools = cluster.proxy, cluster.proxy.tools
-    addresses = {
-        "http": _shown_url(cluster, settings.http),
-        "https": _shown_url(cluster, settings.https),
-        "ftp": _shown_url(cluster, settings.ftp),
-    }
-    for tool, on in (("profile", tools.profile), ("wget", tools.wget)):
-        if on:
-            yield from ((tool, f"{scheme}_proxy", address) for scheme, address in addresses.items())
-            yield tool, "no_proxy", no_proxy.for_environment(cluster)
-    if tools.wget:
-        yield "wget", "use_proxy", "on"
-    if tools.git and (settings.https or settings.http):
-        yield "git", "http.proxy", addresses["https"] or addresses["http"]
-        yield "git", "core.gitproxy", git_proxy.GITPROXY
-    if tools.packages:
-        yield from (("apt", f"Acquire::{scheme}::Proxy", address) for scheme, address in addresses.items())
-        yield "apt", "DIRECT", " ".join(no_proxy.for_apt(cluster, apt_hosts)) if settings.http else ""
-        yield "dnf", "proxy", str(settings.https or settings.http or "")
-    if tools.maven:
-        yield from _declared_for_maven(cluster)
-    if tools.docker and host.has(Role.AGENT):
-        yield "docker", "HTTPProxy", addresses["http"]
-        yield "docker", "HTTPSProxy", addresses["https"]
-        yield "docker", "NoProxy", no_proxy.for_docker(cluster)
-    if tools.sudo:
-        yield "sudo", "env_keep", "http_proxy https_proxy ftp_proxy no_proxy HTTP_PROXY HTTPS_PROXY FTP_PROXY NO_PROXY"
-
-
-def _shown_url(cluster: Cluster, address: ProxyUrl | None) -> str:
-    if address is None:
-        return ""
-    return str(address).replace("//", f"//{HIDDEN}@", 1) if cluster.proxy.username else str(address)
-
-
-def _declared_for_maven(cluster: Cluster) -> Iterator[tuple[str, str, str]]:
-    for scheme, address in (("http", cluster.proxy.http), ("https", cluster.proxy.https)):
-        if address:
-            yield "maven", scheme, f"{address.host}:{address.port}"
-            yield "maven", f"{scheme}.nonProxyHosts", no_proxy.for_java(cluster)
-
-
-def _maven(text: bytes) -> dict[str, str]:
-    """The active proxies of a settings.xml, the first of each protocol as in Maven."""
-    try:
-        proxies = maven_settings.active_proxies(text)
-    except ElementTree.ParseError:
-        return {"http": "settings.xml cannot be read"}
-    settings: dict[str, str] = {}
-    for scheme, (first, *_) in proxies.items():
-        settings[scheme] = f"{first.get('host', '')}:{first.get('port', '8080')}"
-        settings[f"{scheme}.nonProxyHosts"] = first.get("nonProxyHosts", "")
-    return settings
-
-
-def _comparable(key: str, value: str) -> str:
-    """A value without meaningless differences: how Docker hides credentials, the order of lists."""
-    value = re.sub(r"//[^/@\s]*@", f"//{HIDDEN}@", value)
-    return " ".join(sorted(value.split())) if key in ("DIRECT", "env_keep") else value

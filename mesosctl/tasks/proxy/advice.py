@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from urllib.parse import unquote, urlsplit
+from urllib.parse import urlsplit
 
 from mesosctl.model import Cluster
-from mesosctl.tasks.common import no_proxy, proxy_url
+from mesosctl.tasks.common import no_proxy
+from mesosctl.tasks.proxy.tools import TOOLS
 
 
 def warnings(cluster: Cluster) -> list[str]:
-    """Likely mistakes in the proxy's settings, one sentence each."""
+    """Return a sentence for each likely mistake in the proxy's settings."""
     proxy, tools = cluster.proxy, cluster.proxy.tools
     if not proxy.configured:
         return []
@@ -24,46 +25,25 @@ def warnings(cluster: Cluster) -> list[str]:
             f"wget and git:// cannot speak TLS to a proxy ({tls_proxies[0]}): most proxies are reached with http://"
         )
 
-    if tools.git:
-        messages += _git_login_warnings(proxy_url.login(proxy))
-    return messages
-
-
-def _git_login_warnings(login: str) -> list[str]:
-    messages = []
-    if not login.isascii():
-        messages.append("socat 1.7 garbles credentials with non-ASCII characters, so the proxy will refuse git://")
-
-    # git decodes the login, and libcurl before 8.8 decodes it again. No encoding suits both the old and the new ones.
-    looks_encoded = unquote(login) != login
-    if looks_encoded:
-        messages.append(
-            "git with libcurl before 8.8 misreads a login that has % before two hex digits, so the proxy will refuse "
-            "it; choose another password"
-        )
+    for tool in TOOLS:
+        if tool.is_switched_on(cluster):
+            messages += tool.find_warnings(cluster)
     return messages
 
 
 def login_notes(cluster: Cluster) -> list[str]:
-    """Who can read the proxy's login."""
-    proxy, tools = cluster.proxy, cluster.proxy.tools
-    if not proxy.configured or not proxy.username:
+    """Return a note that lists the files in which every user can read the proxy's login, if there are any."""
+    if not cluster.proxy.configured or not cluster.proxy.username:
         return []
 
-    world_readable = {
-        "profile.d": tools.profile,
-        "/etc/wgetrc, /etc/wget2rc": tools.wget,
-        "/etc/gitconfig": tools.git,
-        "dnf.conf (RHEL family)": tools.packages,
-    }
-    written = [name for name, is_on in world_readable.items() if is_on]
-    if not written:
+    files = [tool.exposes_login_in for tool in TOOLS if tool.exposes_login_in and tool.is_switched_on(cluster)]
+    if not files:
         return []
-    return [f"every user of the hosts can read the proxy's credentials in {', '.join(written)}"]
+    return [f"every user of the hosts can read the proxy's credentials in {', '.join(files)}"]
 
 
 def mirror_notes(cluster: Cluster) -> dict[str, str]:
-    """A note for each of Docker's mirrors that is reached through the proxy, which may refuse internal addresses."""
+    """Return a note for each Docker mirror that is reached through the proxy, which may refuse internal addresses."""
     proxy = cluster.proxy
     if not proxy.tools.docker:
         return {}

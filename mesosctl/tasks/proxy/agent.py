@@ -18,6 +18,9 @@ from mesosctl.resources.program import without_comments
 from mesosctl.resources.types import Command, File, FileReverted, Resource
 from mesosctl.tasks.common import proxy_url, runtime_programs
 from mesosctl.tasks.proxy.shells import PROFILE
+from mesosctl.tasks.proxy.tool import (
+    ProxyTool,
+)
 
 SERVICE = runtime_programs.AGENT.service
 CONTAINERS = "/etc/mesos-container-proxy.json"
@@ -29,9 +32,12 @@ RESOURCE_IDS = (f"file {PROFILE}", f"file {CONTAINERS}", _RUNNING)
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the file with the proxy of Docker tasks, and the check that restarts an agent with an outdated proxy."""
     desired: list[Resource] = []
     if host.has(Role.AGENT) and cluster.proxy.configured and cluster.proxy.tools.containers:
-        desired.append(File(path=CONTAINERS, content=_for_containers(cluster), mode="0600", reread_by=(SERVICE,)))
+        desired.append(
+            File(path=CONTAINERS, content=_render_container_variables(cluster), mode="0600", reread_by=(SERVICE,))
+        )
     elif CONTAINERS in facts.ownership.paths:
         desired.append(FileReverted(path=CONTAINERS))
 
@@ -44,11 +50,15 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 @functools.cache
 def functions() -> str:
-    """The text of agent.sh."""
+    """Return the shell functions of agent.sh."""
     script = importlib.resources.files(__package__).joinpath("agent.sh").read_text()
     return f"profile={PROFILE}\n{without_comments(script)}"
 
 
 @once_per_cluster
-def _for_containers(cluster: Cluster) -> str:
+def _render_container_variables(cluster: Cluster) -> str:
     return json.dumps(dict(proxy_url.variables(cluster)), indent=2) + "\n"
+
+
+# There is no reader, because `proxy show` reads these settings from the running agent (`proxy_processes.py`).
+TOOL = ProxyTool(switch="containers", role=Role.AGENT, resources=resources)

@@ -7,15 +7,28 @@ systemd.exec(5).
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
+from urllib.parse import urlsplit
 
 from mesosctl.facts import Facts
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.facts.proxy import ProxyFiles
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import Block, File, FileReverted, Resource
 from mesosctl.tasks.common import no_proxy, proxy_url
 from mesosctl.tasks.docker import containers, restart
-from mesosctl.tasks.proxy import docker_nodes
+from mesosctl.tasks.proxy import docker_nodes, go_proxy
+from mesosctl.tasks.proxy.tool import (
+    ProbePhase,
+    ProxyTool,
+    RouteProbe,
+    SettingsReader,
+    Takeover,
+    find_assignments,
+    list_shown_urls,
+)
 from mesosctl.templates import render
 
 DROP_IN = "/etc/systemd/system/docker.service.d/http-proxy.conf"
@@ -24,12 +37,13 @@ DEBIAN_DEFAULTS = "/etc/default/docker"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return Docker's files with the proxy, and the restart that makes it read them."""
     is_on = cluster.proxy.configured and cluster.proxy.tools.docker and host.has(Role.AGENT)
-    files = [_drop_in(cluster, facts, is_on=is_on), *_environment_blocks(cluster, facts, is_on=is_on)]
+    files = [_build_drop_in(cluster, facts, is_on=is_on), *_build_environment_blocks(cluster, facts, is_on=is_on)]
 
     desired: list[Resource] = []
     for file in files:
-        desired += _without_restart_for_nodes(cluster, facts, file)
+        desired += _postpone_restart_for_nodes(cluster, facts, file)
     desired = list(dict.fromkeys(desired))  # both files may have added the same note
 
     # Docker reads the proxy only at its start. A host that is no longer an agent restarts it to remove the proxy.
@@ -38,17 +52,17 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return desired
 
 
-def _drop_in(cluster: Cluster, facts: Facts, *, is_on: bool) -> Resource:
+def _build_drop_in(cluster: Cluster, facts: Facts, *, is_on: bool) -> Resource:
     service = facts.docker_engine.service
     path = DROP_IN.replace("docker.service", f"{service}.service")
 
     if not is_on or facts.init != "systemd":
         return FileReverted(path=path, notify=(service,))
-    return File(path=path, content=_drop_in_text(cluster), mode="0600", notify=(service,))
+    return File(path=path, content=_render_drop_in(cluster), mode="0600", notify=(service,))
 
 
-def _environment_blocks(cluster: Cluster, facts: Facts, *, is_on: bool) -> list[Resource]:
-    """Our block in Docker's file of variables, if the host has such a file that counts."""
+def _build_environment_blocks(cluster: Cluster, facts: Facts, *, is_on: bool) -> list[Resource]:
+    """Return our block in Docker's file of variables, if the host has such a file that counts."""
     has_init_script = facts.init != "systemd"
     if has_init_script:
         path = SYSCONFIG if facts.family == "redhat" else DEBIAN_DEFAULTS
@@ -57,12 +71,12 @@ def _environment_blocks(cluster: Cluster, facts: Facts, *, is_on: bool) -> list[
     else:
         return []
 
-    content = _environment_text(cluster, export=has_init_script) if is_on else ""
+    content = _render_environment(cluster, export=has_init_script) if is_on else ""
     return [Block(path=path, name="proxy", content=content, mode="0600", notify=(facts.docker_engine.service,))]
 
 
-def _without_restart_for_nodes(cluster: Cluster, facts: Facts, file: Resource) -> list[Resource]:
-    """One of Docker's files, with its restart postponed if only the nodes in NO_PROXY change. See `docker_nodes`."""
+def _postpone_restart_for_nodes(cluster: Cluster, facts: Facts, file: Resource) -> list[Resource]:
+    """Return one of Docker's files, and postpone its restart if only the nodes in NO_PROXY change (`docker_nodes`)."""
     if not isinstance(file, File | Block) or not file.content:
         return [file]
     present = facts.proxy_files.docker.get(file.path, "")
@@ -82,7 +96,7 @@ def _without_restart_for_nodes(cluster: Cluster, facts: Facts, file: Resource) -
 
 
 @once_per_cluster
-def _drop_in_text(cluster: Cluster) -> str:
+def _render_drop_in(cluster: Cluster) -> str:
     return render(
         DROP_IN,
         proxy_url.urls(cluster.proxy),
@@ -92,8 +106,8 @@ def _drop_in_text(cluster: Cluster) -> str:
 
 
 @once_per_cluster
-def _environment_text(cluster: Cluster, *, export: bool) -> str:
-    """`export`: a shell reads the file, not systemd."""
+def _render_environment(cluster: Cluster, *, export: bool) -> str:
+    """Return the text of our block. With `export` it is for a shell, and otherwise for systemd."""
     return render(
         SYSCONFIG,
         proxy_url.urls(cluster.proxy),
@@ -101,3 +115,84 @@ def _environment_text(cluster: Cluster, *, export: bool) -> str:
         node_count=len(no_proxy.nodes_for_docker(cluster)),
         export=export,
     )
+
+
+def _list_declared(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
+    urls = list_shown_urls(cluster)
+    return {"HTTPProxy": urls["http"], "HTTPSProxy": urls["https"], "NoProxy": no_proxy.for_docker(cluster)}
+
+
+def _waits_for_restart(cluster: Cluster, files: ProxyFiles, key: str, value: str, declared: str) -> bool:
+    """Whether Docker's file is as declared, and the running daemon differs from it only in the list of nodes."""
+    if key != "NoProxy":
+        return False
+    is_written = any(",".join(docker_nodes.exceptions_in(text)) == declared for text in files.docker.values())
+    return is_written and docker_nodes.may_add_only_nodes(cluster, value.split(","))
+
+
+def _find_proxy(answer: PrintedValues, url: str) -> str | None:
+    """Return the proxy that the daemon would use for a URL, by Go's rules and the settings that it has reported."""
+    settings = dict(answer.pairs("docker"))
+    if not settings:
+        return None  # the daemon does not run
+
+    proxy = go_proxy.proxy_for(
+        url,
+        http=settings.get("HTTPProxy", ""),
+        https=settings.get("HTTPSProxy", ""),
+        no_proxy=settings.get("NoProxy", ""),
+    )
+    if not proxy:
+        return ""
+    parts = urlsplit(proxy if "//" in proxy else f"//{proxy}")
+    return f"{parts.hostname}:{parts.port or 80}"
+
+
+def _find_excuse(cluster: Cluster, target: str) -> str:
+    is_node = target in no_proxy.nodes_for_docker(cluster)
+    return "it learns of new nodes at its next restart" if is_node else ""
+
+
+def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
+    """Yield the proxy settings in one of Docker's files, for the takeover. daemon.json has keys like `http-proxy`."""
+    return find_assignments(path, text.replace("-proxy", "_proxy") if path.endswith("daemon.json") else text)
+
+
+_SHOW = r"""
+if has docker; then
+	tell tool docker
+	docker_says | while read -r _key _value; do printf '%s\n' "$_value" | setting docker "$_key"; done
+fi
+"""
+"""The part of `proxy show` that asks the running daemon for its settings."""
+
+
+TOOL = ProxyTool(
+    switch="docker",
+    role=Role.AGENT,
+    resources=resources,
+    readers=(
+        SettingsReader(
+            name="docker", position=70, script=_SHOW, list_declared=_list_declared, waits_for_restart=_waits_for_restart
+        ),
+    ),
+    probes=(
+        RouteProbe(
+            name="docker",
+            position=90,
+            command="docker",
+            phase=ProbePhase.ASK_SERVICE,
+            call='docker_says | sed "s/^/$n docker /"',
+            is_reported_if_missing=True,
+            reads_variables=False,
+            find_excuse=_find_excuse,
+            find_proxy=_find_proxy,
+        ),
+    ),
+    takeover=Takeover(
+        # The takeover fetches daemon.json in any case, for Docker's other settings.
+        files=("/etc/systemd/system/docker.service.d/*.conf", SYSCONFIG, DEBIAN_DEFAULTS),
+        path_pattern=r"/etc/systemd/system/docker\.service\.d/.*|/etc/(sysconfig|default)/docker|/etc/docker/daemon\.json",
+        find_settings=_find_settings,
+    ),
+)

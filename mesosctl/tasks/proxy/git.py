@@ -5,13 +5,27 @@ Formats: git-config(1), and the address type PROXY of socat(1).
 
 from __future__ import annotations
 
+import re
+from collections.abc import Iterator
+from urllib.parse import unquote
+
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster
+from mesosctl.facts.proxy import ProxyFiles
+from mesosctl.model import Cluster, Host
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import Block, File, FileReverted, Resource
 from mesosctl.support.text import bracketed
 from mesosctl.tasks.common import no_proxy, proxy_url
 from mesosctl.tasks.proxy import socat
+from mesosctl.tasks.proxy.tool import (
+    ProbePhase,
+    ProxyTool,
+    RouteProbe,
+    SettingsReader,
+    Takeover,
+    excuse_networks,
+    list_shown_urls,
+)
 from mesosctl.templates import render
 
 GITCONFIG = "/etc/gitconfig"
@@ -19,12 +33,13 @@ GITPROXY = "/usr/bin/gitproxy"
 GITPROXY_LOGIN = "/etc/gitproxy.auth"
 
 
-def resources(cluster: Cluster, facts: Facts) -> list[Resource]:
-    return [_gitconfig(cluster), *_gitproxy(cluster, socat_may_be_old=socat.may_be_old(facts))]
+def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return our block in /etc/gitconfig, and the files of gitproxy."""
+    return [_build_gitconfig_block(cluster), *_build_gitproxy_files(cluster, socat_may_be_old=socat.may_be_old(facts))]
 
 
 @once_per_cluster
-def _gitconfig(cluster: Cluster) -> Block:
+def _build_gitconfig_block(cluster: Cluster) -> Block:
     proxy = cluster.proxy
     url = proxy.https or proxy.http
     if not url or not proxy.tools.git:
@@ -36,8 +51,8 @@ def _gitconfig(cluster: Cluster) -> Block:
 
 
 @once_per_cluster
-def _gitproxy(cluster: Cluster, *, socat_may_be_old: bool) -> list[Resource]:
-    """The script, and the file with the proxy's login."""
+def _build_gitproxy_files(cluster: Cluster, *, socat_may_be_old: bool) -> list[Resource]:
+    """Return the script, and the file with the proxy's login."""
     proxy = cluster.proxy
     url = proxy.http or proxy.https
     if not url or not proxy.tools.git:
@@ -59,3 +74,71 @@ def _gitproxy(cluster: Cluster, *, socat_may_be_old: bool) -> list[Resource]:
     # socat sends the file as it is: a newline at its end would be part of the password. Like /etc/gitconfig, it has to
     # be readable by whoever calls git.
     return [script, File(path=GITPROXY_LOGIN, content=proxy_url.login(proxy), secret=True)]
+
+
+def _find_login_warnings(cluster: Cluster) -> list[str]:
+    """Return a warning for each way in which git or socat would garble the proxy's login."""
+    login = proxy_url.login(cluster.proxy)
+    messages = []
+    if not login.isascii():
+        messages.append("socat 1.7 garbles credentials with non-ASCII characters, so the proxy will refuse git://")
+
+    # git decodes the login, and libcurl before 8.8 decodes it again. No encoding suits both the old and the new ones.
+    looks_encoded = unquote(login) != login
+    if looks_encoded:
+        messages.append(
+            "git with libcurl before 8.8 misreads a login that has % before two hex digits, so the proxy will refuse "
+            "it; choose another password"
+        )
+    return messages
+
+
+def _list_declared(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
+    urls = list_shown_urls(cluster)
+    url = urls["https"] or urls["http"]
+    return {"http.proxy": url, "core.gitproxy": GITPROXY} if url else {}
+
+
+def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
+    """Yield each `proxy = URL` of a gitconfig, for the takeover."""
+    for match in re.finditer(r"^\s*proxy\s*=\s*(\S+)", text, re.MULTILINE):
+        yield "http", match[1]
+
+
+_SHOW = r"""
+if has git; then
+	tell tool git
+	for _key in http.proxy core.gitproxy; do as_login git config --get-all $_key 2>/dev/null | setting git $_key; done
+fi
+"""
+"""The part of `proxy show` that reads git's settings."""
+
+_TRY_GIT = r"""
+try_git() { run env GIT_CURL_VERBOSE=1 GIT_TRACE=1 GIT_TERMINAL_PROMPT=0 git ls-remote "$1" | saw git "$1"; }
+"""
+"""The part of `proxy test` that runs git, for both of its probes."""
+
+
+TOOL = ProxyTool(
+    switch="git",
+    resources=resources,
+    exposes_login_in=GITCONFIG,
+    find_warnings=_find_login_warnings,
+    readers=(SettingsReader(name="git", position=30, script=_SHOW, list_declared=_list_declared),),
+    probes=(
+        RouteProbe(name="git", position=30, command="git", functions=_TRY_GIT, is_reported_if_missing=True),
+        RouteProbe(
+            name="git://",
+            position=40,
+            command="git",
+            phase=ProbePhase.ONCE,
+            call='for _address in $git_addresses; do beside try_git "$_address"; done',
+            speaks_git=True,
+            reads_variables=False,
+            find_excuse=excuse_networks,
+        ),
+    ),
+    takeover=Takeover(
+        files=(GITCONFIG, "/root/.gitconfig"), path_pattern=r".*/\.?gitconfig", find_settings=_find_settings
+    ),
+)

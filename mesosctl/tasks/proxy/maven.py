@@ -5,16 +5,32 @@ Maven has one file for all its settings, so `maven_settings` merges ours into wh
 
 from __future__ import annotations
 
+import base64
+import re
+from collections.abc import Iterator
+from xml.etree import ElementTree
+
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.facts.proxy import ProxyFiles
+from mesosctl.model import Cluster, Host
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import Directory, File, FileReverted, Resource
 from mesosctl.tasks.common import User, no_proxy, proxy_url
 from mesosctl.tasks.proxy import maven_settings, users
+from mesosctl.tasks.proxy.tool import (
+    ProbePhase,
+    ProxyTool,
+    RouteProbe,
+    SettingsReader,
+    Takeover,
+    excuse_networks,
+)
 from mesosctl.templates import render
 
 
-def resources(cluster: Cluster, facts: Facts) -> list[Resource]:
+def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return each user's settings.xml, with our proxies merged into it."""
     maven_users = users.on_host(cluster, facts)
     if not _is_on(cluster):
         return [FileReverted(path=_settings_path(user)) for user in maven_users]
@@ -23,12 +39,12 @@ def resources(cluster: Cluster, facts: Facts) -> list[Resource]:
     desired: list[Resource] = []
     for user in maven_users:
         if _settings_path(user) not in broken_files:
-            desired += _settings(cluster, facts, user)
+            desired += _build_settings_file(cluster, facts, user)
     return desired
 
 
 def unmergeable(cluster: Cluster, facts: Facts) -> dict[str, str]:
-    """Paths of settings.xml files that cannot be merged into, each with the reason."""
+    """Return the paths of the settings.xml files that cannot be merged into, each with the reason."""
     if not _is_on(cluster):
         return {}
 
@@ -50,9 +66,9 @@ def _settings_path(user: User) -> str:
     return f"{user.home}/.m2/settings.xml"
 
 
-def _settings(cluster: Cluster, facts: Facts, user: User) -> list[Resource]:
+def _build_settings_file(cluster: Cluster, facts: Facts, user: User) -> list[Resource]:
     path = _settings_path(user)
-    content = _with_our_proxies(cluster, facts.files.get(path, ""))
+    content = _merge_our_proxies(cluster, facts.files.get(path, ""))
     return [
         Directory(path=f"{user.home}/.m2", owner=user.name, group=user.group),
         # Secret, because the user's own passwords and tokens can be in elements of any name, where no mask finds them.
@@ -61,7 +77,7 @@ def _settings(cluster: Cluster, facts: Facts, user: User) -> list[Resource]:
 
 
 @once_per_cluster  # most hosts have the same file, or none
-def _with_our_proxies(cluster: Cluster, existing: str) -> str:
+def _merge_our_proxies(cluster: Cluster, existing: str) -> str:
     proxy = cluster.proxy
     # For https, Maven falls back to the http proxy by itself.
     proxies = tuple((protocol, url) for protocol, url in (("http", proxy.http), ("https", proxy.https)) if url)
@@ -74,3 +90,99 @@ def _with_our_proxies(cluster: Cluster, existing: str) -> str:
         non_proxy_hosts=no_proxy.for_java(cluster),
     )
     return maven_settings.merge(existing, elements.rstrip("\n"))
+
+
+def _list_declared(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
+    settings = {}
+    for scheme, url in (("http", cluster.proxy.http), ("https", cluster.proxy.https)):
+        if url:
+            settings[scheme] = f"{url.host}:{url.port}"
+            settings[f"{scheme}.nonProxyHosts"] = no_proxy.for_java(cluster)
+    return settings
+
+
+def _parse_settings(answer: PrintedValues) -> dict[str, str]:
+    """Return the proxies in the settings.xml that a host has sent. Maven uses the first active one of each protocol."""
+    encoded = answer.first("maven")
+    if not encoded:
+        return {}
+
+    try:
+        proxies = maven_settings.active_proxies(base64.b64decode(encoded))
+    except ElementTree.ParseError:
+        return {"http": "settings.xml cannot be read"}
+
+    settings = {}
+    for scheme, (first, *_) in proxies.items():
+        settings[scheme] = f"{first.get('host', '')}:{first.get('port', '8080')}"
+        settings[f"{scheme}.nonProxyHosts"] = first.get("nonProxyHosts", "")
+    return settings
+
+
+def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
+    """Yield the active proxies of a settings.xml, for the takeover. The file need not be well-formed."""
+    for element in re.findall(r"<proxy>(.*?)</proxy>", text, re.DOTALL):
+        fields = dict(re.findall(r"<(\w+)>\s*([^<]*?)\s*</", element))
+        if fields.get("active", "true") == "true" and "host" in fields:
+            protocol = "https" if fields.get("protocol") == "https" else "http"
+            yield protocol, f"http://{fields['host']}:{fields.get('port', '8080')}"
+
+
+_SHOW = r"""
+if [ -f "$home/.m2/settings.xml" ]; then tell maven "$(base64 -w 0 <"$home/.m2/settings.xml")"; fi
+if has mvn; then tell tool maven; fi
+"""
+"""The part of `proxy show` that sends root's settings.xml."""
+
+_TRY_MAVEN = r"""
+# Maven resolves a parent that exists nowhere from all addresses as repositories, and says for each which way it goes.
+try_maven() {
+	mkdir "$_folder/maven"
+	{
+		printf '<project><modelVersion>4.0.0</modelVersion><artifactId>a</artifactId><parent><groupId>mesosctl.test</groupId>'
+		printf '<artifactId>none</artifactId><version>1</version><relativePath/></parent><repositories>'
+		_id=central
+		_number=0
+		for _address in $addresses; do
+			_text=$(printf '%s' "$_address" | sed 's/&/\&amp;/g; s/</\&lt;/g')
+			printf '<repository><id>%s</id><url>%s</url></repository>' "$_id" "$_text"
+			_number=$((_number + 1))
+			_id=r$_number
+		done
+		printf '</repositories></project>\n'
+	} >"$_folder/maven/pom.xml"
+	# The installation's own settings block http repositories; only the users' settings have proxies.
+	echo '<settings/>' >"$_folder/maven/settings.xml"
+	timeout 90 unshare -n env -i sh "$_folder/login" mvn -B -X -gs "$_folder/maven/settings.xml" -f "$_folder/maven/pom.xml" \
+		-Dmaven.repo.local="$_folder/maven/repository" -Daether.connector.connectTimeout=2000 validate </dev/null 2>&1 |
+		sed -n "s/.*Using connector .* for \(http[^ ]*\)\(.*\)/$n saw maven \1 connector\2/p"
+}
+"""  # noqa: E501
+"""The part of `proxy test` that runs Maven."""
+
+
+TOOL = ProxyTool(
+    switch="maven",
+    resources=resources,
+    readers=(
+        SettingsReader(
+            name="maven", position=60, script=_SHOW, list_declared=_list_declared, parse_settings=_parse_settings
+        ),
+    ),
+    probes=(
+        RouteProbe(
+            name="maven",
+            position=80,
+            command="mvn",
+            functions=_TRY_MAVEN,
+            phase=ProbePhase.ONCE,
+            call="try_maven",
+            is_reported_if_missing=True,
+            reads_variables=False,
+            find_excuse=excuse_networks,
+        ),
+    ),
+    takeover=Takeover(
+        files=("/root/.m2/settings.xml",), path_pattern=r".*/settings\.xml", find_settings=_find_settings
+    ),
+)

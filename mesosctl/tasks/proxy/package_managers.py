@@ -5,26 +5,40 @@ Formats: apt.conf(5), apt-transport-http(1) and dnf.conf(5).
 
 from __future__ import annotations
 
+import re
+from collections.abc import Iterator
+
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster
+from mesosctl.facts.proxy import ProxyFiles
+from mesosctl.model import Cluster, Host
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import Block, File, FileReverted, Resource
+from mesosctl.support.addresses import is_address
 from mesosctl.tasks.common import no_proxy, proxy_url
+from mesosctl.tasks.proxy.tool import (
+    ProxyTool,
+    RouteProbe,
+    SettingsReader,
+    Takeover,
+    excuse_networks,
+    list_shown_urls,
+)
 from mesosctl.templates import render
 
 APT_CONF = "/etc/apt/apt.conf.d/90mesosctl-proxy"
 DNF_CONF = {"dnf": "/etc/dnf/dnf.conf", "yum": "/etc/yum.conf"}
 
 
-def resources(cluster: Cluster, facts: Facts) -> list[Resource]:
+def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the proxy settings of the host's package manager."""
     if facts.package_manager == "apt":
-        return [_apt_file(cluster, facts)]
+        return [_build_apt_file(cluster, facts)]
     if facts.package_manager in DNF_CONF:
         return [Block(path=DNF_CONF[facts.package_manager], name="proxy", content=dnf_conf(cluster))]
     return []
 
 
-def _apt_file(cluster: Cluster, facts: Facts) -> Resource:
+def _build_apt_file(cluster: Cluster, facts: Facts) -> Resource:
     content = apt_conf(cluster, facts.proxy_files.apt_hosts)
     if not content:
         return FileReverted(path=APT_CONF, notify=("apt-lists",))
@@ -35,7 +49,7 @@ def _apt_file(cluster: Cluster, facts: Facts) -> Resource:
 
 @once_per_cluster
 def apt_conf(cluster: Cluster, source_hosts: tuple[str, ...] = ()) -> str:
-    """Our file for apt, "" if it gets no proxy. `source_hosts` are the servers of a host's package sources."""
+    """Return our file for apt, or "" if it gets no proxy. `source_hosts` are the servers of the package sources."""
     proxy = cluster.proxy
     if not proxy.configured or not proxy.tools.packages:
         return ""
@@ -44,9 +58,108 @@ def apt_conf(cluster: Cluster, source_hosts: tuple[str, ...] = ()) -> str:
 
 @once_per_cluster
 def dnf_conf(cluster: Cluster) -> str:
-    """Our lines in dnf.conf or yum.conf, "" if they get no proxy."""
+    """Return our lines in dnf.conf or yum.conf, or "" if they get no proxy."""
     proxy = cluster.proxy
     url = proxy.https or proxy.http
     if not url or not proxy.tools.packages:
         return ""
     return render(DNF_CONF["dnf"], address=str(url), username=proxy.username or "", password=proxy_url.password(proxy))
+
+
+def _list_declared_for_apt(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
+    settings = {f"Acquire::{scheme}::Proxy": url for scheme, url in list_shown_urls(cluster).items()}
+    if cluster.proxy.http:
+        settings["DIRECT"] = " ".join(no_proxy.for_apt(cluster, files.apt_hosts))
+    return settings
+
+
+def _list_declared_for_dnf(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
+    return {"proxy": str(cluster.proxy.https or cluster.proxy.http or "")}
+
+
+def _find_excuse_for_apt(cluster: Cluster, target: str) -> str:
+    """Return why apt cannot be told to reach a target directly. Its exceptions are single names and addresses."""
+    if is_address(target):
+        return excuse_networks(cluster, target)
+    return "" if target in no_proxy.exact(cluster) else "this tool supports domains only for its own sources"
+
+
+def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
+    """Yield the proxies in a file of apt, dnf or yum, for the takeover."""
+    for match in re.finditer(r'Acquire::(https?|ftp)::Proxy\s+"([^"]+)"', text, re.IGNORECASE):
+        yield match[1].lower(), match[2]
+    for match in re.finditer(r"^proxy\s*=\s*(\S+)", text, re.MULTILINE):
+        yield "http", match[1]
+
+
+_SHOW = r"""
+if command -v apt-config >/dev/null; then
+	tell tool apt
+	for _key in http https ftp; do
+		apt-config dump 2>/dev/null | sed -n "s/^Acquire::$_key::Proxy \"\(.*\)\";$/\1/p" | setting apt Acquire::$_key::Proxy
+	done
+	apt-config dump 2>/dev/null | sed -n 's/^Acquire::http::Proxy::\(.*\) "DIRECT";$/\1/p' | sort | tr '\n' ' ' | setting apt DIRECT
+else
+	for _file in /etc/dnf/dnf.conf /etc/yum.conf; do
+		if [ -f $_file ]; then
+			tell tool dnf
+			sed -n 's/^proxy *= *//p' $_file | setting dnf proxy
+			break
+		fi
+	done
+fi
+"""  # noqa: E501
+"""The part of `proxy show` that reads the settings of apt, or else those of dnf."""
+
+_TRY_APT = r"""
+try_apt() {
+	run /usr/lib/apt/apt-helper -o Acquire::Retries=0 -o Acquire::http::Timeout=5 -o Acquire::https::Timeout=5 \
+		download-file "$1" "$_folder/apt.$2" | saw apt "$1"
+}
+"""
+"""The part of `proxy test` that runs apt's downloader."""
+
+_TRY_DNF = r"""
+try_dnf() {
+	run dnf --disablerepo='*' --repofrompath="mesosctl,$1" --enablerepo=mesosctl --setopt=timeout=5 --setopt=retries=1 \
+		--setopt=logdir="$_folder/dnf.$2" --setopt=cachedir="$_folder/dnf.$2" makecache >/dev/null
+	sed -n 's/.*\[\(Could not [^]]*\|Failed to [^]]*\)\].*/\1/p' "$_folder/dnf.$2/dnf.librepo.log" 2>/dev/null | saw dnf "$1"
+}
+"""  # noqa: E501
+"""The part of `proxy test` that runs dnf."""
+
+
+TOOL = ProxyTool(
+    switch="packages",
+    resources=resources,
+    exposes_login_in="dnf.conf (RHEL family)",
+    readers=(
+        SettingsReader(
+            name="apt", position=40, script=_SHOW, list_declared=_list_declared_for_apt, unordered_keys=("DIRECT",)
+        ),
+        # The script of apt also reads the settings of dnf.
+        SettingsReader(name="dnf", position=50, script="", list_declared=_list_declared_for_dnf),
+    ),
+    probes=(
+        RouteProbe(
+            name="apt",
+            position=50,
+            command="/usr/lib/apt/apt-helper",
+            functions=_TRY_APT,
+            call='beside try_apt "$_address" $_number',
+            find_excuse=_find_excuse_for_apt,
+        ),
+        RouteProbe(
+            name="dnf",
+            position=60,
+            command="dnf",
+            functions=_TRY_DNF,
+            find_excuse=lambda cluster, target: "this tool supports no exceptions",
+        ),
+    ),
+    takeover=Takeover(
+        files=("/etc/apt/apt.conf", "/etc/apt/apt.conf.d/*", "/etc/yum.conf", "/etc/dnf/dnf.conf"),
+        path_pattern=r"/etc/apt/.*|/etc/yum\.conf|/etc/dnf/dnf\.conf",
+        find_settings=_find_settings,
+    ),
+)

@@ -1,32 +1,113 @@
-"""The guide's chapter "Proxy": the variables of login shells. sudo is told to keep them (sudoers(5), env_keep)."""
+"""The guide's chapter "Proxy": the variables of login shells, such as `http_proxy`.
+
+curl and Python have no settings of their own, so `proxy test` probes these variables through them.
+"""
 
 from __future__ import annotations
 
+from mesosctl.facts import Facts
+from mesosctl.facts.proxy import ProxyFiles
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import File, FileReverted, Resource
 from mesosctl.tasks.common import no_proxy, proxy_url, runtime_programs
+from mesosctl.tasks.proxy.tool import (
+    ProbePhase,
+    ProxyTool,
+    RouteProbe,
+    SettingsReader,
+    Takeover,
+    excuse_networks,
+    list_shown_urls,
+)
 from mesosctl.templates import render
 
 PROFILE = "/etc/profile.d/proxy.sh"
-SUDOERS = "/etc/sudoers.d/mesosctl-proxy"
 
 
-def profile(cluster: Cluster, host: Host) -> Resource:
+def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the file in /etc/profile.d that exports the variables."""
     # The agent's launcher reads this file too, and tasks inherit the variables.
     readers = (runtime_programs.AGENT.service,) if host.has(Role.AGENT) else ()
 
     if not cluster.proxy.configured or not cluster.proxy.tools.profile:
-        return FileReverted(path=PROFILE, notify=readers)
-    return File(path=PROFILE, content=_profile_text(cluster), notify=readers)
-
-
-def sudoers(cluster: Cluster) -> Resource:
-    if not cluster.proxy.configured or not cluster.proxy.tools.sudo:
-        return FileReverted(path=SUDOERS)
-    return File(path=SUDOERS, content=render(SUDOERS), mode="0440")
+        return [FileReverted(path=PROFILE, notify=readers)]
+    return [File(path=PROFILE, content=_render_profile(cluster), notify=readers)]
 
 
 @once_per_cluster
-def _profile_text(cluster: Cluster) -> str:
+def _render_profile(cluster: Cluster) -> str:
     return render(PROFILE, proxy_url.urls(cluster.proxy), no_proxy=no_proxy.for_environment(cluster))
+
+
+def list_variables(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
+    """Return the declared variables in lower case, as `proxy show` prints them."""
+    variables = {f"{scheme}_proxy": url for scheme, url in list_shown_urls(cluster).items()}
+    return variables | {"no_proxy": no_proxy.for_environment(cluster)}
+
+
+_SHOW = r"""
+for _key in http_proxy https_proxy ftp_proxy no_proxy; do
+	as_login sh -c 'eval "echo \"\${$0-}\""' $_key | setting profile $_key
+done
+"""
+"""The part of `proxy show` that reads the variables."""
+
+_TRY_CURL = r"""
+try_curl() { run curl -sv -o /dev/null --max-time 5 "$1" | saw curl "$1"; }
+"""
+"""The part of `proxy test` that runs curl."""
+
+_TRY_PYTHON = r"""
+# Python's urllib tells its route without a request.
+try_python() {
+	run python3 -c '
+import sys, urllib.parse, urllib.request
+proxies = urllib.request.getproxies()
+for address in sys.argv[2:]:
+    parts = urllib.parse.urlsplit(address)
+    proxy = proxies.get(parts.scheme)
+    if proxy and not urllib.request.proxy_bypass(parts.netloc):
+        proxy = urllib.parse.urlsplit(proxy if "//" in proxy else "//" + proxy)
+        print(sys.argv[1], "saw python", address, f"via {proxy.hostname}:{proxy.port or 80}")
+    else:
+        print(sys.argv[1], "saw python", address, "direct")
+' "$n" $addresses
+}
+"""
+"""The part of `proxy test` that runs Python."""
+
+
+TOOL = ProxyTool(
+    switch="profile",
+    resources=resources,
+    exposes_login_in="profile.d",
+    readers=(
+        SettingsReader(
+            name="profile", position=10, script=_SHOW, list_declared=list_variables, is_always_installed=True
+        ),
+    ),
+    probes=(
+        RouteProbe(
+            name="curl",
+            position=10,
+            command="curl",
+            functions=_TRY_CURL,
+            is_reported_if_missing=True,
+            obeys_built_in_exceptions=True,
+        ),
+        RouteProbe(
+            name="python",
+            position=70,
+            command="python3",
+            functions=_TRY_PYTHON,
+            phase=ProbePhase.ONCE,
+            call="try_python",
+            obeys_built_in_exceptions=True,
+            find_excuse=excuse_networks,
+        ),
+    ),
+    takeover=Takeover(
+        files=("/etc/profile.d/*.sh", "/etc/environment"), path_pattern=r"/etc/profile\.d/.*|/etc/environment"
+    ),
+)

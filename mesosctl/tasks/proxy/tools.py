@@ -1,7 +1,6 @@
-"""Configures the proxy for every tool, each in its own file and format.
+"""The list of all tools that can use the proxy, and the component that configures them on a host.
 
-A tool's module also returns its files when the tool is switched off, or when the inventory no longer has a proxy: a
-`FileReverted` or an empty `Block` then restores what the host had before. CONTRIBUTING.md says how to add a tool.
+`tool.py` explains what each command reads from the list. CONTRIBUTING.md says how to add a tool.
 """
 
 from __future__ import annotations
@@ -9,21 +8,26 @@ from __future__ import annotations
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import Resource
-from mesosctl.tasks.proxy import agent, ca, docker, git, maven, package_managers, shells, users, wget
+from mesosctl.tasks.proxy import agent, ca, docker, git, maven, package_managers, shells, sudo, users, wget
 
 TITLE = "Proxy"
 
+TOOLS = (
+    shells.TOOL,
+    wget.TOOL,
+    docker.TOOL,
+    maven.TOOL,
+    git.TOOL,
+    package_managers.TOOL,
+    sudo.TOOL,
+    agent.TOOL,
+)
+"""One tool for each switch of `proxy.tools`, in the order in which their files are written."""
+
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    return [
-        *ca.resources(cluster, host, facts),
-        shells.profile(cluster, host),
-        *wget.resources(cluster, facts),
-        *docker.resources(cluster, host, facts),
-        *maven.resources(cluster, facts),
-        *git.resources(cluster, facts),
-        *package_managers.resources(cluster, facts),
-        shells.sudoers(cluster),
-        *agent.resources(cluster, host, facts),
-        *users.missing_user_notes(cluster, facts),
-    ]
+    """Return everything that the proxy needs on a host: its CA, and the files of every tool."""
+    desired = list(ca.resources(cluster, host, facts))
+    for tool in TOOLS:
+        desired += tool.resources(cluster, host, facts)
+    return [*desired, *users.missing_user_notes(cluster, facts)]

@@ -6,21 +6,30 @@ wget2, which Fedora installs as wget, has a file of its own. Formats: "Wgetrc Co
 from __future__ import annotations
 
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster
+from mesosctl.facts.proxy import ProxyFiles
+from mesosctl.model import Cluster, Host
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import Block, Resource
 from mesosctl.tasks.common import no_proxy, proxy_url
-from mesosctl.tasks.proxy import users
+from mesosctl.tasks.proxy import shells, users
+from mesosctl.tasks.proxy.tool import (
+    ProxyTool,
+    RouteProbe,
+    SettingsReader,
+    Takeover,
+    excuse_networks,
+)
 from mesosctl.templates import render
 
 WGETRC = "/etc/wgetrc"
 WGET2RC = "/etc/wget2rc"
 
 
-def resources(cluster: Cluster, facts: Facts) -> list[Resource]:
+def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return our blocks in the files of wget, wget2 and each user. They are empty if wget gets no proxy."""
     is_on = cluster.proxy.configured and cluster.proxy.tools.wget
-    wgetrc = _wgetrc(cluster) if is_on else ""
-    wget2rc = _wget2rc(cluster) if is_on else ""
+    wgetrc = _render_wgetrc(cluster) if is_on else ""
+    wget2rc = _render_wget2rc(cluster) if is_on else ""
 
     blocks: list[Resource] = [
         Block(path=WGETRC, name="proxy", content=wgetrc),
@@ -33,12 +42,12 @@ def resources(cluster: Cluster, facts: Facts) -> list[Resource]:
 
 
 @once_per_cluster
-def _wgetrc(cluster: Cluster) -> str:
+def _render_wgetrc(cluster: Cluster) -> str:
     return render(WGETRC, proxy_url.urls(cluster.proxy), no_proxy=no_proxy.for_environment(cluster))
 
 
 @once_per_cluster
-def _wget2rc(cluster: Cluster) -> str:
+def _render_wget2rc(cluster: Cluster) -> str:
     proxy = cluster.proxy
     username, password = proxy.username or "", proxy_url.password(proxy)
 
@@ -55,3 +64,72 @@ def _wget2rc(cluster: Cluster) -> str:
         username=username,
         password=password,
     )
+
+
+def _list_declared(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
+    """Return the declared settings. A wgetrc uses the same names as the variables of a shell."""
+    return shells.list_variables(cluster, files) | {"use_proxy": "on"}
+
+
+_SHOW_FUNCTIONS = r"""
+# wget_settings: what wget reads, as a wgetrc has it. wget2 takes the variables of the login shell, and has a file of its
+# own, where credentials stand by themselves.
+wget_settings() {
+	case $(as_login wget --version 2>/dev/null) in
+	*Wget2*) ;;
+	*)
+		cat /etc/wgetrc "$home/.wgetrc" 2>/dev/null
+		return
+		;;
+	esac
+	_login=
+	if grep -qs '^http-proxy-user' /etc/wget2rc; then _login='***@'; fi
+	echo 'use_proxy = on'
+	as_login env | sed -n 's/^\([a-z]*_proxy\)=/\1 = /p'
+	sed -n "s|^\([a-z]*\)-proxy *= *\"\(.*\)\"\$|\1_proxy = \2|; s|= \(http.*://\)|= \1$_login|; /_proxy/p" /etc/wget2rc 2>/dev/null
+}
+
+"""  # noqa: E501
+"""The shell function that `_SHOW` calls."""
+
+_SHOW = r"""
+if has wget; then
+	tell tool wget
+	for _key in use_proxy http_proxy https_proxy ftp_proxy no_proxy; do
+		wget_settings | sed -n "s/^[ 	]*${_key}[ 	]*=[ 	]*//p" | setting wget $_key
+	done
+fi
+"""
+"""The part of `proxy show` that reads wget's settings."""
+
+_TRY_WGET = r"""
+# wget2 tells only in its debug output, which has all settings, passwords too, in lines with `name=`.
+try_wget() {
+	_debug=
+	case $(run wget --version) in *Wget2*) _debug=--debug ;; esac
+	run env XDG_DATA_HOME="$_folder" wget $_debug -O /dev/null --tries=1 --timeout=5 --no-hsts "$1" | grep -a -v ' name=' | saw wget "$1"
+}
+"""  # noqa: E501
+"""The part of `proxy test` that runs wget."""
+
+
+TOOL = ProxyTool(
+    switch="wget",
+    resources=resources,
+    exposes_login_in=f"{WGETRC}, {WGET2RC}",
+    readers=(
+        SettingsReader(name="wget", position=20, functions=_SHOW_FUNCTIONS, script=_SHOW, list_declared=_list_declared),
+    ),
+    probes=(
+        RouteProbe(
+            name="wget",
+            position=20,
+            command="wget",
+            functions=_TRY_WGET,
+            is_reported_if_missing=True,
+            obeys_built_in_exceptions=True,
+            find_excuse=excuse_networks,
+        ),
+    ),
+    takeover=Takeover(files=(WGETRC, "/root/.wgetrc"), path_pattern=r".*/\.?wgetrc"),
+)

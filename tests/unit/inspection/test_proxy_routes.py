@@ -13,9 +13,10 @@ from typing import Any
 import pytest
 
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection.proxy import go_proxy, proxy_settings
+from mesosctl.inspection.proxy import proxy_settings
 from mesosctl.inspection.proxy.proxy_routes import Way, addresses, declared_way, read, way_of
 from mesosctl.model import Cluster, Host, NoProxy, Proxy, ProxyTools, ProxyUrl, Role, Secret
+from mesosctl.tasks.proxy import go_proxy
 
 URL = ProxyUrl("http", "proxy.corp", 3128)
 PROXY = Proxy(

@@ -1,0 +1,49 @@
+"""Tells sudo to keep the proxy variables of login shells. Format: `env_keep` in sudoers(5)."""
+
+from __future__ import annotations
+
+from mesosctl.facts import Facts
+from mesosctl.facts.proxy import ProxyFiles
+from mesosctl.model import Cluster, Host
+from mesosctl.resources.types import File, FileReverted, Resource
+from mesosctl.tasks.proxy.tool import (
+    ProxyTool,
+    SettingsReader,
+)
+from mesosctl.templates import render
+
+SUDOERS = "/etc/sudoers.d/mesosctl-proxy"
+
+
+def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    if not cluster.proxy.configured or not cluster.proxy.tools.sudo:
+        return [FileReverted(path=SUDOERS)]
+    return [File(path=SUDOERS, content=render(SUDOERS), mode="0440")]
+
+
+def _list_declared(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
+    return {"env_keep": "http_proxy https_proxy ftp_proxy no_proxy HTTP_PROXY HTTPS_PROXY FTP_PROXY NO_PROXY"}
+
+
+_SHOW = r"""
+# sudo is tried, because sudo-rs does not list its settings. One that refuses root cannot be judged.
+_names='http_proxy https_proxy ftp_proxy no_proxy HTTP_PROXY HTTPS_PROXY FTP_PROXY NO_PROXY'
+# shellcheck disable=SC2046,SC2086 # one word each
+if has sudo && _kept=$(env $(printf '%s=kept.invalid ' $_names) sudo -n -u root env </dev/null 2>/dev/null); then
+	tell tool sudo
+	printf '%s\n' "$_kept" | sed -n 's/=kept\.invalid$//p' | tr '\n' ' ' | setting sudo env_keep
+fi
+"""
+"""The part of `proxy show` that reads which variables sudo keeps."""
+
+
+# There is no `Takeover`, because sudo's files have no address. `takeover/proxy.py` sets this switch by itself.
+TOOL = ProxyTool(
+    switch="sudo",
+    resources=resources,
+    readers=(
+        SettingsReader(
+            name="sudo", position=80, script=_SHOW, list_declared=_list_declared, unordered_keys=("env_keep",)
+        ),
+    ),
+)

@@ -1,0 +1,177 @@
+"""`ProxyTool` describes a tool that can use a proxy, such as wget: everything that mesosctl knows about it.
+
+The commands loop over the list in `tools.py`, and each reads one part of the description:
+
+    bootstrap, proxy set, proxy unset    ProxyTool.resources
+    check, render                        ProxyTool.exposes_login_in, ProxyTool.find_warnings
+    proxy show                           SettingsReader
+    proxy test                           RouteProbe
+    init --from (the takeover)           Takeover
+
+`verify` does not use the list. It has its own expectations, so that it can find a mistake in a description.
+
+Some fields hold POSIX shell code, which runs on the hosts as root. A newline at its start is dropped. It can call:
+
+    has COMMAND          whether the command is installed
+    as_login COMMAND...  runs a command with the variables of root's login shell
+    tell KEY VALUE       sends a line back to mesosctl
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from enum import Enum, auto
+
+from mesosctl.facts import Facts
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.facts.proxy import ProxyFiles
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.resources.types import Resource
+from mesosctl.support.addresses import is_address
+from mesosctl.tasks.common import no_proxy
+
+HIDDEN = "***"
+"""What `proxy show` prints in place of a login."""
+LAST = 1000
+"""The default position in the output of `proxy show` and `proxy test`. Equal positions keep the order of the list."""
+
+_ASSIGNMENT = re.compile(
+    r"""\b(https?|ftp|no)_?proxy["']?\s*[=:]\s*["']?([^\s"',;]+(?:,\s*[^\s"',;]+)*)""", re.IGNORECASE
+)
+
+
+def list_shown_urls(cluster: Cluster) -> dict[str, str]:
+    """Return the proxy's URLs as `proxy show` prints them, by scheme: with the login hidden, and "" if unset."""
+    proxy = cluster.proxy
+    urls = {}
+    for scheme, url in (("http", proxy.http), ("https", proxy.https), ("ftp", proxy.ftp)):
+        text = str(url) if url else ""
+        urls[scheme] = text.replace("//", f"//{HIDDEN}@", 1) if proxy.username else text
+    return urls
+
+
+def excuse_networks(cluster: Cluster, target: str) -> str:
+    """Return the excuse of a tool whose exceptions cannot be networks, if only a network covers the target."""
+    if is_address(target) and target not in no_proxy.exact(cluster):
+        return "this tool supports only addresses, not networks"
+    return ""
+
+
+def find_assignments(path: str, text: str) -> Iterator[tuple[str, str]]:
+    """Yield the kind and the value of each setting like `https_proxy=URL` or `"noProxy": "NAMES"` in a file."""
+    for match in _ASSIGNMENT.finditer(text):
+        kind, value = match[1].lower(), match[2]
+        refers_to_variable = "$" in value
+        if not refers_to_variable:
+            yield kind, value
+
+
+@dataclass(frozen=True, kw_only=True)
+class SettingsReader:
+    """How `proxy show` reads the settings of one program, and what it expects them to be."""
+
+    name: str
+    """The heading of its settings, such as `wget`."""
+    position: int = LAST
+    script: str
+    """Shell code that runs `tell tool NAME` if the program is installed, and pipes each value to `setting NAME KEY`."""
+    functions: str = ""
+    """Shell functions that the script calls."""
+    list_declared: Callable[[Cluster, ProxyFiles], Mapping[str, str]]
+    """Returns the values that the inventory declares, by key. It is called only if the tool is switched on."""
+    parse_settings: Callable[[PrintedValues], Mapping[str, str]] = lambda answer: {}
+    """Returns further values from a host's answer, for a format that the script cannot parse."""
+    unordered_keys: tuple[str, ...] = ()
+    """The keys whose values are lists of words in any order."""
+    is_always_installed: bool = False
+    waits_for_restart: Callable[[Cluster, ProxyFiles, str, str, str], bool] | None = None
+    """Takes a key, its value and its different declared value. Returns whether a restart is all that is missing."""
+
+
+class ProbePhase(Enum):
+    """The parts of the program of `proxy test`, in their order."""
+
+    EACH_ADDRESS = auto()
+    """Runs once for each http:// or https:// address."""
+    ONCE = auto()
+    """Runs once, for a probe that tries all addresses itself."""
+    ASK_SERVICE = auto()
+    """Runs even where programs cannot be cut off from the network, so it must only ask a service for its settings."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class RouteProbe:
+    """How `proxy test` finds out whether one program reaches an address directly or through the proxy.
+
+    The program is run without a network, so it fails, and its error names the server that it tried to reach.
+    `inspection/proxy/proxy_routes.py` knows the usual messages. A probe may also state the route itself, with
+    `tell saw "NAME ADDRESS direct"` or `tell saw "NAME ADDRESS via HOST:PORT"`.
+    """
+
+    name: str
+    """The heading of its column, such as `wget`."""
+    position: int = LAST
+    command: str
+    """The command that must be installed, or the absolute path of a program."""
+    functions: str = ""
+    """Shell functions, usually one like `try_COMMAND() { run COMMAND "$1" | saw NAME "$1"; }`. `$1` is the address."""
+    phase: ProbePhase = ProbePhase.EACH_ADDRESS
+    call: str = ""
+    """The shell statement that starts the probe. Without one, `try_COMMAND` is called for each address."""
+    speaks_git: bool = False
+    """Whether it tries the git:// addresses instead of the others."""
+    is_reported_if_missing: bool = False
+    """Whether `proxy test` says that the program is not installed."""
+    reads_variables: bool = True
+    """Whether the program uses the proxy of login shells when its own tool is switched off."""
+    obeys_built_in_exceptions: bool = False
+    """Whether it is expected to reach the names of `no_proxy.is_built_in` directly. Otherwise any route is right."""
+    find_excuse: Callable[[Cluster, str], str] = lambda cluster, target: ""
+    """Returns why the program cannot be told to reach a name or an address directly, or "" if it can."""
+    find_proxy: Callable[[PrintedValues, str], str | None] | None = None
+    """For a program that is not run: returns its proxy for a URL as HOST:PORT, "" for none, or None if unknown."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Takeover:
+    """Where `init --from` finds a tool's proxy on a host that was set up by hand."""
+
+    files: tuple[str, ...]
+    """The files to fetch, which may have the shell's wildcards."""
+    path_pattern: str
+    """A regular expression for the paths of the tool's files, among all that were fetched."""
+    find_settings: Callable[[str, str], Iterable[tuple[str, str]]] = find_assignments
+    """Takes a path and its text without comments. Yields a kind (`http`, `https`, `ftp` or `no`) with each value."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class ProxyTool:
+    """A tool that mesosctl configures for the proxy. A command skips a tool that lacks the part for it."""
+
+    switch: str
+    """Its key below `proxy.tools` in the inventory, which is also its field in `ProxyTools`."""
+    role: Role | None = None
+    """The role of the hosts that get its settings, or None for all hosts."""
+    resources: Callable[[Cluster, Host, Facts], list[Resource]]
+    """Returns its files on a host.
+
+    It is also called when the tool is switched off, or the inventory has no proxy. It then returns a `FileReverted` or
+    an empty `Block` for each file, which restores what the host had before.
+    """
+    exposes_login_in: str = ""
+    """The names of its files that hold the proxy's login and that every user can read."""
+    find_warnings: Callable[[Cluster], list[str]] = lambda cluster: []
+    """Returns a sentence for each setting that the tool cannot work with. It is called only if the tool is on."""
+    readers: tuple[SettingsReader, ...] = ()
+    probes: tuple[RouteProbe, ...] = ()
+    takeover: Takeover | None = None
+
+    def is_switched_on(self, cluster: Cluster) -> bool:
+        return bool(getattr(cluster.proxy.tools, self.switch))
+
+    def is_configured_on(self, cluster: Cluster, host: Host) -> bool:
+        """Whether the inventory gives this tool a proxy on the host."""
+        has_role = self.role is None or host.has(self.role)
+        return cluster.proxy.configured and self.is_switched_on(cluster) and has_role
