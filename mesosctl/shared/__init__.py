@@ -1,1 +1,5 @@
-"""What the toolkit and the runtime both import. It is installed on hosts, and imports neither of them."""
+"""Code that both halves of mesosctl use.
+
+These are the toolkit, which configures hosts over SSH, and the runtime, which is the Mesos and Marathon that it
+installs. This package is installed on the hosts along with the runtime, and imports neither of the two.
+"""

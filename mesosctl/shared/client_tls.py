@@ -1,7 +1,8 @@
-"""Builds every TLS client context of the toolkit and the runtime.
+"""Creates the TLS contexts for all of mesosctl's client connections, on the control machine and on the hosts.
 
-The rules by which `ssl.create_default_context` accepts a CA changed in Python 3.13. The rules here are curl's, on every
-Python, so a CA that works for one connection works for all, and keeps working when a host gets a newer Python.
+The rules by which `ssl.create_default_context` accepts a CA changed in Python 3.13. This module applies curl's rules on
+every Python version instead. So a CA that works for one connection works for all, and keeps working when a host gets a
+newer Python.
 """
 
 from __future__ import annotations
@@ -27,9 +28,9 @@ def create_context(*, ca_file: str | Path = "", ca_folder: str = "", ca_pem: str
 
 
 def create_system_context(extra_cas: Sequence[str] = ()) -> ssl.SSLContext:
-    """Return a verifying context that trusts the system's CAs, and also these in PEM.
+    """Return a verifying context that trusts the system's CAs, and also the PEM certificates in `extra_cas`.
 
-    On hosts, the system's CAs include `proxy.ca`.
+    On a cluster's hosts, the system's CAs include the one from the inventory's setting `proxy.ca`.
     """
     context = create_context()
     if extra_cas:

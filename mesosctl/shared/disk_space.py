@@ -1,4 +1,9 @@
-"""How full a file system is, in blocks and in inodes. The agent's collector, `status` and `doctor` all go by this."""
+"""Measures how full a file system is, in bytes and in inodes, and rates that as a level of `Pressure`.
+
+The Mesos agent's garbage collector and the commands `status` and `doctor` all use this, so that they agree. The
+"headroom" is the fraction of a disk that the agent tries to keep free. The "trash" holds the data of destroyed volumes
+for a while, so that it can be recovered.
+"""
 
 from __future__ import annotations
 
@@ -7,43 +12,48 @@ from enum import IntEnum
 from typing import NamedTuple
 
 DEFAULT_HEADROOM = 0.1
-"""The agent's `gc_disk_headroom`: the part of each disk that it tries to keep free."""
+"""The default of the agent's `gc_disk_headroom`: the fraction of each disk that it tries to keep free."""
 MARGIN = 0.1
-"""A disk is filling if no more than this part is left above its headroom."""
+"""A disk counts as filling once the free fraction is less than this far above its headroom."""
 YOUNG_TRASH_SECONDS = 86400.0
-"""For so long an entry of the trash is deleted early only from a full disk, not from one that is merely short."""
+"""Until it is this old, an entry in the trash is deleted only if the disk is FULL, and not if it is merely SHORT."""
 COPY_PREFIX = "mesosctl-copy-"
-"""How the folder in DISK/volumes is named that holds the copy of a volume during a backup or an export."""
+"""The name prefix of a folder in DISK/volumes that holds the copy of a volume during a backup or an export."""
 
 TOO_FULL = "may be deleted at once: the disk is too full to keep a trash"
-"""What every plan says instead of promising the trash. Cheaper things go first, but may not be enough."""
+"""What a plan prints on a full disk, instead of promising that the data is kept in the trash.
+
+The agent first deletes things that are cheaper to lose, but they may not be enough.
+"""
 
 
 class Pressure(IntEnum):
+    """How urgently a disk needs free space. The levels are ordered, and can be compared."""
+
     NONE = 0
     FILLING = 1
-    """The headroom is near. The agent removes what is cheap to lose, and `doctor` warns."""
+    """The free space is close to the headroom. The agent deletes what is cheap to lose, and `doctor` warns."""
     SHORT = 2
-    """Less than the headroom is free. The agent also removes sandboxes and data, except young trash."""
+    """Less than the headroom is free. The agent also deletes sandboxes and data, except recent entries in the trash."""
     FULL = 3
     """Writes fail, or are about to."""
 
 
 class Amount(NamedTuple):
-    """What files take up on a disk."""
+    """The bytes and inodes that some files take up on a disk."""
 
     bytes: int = 0
     inodes: int = 0
 
 
 class DiskSpace(NamedTuple):
-    """The figures of df(1). Blocks that are reserved for root count neither as free nor in the total."""
+    """A file system's free and total space, as df(1) gives them. Blocks reserved for root count in neither."""
 
     free_bytes: int
     total_bytes: int
     free_inodes: int = 0
     total_inodes: int = 0
-    """0 if the file system has no fixed number of them, as btrfs."""
+    """This is 0 if the file system has no fixed number of inodes, like btrfs."""
 
     @classmethod
     def of(cls, path: os.PathLike[str] | str) -> DiskSpace:
@@ -54,7 +64,7 @@ class DiskSpace(NamedTuple):
 
     @property
     def free_part(self) -> float:
-        """The part of the blocks or of the inodes that is free, whichever is less: from 0 to 1."""
+        """The free fraction of the bytes or of the inodes, whichever is smaller, from 0 to 1."""
         return min(_part(self.free_bytes, self.total_bytes), _part(self.free_inodes, self.total_inodes))
 
     @property
@@ -63,6 +73,7 @@ class DiskSpace(NamedTuple):
 
     @property
     def is_full(self) -> bool:
+        """Whether only about the last percent of the bytes or of the inodes is free."""
         lacks_bytes = self.free_bytes < self._last_bytes
         lacks_inodes = self.free_inodes < _last_percent(self.total_inodes, least=256, most=5000)
         return lacks_bytes or lacks_inodes
@@ -72,7 +83,7 @@ class DiskSpace(NamedTuple):
         return _last_percent(self.total_bytes, least=16 * 2**20, most=2**30)
 
     def pressure(self, headroom: float) -> Pressure:
-        """Without a headroom, a disk is under no pressure until it is full."""
+        """Return the level of pressure on the disk. With a headroom of 0, there is none until the disk is full."""
         if self.is_full:
             return Pressure.FULL
         if self.free_part < headroom:
@@ -82,7 +93,7 @@ class DiskSpace(NamedTuple):
         return Pressure.NONE
 
     def room(self, headroom: float) -> int:
-        """Return how many bytes can be written before the disk is short."""
+        """Return how many bytes can be written before less than the headroom is free."""
         if self.pressure(headroom) >= Pressure.SHORT:
             return 0
         return self.free_bytes - round(headroom * self.total_bytes)
@@ -109,5 +120,8 @@ def _part(free: int, total: int) -> float:
 
 
 def _last_percent(total: int, *, least: int, most: int) -> int:
-    """One percent, within limits that suit small and large disks. Even a tiny disk is not full while it is empty."""
+    """Return one percent of `total`, kept between `least` and `most` to suit both small and large disks.
+
+    The result is at most a quarter of `total`, so that even a tiny disk does not count as full while it is empty.
+    """
     return min(max(total // 100, least), most, total // 4)

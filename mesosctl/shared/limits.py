@@ -1,6 +1,8 @@
-"""Limits on what clients choose: each has a name, by which an operator raises it with the server's `--limits`.
+"""The types for the limits that the Mesos master and Marathon put on their clients' input.
 
-Marathon's are in `marathon_model/field_table.py`, the master's in `master_limits.py`.
+An example is the number of instances of an app. Each limit has a default, and a name by which an operator can change it
+in the server's flag `--limits`. Marathon's limits are declared in `marathon_model/field_table.py`, and the master's in
+`master_limits.py`.
 """
 
 from __future__ import annotations
@@ -13,7 +15,7 @@ import msgspec
 
 
 class LimitUnit(StrEnum):
-    """What a limit measures. The value is its word in messages."""
+    """What a limit measures. The value is the word that error messages use."""
 
     ITEMS = "entries"
     CHARACTERS = "characters"
@@ -24,29 +26,32 @@ class LimitUnit(StrEnum):
 
 @dataclass(frozen=True, slots=True, eq=False)
 class InputLimit:
+    """The declaration of one limit: its name in `--limits`, and its default value."""
+
     name: str
     default: int
     unit: LimitUnit
     subject: str
-    """What it applies to, for the manual."""
+    """A description of what the limit applies to, for the manual."""
     is_fixed: bool = False
-    """Whether a larger value could not work, as for the name of a file."""
+    """Whether the limit cannot be changed, because a larger value could not work, as with the length of a file name."""
 
 
 class ServerLimits(msgspec.Struct, frozen=True):
-    """The limits of one server."""
+    """The limits that are in force on one server: the defaults, with the changes from its `--limits`."""
 
     chosen: tuple[tuple[str, int], ...] = ()
-    """Those that the operator has set, by name."""
+    """The name and the value of each limit that the operator has set."""
 
     def of(self, limit: InputLimit) -> int:
+        """Return the value that the operator has set for the limit, or else its default."""
         for name, value in self.chosen:
             if name == limit.name:
                 return value
         return limit.default
 
     def refusal(self, limit: InputLimit, amount: int) -> str:
-        """The message for an amount over a limit, to follow the name of a field."""
+        """Return the error message for an amount that exceeds a limit. It is worded to follow the name of a field."""
         verb = "is" if limit.unit is LimitUnit.SECONDS else "has"
         remedy = "which is fixed" if limit.is_fixed else "which an operator can raise with --limits"
         return f"{verb} {amount} {limit.unit}; the limit '{limit.name}' is {self.of(limit)}, {remedy}"
@@ -56,8 +61,13 @@ class ServerLimits(msgspec.Struct, frozen=True):
 
 
 def parse_limits(text: str, known: Iterable[InputLimit]) -> ServerLimits:
-    """Read `instances=20000,ports=500`. Raises ValueError."""
+    """Parse a value of `--limits`, such as `instances=20000,ports=500`.
+
+    Raise ValueError if a name is not among the `known` limits, if its limit is fixed, or if a value is not a positive
+    whole number.
+    """
     adjustable = sorted(limit.name for limit in known if not limit.is_fixed)
+
     chosen = {}
     for entry in filter(str.strip, text.split(",")):
         name, _, value = (part.strip() for part in entry.partition("="))
@@ -66,4 +76,5 @@ def parse_limits(text: str, known: Iterable[InputLimit]) -> ServerLimits:
         if not (value.isascii() and value.isdigit() and int(value) > 0):
             raise ValueError(f"Expecting {name}=NUMBER with a number of at least 1, not '{entry.strip()}'")
         chosen[name] = int(value)
+
     return ServerLimits(tuple(chosen.items()))

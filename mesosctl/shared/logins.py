@@ -1,8 +1,10 @@
-"""The file of `--logins`, which the toolkit writes and masters, agents and Marathon read, and its password hashes.
+"""Reads and writes the file that lists a cluster's user accounts, and hashes and verifies their passwords.
+
+The toolkit writes the file. Masters, agents and Marathon read it from the path in their flag `--logins`:
 
     {"logins": [{"name": "ci", "kind": "deploy", "groups": ["/shop"], "hashes": ["pbkdf2-sha256$600000$…$…"]}]}
 
-docs/access.md describes the rights of each kind.
+A "login" is one account, and its kind determines its rights, which docs/access.md describes.
 """
 
 from __future__ import annotations
@@ -18,12 +20,15 @@ import msgspec
 LoginKind = Literal["admin", "deploy", "read", "framework", "agent", "metrics", "ingress", "names"]
 
 ROUNDS = 600_000
-"""For passwords that people choose, as OWASP recommends for PBKDF2 with SHA-256."""
+"""The PBKDF2 iterations for a password that a person chose, as OWASP recommends for SHA-256."""
 _HASH = re.compile(r"pbkdf2-sha256\$([1-9][0-9]{0,6})\$((?:[0-9a-f]{2})+)\$([0-9a-f]{64})")
 
 
 class LoginEntry(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
-    """A person or a program that may log in. Unknown fields are refused, because a misspelt one would limit nothing."""
+    """The account of a person or a program.
+
+    Unknown fields are refused, because a misspelt restriction would otherwise be silently ignored.
+    """
 
     name: str
     kind: LoginKind
@@ -32,7 +37,9 @@ class LoginEntry(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown
     host: str | None = None
     """For `agent`: the only hostname under which it may register."""
     hashes: tuple[str, ...] = ()
-    """Several while one password replaces another. Empty if the password is in `--credentials`."""
+    """The hashes of its valid passwords: several during a password change, none if the password is in
+    `--credentials`.
+    """
 
     def covers(self, path: str) -> bool:
         """Check whether the absolute id of an app, a pod or a group is one of `groups` or below one."""
@@ -44,17 +51,21 @@ class _LoginsDocument(msgspec.Struct, forbid_unknown_fields=True):
 
 
 def format_logins(logins: Iterable[LoginEntry]) -> str:
-    """Return the content of the file."""
+    """Return the content of the logins file, with the accounts sorted by name."""
     document = _LoginsDocument(sorted(logins, key=lambda login: login.name))
     return msgspec.json.format(msgspec.json.encode(document), indent=2).decode() + "\n"
 
 
 def parse_logins(text: str | bytes) -> dict[str, LoginEntry]:
-    """Return the logins by name. Raises ValueError, whose message contains no hash."""
+    """Parse and validate the content of the logins file, and return the accounts by name.
+
+    Raise ValueError if it is invalid. The message never contains a hash.
+    """
     try:
         entries = msgspec.json.decode(text, type=_LoginsDocument).logins
     except msgspec.MsgspecError as error:
         raise ValueError(str(error)) from None
+
     logins: dict[str, LoginEntry] = {}
     for login in entries:
         if not login.name or ":" in login.name:
@@ -72,8 +83,8 @@ def parse_logins(text: str | bytes) -> dict[str, LoginEntry]:
 def hash_password(password: str, salt: bytes, *, generated: bool = False) -> str:
     """Return the hash of a password, which is always the same for the same salt.
 
-    A `generated` password has at least 128 random bits. It cannot be guessed however fast its hash is, so it gets a
-    single round: a new leader verifies the passwords of all agents at once.
+    A `generated` password has at least 128 random bits, so it cannot be guessed however fast its hash is. It gets a
+    single round, which matters because a newly elected master verifies the passwords of all agents at once.
     """
     rounds = 1 if generated else ROUNDS
     return f"pbkdf2-sha256${rounds}${salt.hex()}${_digest(password, salt, rounds)}"
@@ -88,6 +99,7 @@ def verify_password(password: str, hashed: str) -> bool:
 
 
 def is_slow(hashed: str) -> bool:
+    """Return whether the hash has more than one round, so that verifying it takes noticeable time."""
     return not hashed.startswith("pbkdf2-sha256$1$")
 
 

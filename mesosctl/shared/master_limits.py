@@ -1,4 +1,8 @@
-"""The master's limits on calls. `runtime/master/validation/call_limits.py` says which fields each applies to."""
+"""Declares the limits that the Mesos master puts on the size of its clients' calls.
+
+Each has a name, by which an operator can change it with the master's `--limits`, a default, a unit, and a description
+for the manual. `runtime/master/validation/call_limits.py` says which fields each applies to.
+"""
 
 from __future__ import annotations
 

@@ -1,8 +1,11 @@
-"""Users' regular expressions, compiled and matched in bounded time, for the master, Marathon and the toolkit.
+"""Compiles and matches regular expressions that users supply, within a bounded time.
 
-The syntax is that of Python's `re`. The library `regex` does the matching, because it can be given a timeout. That does
-not cover compiling, where it writes out every repetition: `(a{1000}){1000}` takes a second and 260 MB. So the size of
-an expression is computed first.
+The master, Marathon and the toolkit use this for placement constraints such as LIKE, where a slow expression must not
+block a server. The syntax is that of Python's `re`, but the library `regex` does the matching, because it accepts a
+timeout.
+
+The timeout does not cover compiling, during which `regex` expands every counted repetition: `(a{1000}){1000}` takes a
+second and 260 MB. So the expanded size of an expression is computed first, and one that is too large is refused.
 """
 
 from __future__ import annotations
@@ -22,10 +25,11 @@ if TYPE_CHECKING:
 log = logging.getLogger(__name__)
 
 BUDGET_SECONDS = 0.005
-"""CPU time for one match. An ordinary one takes microseconds."""
+"""The CPU time that one match may take. An ordinary one takes microseconds."""
 MOST_ADDED_PARTS = 2000
-"""By how much an expression may grow when its repetitions are written out."""
+"""The most parts by which an expression may grow when its repetitions are expanded."""
 _COSTLY_SECONDS = 0.0001
+"""A match that takes longer than this has its outcome cached."""
 _MOST_REMEMBERED = 2**17
 _READ_DIFFERENTLY = re.compile(
     r"""
@@ -37,7 +41,7 @@ _READ_DIFFERENTLY = re.compile(
     """,
     re.VERBOSE,
 )
-"""Text that is literal for `re`, and syntax for `regex`."""
+"""Matches text that is literal for `re` but syntax for `regex`. The group `kept` skips over existing escapes."""
 
 
 class PatternError(ValueError):
@@ -48,33 +52,41 @@ class MatchOutcome(Enum):
     MATCH = auto()
     MISMATCH = auto()
     UNDECIDED = auto()
-    """The match ran out of time, or the expression cannot be compiled. This satisfies neither LIKE nor UNLIKE."""
+    """The match ran out of time, or the expression is unusable. This satisfies neither a LIKE nor an UNLIKE
+    constraint.
+    """
 
 
 class PatternSize(NamedTuple):
-    """The size of an expression with its repetitions written out."""
+    """The size of an expression with its repetitions expanded."""
 
     atoms: int
-    """Characters, sets and anchors."""
+    """The number of characters, character sets and anchors."""
     parts: int
-    """The same with groups, alternatives and the members of sets."""
+    """The number of atoms, plus groups, alternatives and the members of character sets."""
 
 
 _costly: dict[tuple[str, str], MatchOutcome] = {}
-"""The outcomes that took long, by expression and text, the oldest first."""
+"""The cached outcomes of slow matches, by expression and text, oldest first."""
 
 
 def match_whole(pattern: str, text: str) -> MatchOutcome:
-    """Match the whole text. A slow match is paid for once, and logged if it runs out of time."""
+    """Return whether the expression matches the whole text, or UNDECIDED if that cannot be found out.
+
+    The outcome of a slow match is cached, so that its time is spent only once. A timeout is logged.
+    """
     if known := _costly.get((pattern, text)):
         return known
+
     began = time.thread_time()
     compiled = _compiled(pattern)
     if isinstance(compiled, str):
         return MatchOutcome.UNDECIDED
+
     outcome = _match_within_budget(compiled, text)
     if outcome is MatchOutcome.UNDECIDED:
         log.warning("The regular expression %.200r takes too long for %.200r; simplify it", pattern, text)
+
     if time.thread_time() - began > _COSTLY_SECONDS:
         if len(_costly) >= _MOST_REMEMBERED:
             del _costly[next(iter(_costly))]
@@ -83,14 +95,14 @@ def match_whole(pattern: str, text: str) -> MatchOutcome:
 
 
 def check_pattern(pattern: str) -> None:
-    """Raises PatternError if the expression cannot be used."""
+    """Raise PatternError if the expression is invalid or too large."""
     compiled = _compiled(pattern)
     if isinstance(compiled, str):
         raise PatternError(compiled)
 
 
 def pattern_size(pattern: str) -> PatternSize:
-    """Raises PatternError if the expression is invalid."""
+    """Return the size of the expression with its repetitions expanded. Raise PatternError if it is invalid."""
     try:
         return _size(_parser.parse(_escaped(pattern)))
     except RecursionError:
@@ -100,8 +112,10 @@ def pattern_size(pattern: str) -> PatternSize:
 
 
 def _match_within_budget(compiled: regex.Pattern[str], text: str) -> MatchOutcome:
+    """Match the whole text, and return UNDECIDED if that takes more than `BUDGET_SECONDS`."""
     began = time.thread_time()
-    # The library's timeout counts the CPU time of all threads, so another thread may have used it up.
+    # The library's timeout counts the CPU time of all threads, so another thread may have used it up. Therefore try
+    # again, as long as this thread has used less than half of the budget.
     while time.thread_time() - began < BUDGET_SECONDS / 2:
         try:
             match = compiled.fullmatch(text, timeout=BUDGET_SECONDS, concurrent=False)
@@ -113,7 +127,7 @@ def _match_within_budget(compiled: regex.Pattern[str], text: str) -> MatchOutcom
 
 @lru_cache(maxsize=512)
 def _compiled(pattern: str) -> regex.Pattern[str] | str:
-    """The compiled expression, or why there is none."""
+    """Return the compiled expression, or a string that says why it cannot be compiled."""
     import regex  # it takes 25 ms to load, and most programs never need it
 
     try:
@@ -127,7 +141,7 @@ def _compiled(pattern: str) -> regex.Pattern[str] | str:
 
 
 def _escaped(pattern: str) -> str:
-    """The same expression, in a form that `re` and `regex` read alike."""
+    """Return the expression with escapes added, so that `regex` gives it the same meaning as `re` does."""
 
     def escape(token: re.Match[str]) -> str:
         if token["kept"]:
@@ -138,7 +152,7 @@ def _escaped(pattern: str) -> str:
 
 
 def _size(sequence: Any) -> PatternSize:
-    """The size of a sequence of `re`'s syntax tree."""
+    """Return the expanded size of a sequence of nodes in the syntax tree that `re` has parsed."""
     atoms = parts = 0
     for operator, argument in sequence:
         inner = [_size(child) for child in _children(argument)]
@@ -146,6 +160,7 @@ def _size(sequence: Any) -> PatternSize:
             atoms += 1
             parts += len(argument) if operator is _parser.IN else 1
             continue
+
         copies = _copies(operator, argument)
         atoms += copies * sum(size.atoms for size in inner)
         parts += 1 + copies * sum(max(1, size.parts) for size in inner)
@@ -161,7 +176,10 @@ def _children(argument: object) -> Iterator[Any]:
 
 
 def _copies(operator: object, argument: Any) -> int:
-    """A repetition is written out up to its minimum, and once more for the optional rest."""
+    """Return how many copies of a node's content `regex` makes when it compiles the node.
+
+    A repetition is expanded to its minimum count, plus one copy for the optional rest. Other nodes have one copy.
+    """
     if operator not in (_parser.MAX_REPEAT, _parser.MIN_REPEAT, _parser.POSSESSIVE_REPEAT):
         return 1
     least, most, _ = argument

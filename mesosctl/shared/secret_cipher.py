@@ -1,6 +1,8 @@
-"""How the value of an app's secret is encrypted: with AES-256-GCM, and bound to its name.
+"""Encrypts and decrypts the secrets, such as passwords, that Marathon stores for apps.
 
-Marathon stores secrets this way. The toolkit reads those of a backup, to give them to a Marathon with another key.
+The cipher is AES-256-GCM. The secret's name is authenticated too, so an encrypted value cannot be moved to another
+name. Besides Marathon, the toolkit uses this module to decrypt the secrets in a backup, in order to give them to a
+Marathon that has another key.
 """
 
 from __future__ import annotations
@@ -12,12 +14,12 @@ _NONCE_BYTES = 12
 
 
 def fingerprint(key: bytes) -> str:
-    """Return what a stored secret says about the key that has encrypted it."""
+    """Return a short identifier of the key. It is stored with each secret, to show which key has encrypted it."""
     return _derive(key, b"fingerprint")[:8].hex()
 
 
 def encrypt(key: bytes, name: str, value: bytes) -> bytes:
-    """Return the nonce, the ciphertext and the tag."""
+    """Encrypt a secret's value, and return the nonce, the ciphertext and the authentication tag, concatenated."""
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM  # slow to load, and not every cluster needs it
 
     nonce = os.urandom(_NONCE_BYTES)
@@ -25,7 +27,7 @@ def encrypt(key: bytes, name: str, value: bytes) -> bytes:
 
 
 def decrypt(key: bytes, name: str, data: bytes) -> bytes | None:
-    """Return the value, or None if the data are damaged."""
+    """Return the value in the output of `encrypt`, or None if the data are damaged or the key or the name is wrong."""
     from cryptography.exceptions import InvalidTag
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 

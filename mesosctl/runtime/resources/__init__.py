@@ -1,4 +1,9 @@
-"""Arithmetic with resources, with Mesos' rules: sums, differences, and the effects of operations."""
+"""Arithmetic on Mesos resources, such as CPUs, memory, ports and disks, following the rules of Apache Mesos.
+
+Start with `Resources` in `algebra.py`, which can be added, subtracted and filtered. It maps each kind of resource
+(`kinds.py`) to an amount (`amounts.py`). `operations.py` computes the effect of reserving resources or creating
+volumes, and `text.py` parses the agent's `--resources` flag.
+"""
 
 from mesosctl.runtime.resources.algebra import Resources, counts, summary
 from mesosctl.runtime.resources.amounts import Quantities, ResourcesError

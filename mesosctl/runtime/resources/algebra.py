@@ -1,4 +1,11 @@
-"""Resources as values that can be added and subtracted, and their short forms for the older endpoints."""
+"""`Resources`, an immutable collection of Mesos resources that can be added, subtracted and filtered.
+
+The master, the agent and Marathon use it for their accounting. It maps each "kind" to an amount. A kind is a resource's
+name together with everything that keeps two resources from being added, such as a reservation (see `kinds.py`). An
+amount is a number in thousandths, ranges such as ports, or a set (see `amounts.py`).
+
+The functions at the end condense resources into the flat form that Mesos' older HTTP endpoints show.
+"""
 
 from __future__ import annotations
 
@@ -12,18 +19,21 @@ from mesosctl.runtime.resources.roles import UNRESERVED
 
 
 class Resources:
-    """An immutable sum of resources: an amount for each kind. `Resources()` is empty."""
+    """An immutable collection of resources, with an amount for each kind. `Resources()` is empty."""
 
     __slots__ = ("_amounts", "summary")
 
     def __init__(self) -> None:
         self._amounts: dict[ResourceKind, Amount] = {}
         self.summary: dict[str, float | str] | None = None
-        """Cached results of the functions with these names, because the same resources are shown again and again."""
+        """The cached result of `summarize_resources`, because the same resources are shown again and again."""
 
     @classmethod
     def of(cls, resources: Iterable[Resource]) -> Resources:
-        """Validate and convert messages of any form. Raises ResourcesError, which names the resource."""
+        """Validate and add up `Resource` messages, whichever form their reservations are written in.
+
+        Raise ResourcesError, naming the resource, if one is invalid.
+        """
         amounts: dict[ResourceKind, Amount] = {}
         for resource in resources:
             try:
@@ -37,7 +47,7 @@ class Resources:
 
     @classmethod
     def total(cls, parts: Iterable[Resources]) -> Resources:
-        """Return the sum of resources. The built-in `sum` takes ten times as long for thousands."""
+        """Return the sum of the parts. For thousands of them, the built-in `sum` would take ten times as long."""
         amounts: dict[ResourceKind, Amount] = {}
         for part in parts:
             for kind, amount in part.items():
@@ -51,7 +61,10 @@ class Resources:
         return cls.of(text.parse(flag, default_role))
 
     def messages(self, form: Form = Form.REFINED) -> tuple[Resource, ...]:
-        """Convert to messages. Raises ResourcesError if SIMPLE cannot express a reservation (of several levels)."""
+        """Return the resources as `Resource` messages, with their reservations written in the given form.
+
+        Raise ResourcesError if the form is SIMPLE and a reservation has several levels, which that form cannot express.
+        """
         return tuple(kinds.message(kind, amount, form) for kind, amount in self._amounts.items())
 
     def items(self) -> ItemsView[ResourceKind, Amount]:
@@ -78,9 +91,13 @@ class Resources:
         return _made(amounts)
 
     def __sub__(self, other: Resources) -> Resources:
-        """Subtract. Resources that are missing here are ignored."""
+        """Subtract resources, ignoring those that are not present.
+
+        An indivisible resource, such as a persistent volume, is only removed if its whole amount is subtracted.
+        """
         if not other._amounts or not self._amounts:
             return self
+
         amounts = dict(self._amounts)
         for kind, amount in other._amounts.items():
             have = amounts.get(kind)
@@ -93,24 +110,25 @@ class Resources:
         return _made(amounts)
 
     def contains(self, other: Resources) -> bool:
+        """Return whether all of `other` is included. An indivisible resource must have exactly the same amount."""
         have = self._amounts
         for kind, amount in other._amounts.items():
             if kind not in have or (have[kind] != amount if kind.whole else not covers(have[kind], amount)):
                 return False
         return True
 
-    # Parts.
+    # Selecting parts.
 
     def filter(self, wanted: Callable[[ResourceKind], bool]) -> Resources:
         return _made({kind: amount for kind, amount in self._amounts.items() if wanted(kind)})
 
     def map(self, change: Callable[[ResourceKind, Amount], Amount]) -> Resources:
-        """Return the resources with other amounts. Empty ones are dropped."""
+        """Return the resources with each amount replaced by `change(kind, amount)`. Empty amounts are dropped."""
         changed = ((kind, change(kind, amount)) for kind, amount in self._amounts.items())
         return _made({kind: amount for kind, amount in changed if amount})
 
     def reserved(self, role: str | None = None) -> Resources:
-        """Return the resources that are reserved to exactly that role, or to any."""
+        """Return the resources that are reserved for exactly this role, or for any role if none is given."""
         return self.filter(lambda kind: bool(kind.reservations) and (role is None or kind.role == role))
 
     def unreserved(self) -> Resources:
@@ -121,7 +139,9 @@ class Resources:
         return self._by(lambda kind: kind.role)
 
     def checkpointed(self) -> Resources:
-        """Return dynamic reservations and persistent volumes, which an agent writes to its disk."""
+        """Return the dynamic reservations and persistent volumes, which an agent must save on its disk
+        ("checkpoint").
+        """
         return self.filter(lambda kind: kind.provider is None and (kind.dynamic or kind.volume))
 
     def persistent_volumes(self) -> Resources:
@@ -143,7 +163,7 @@ class Resources:
         return self._by(lambda kind: kind.allocated)
 
     def allocated_to(self, role: str) -> Resources:
-        """Return the resources with this `allocation_info` instead of the present one."""
+        """Return the same resources, marked as allocated to this role instead of any previous one."""
         return self._changed(lambda kind: kinds.allocated_to(kind, role))
 
     def unallocated(self) -> Resources:
@@ -155,11 +175,11 @@ class Resources:
         return self._changed(lambda kind: kinds.reserved_as(kind, ()))
 
     def pop_reservation(self) -> Resources:
-        """Return the resources without their last level of reservation, which all must have."""
+        """Return the resources without their last level of reservation. Each of them must be reserved."""
         return self._changed(lambda kind: kinds.reserved_as(kind, kind.reservations[:-1]))
 
     def without_volumes(self) -> Resources:
-        """Return persistent volumes as the disk space that they were made of."""
+        """Return the resources with each persistent volume turned back into the disk space that it was made from."""
         made: dict[ResourceKind, Amount] = {}
         for kind, amount in self._amounts.items():
             if kind.volume:
@@ -168,10 +188,10 @@ class Resources:
             made[kind] = plus(made[kind], amount) if kind in made else amount
         return _made(made)
 
-    # Amounts over all kinds.
+    # Totals by name, regardless of reservations and other properties.
 
     def quantities(self) -> Quantities:
-        """Return the scalars, by name."""
+        """Return the total of each scalar resource in thousandths, by name."""
         sums = Quantities()
         for kind, amount in self._amounts.items():
             if quantity := kind.quantity(amount):
@@ -179,6 +199,7 @@ class Resources:
         return sums
 
     def scalar(self, name: str) -> float:
+        """Return the total of the scalar resource with this name, in its normal unit and not in thousandths."""
         return self.quantities().get(name, 0) / 1000
 
     def ranges(self, name: str) -> Ranges:
@@ -199,6 +220,9 @@ class Resources:
         return f"Resources({self})"
 
     def _changed(self, change: Callable[[ResourceKind], ResourceKind]) -> Resources:
+        """Return the resources with each kind replaced by `change(kind)`. Amounts whose kinds become equal are
+        added.
+        """
         made: dict[ResourceKind, Amount] = {}
         for kind, amount in self._amounts.items():
             new = change(kind)
@@ -206,6 +230,7 @@ class Resources:
         return _made(made)
 
     def _by(self, key: Callable[[ResourceKind], str | None]) -> dict[str, Resources]:
+        """Split the resources by `key(kind)`, leaving out those for which it is None."""
         groups: dict[str, dict[ResourceKind, Amount]] = {}
         for kind, amount in self._amounts.items():
             if (group := key(kind)) is not None:
@@ -214,7 +239,7 @@ class Resources:
 
 
 def _made(amounts: dict[ResourceKind, Amount]) -> Resources:
-    """Create an object that takes over the dictionary."""
+    """Create a `Resources` that uses this dictionary without copying it."""
     made = Resources()
     made._amounts = amounts
     return made
@@ -229,10 +254,10 @@ def _printed(resource: Resource) -> str:
 
 
 def summary(resources: Resources) -> dict[str, float | str]:
-    """Return `{"cpus": 2.0, "gpus": 0.0, …, "ports": "[31000-32000]"}`: scalars, and ranges and sets as text.
+    """Return the total of each resource by name, as in `{"cpus": 2.0, "gpus": 0.0, …, "ports": "[31000-32000]"}`.
 
-    The four common scalars are always included; revocable resources have `_revocable` in their name. The result must
-    not be changed.
+    Ranges and sets are given as text. `cpus`, `gpus`, `mem` and `disk` are always included, and revocable resources get
+    the suffix `_revocable`. The result is cached, so it must not be changed.
     """
     if resources.summary is None:
         resources.summary = _summary(resources)
@@ -250,7 +275,7 @@ def _summary(resources: Resources) -> dict[str, float | str]:
 
 
 def counts(resources: Resources) -> dict[str, float]:
-    """Return `{"cpus": 2.0, "ports": 1001.0}`: amounts, and the sizes of ranges and sets."""
+    """Return one number for each resource, as in `{"cpus": 2.0, "ports": 1001.0}`. Ranges and sets give their size."""
     sums: dict[str, float] = {}
     for kind, amount in resources.items():
         size = len(amount) if not isinstance(amount, int) else kind.quantity(amount) / 1000

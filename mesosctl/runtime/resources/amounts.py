@@ -1,8 +1,11 @@
-"""Amounts of resources: thousandths of a scalar, ranges of integers, items of a set.
+"""The three types of amount that a Mesos resource can have: a scalar, ranges of integers, or a set of names.
 
-All three support `+` (union), `-` (difference), `>=` (contains) and truth (not empty), so that the arithmetic on
-resources treats them alike. Scalars are plain ints, because Mesos counts to three decimals. `Quantities` are scalars by
-name, without roles or kinds, for quota and fairness.
+A scalar, such as CPUs or memory, is a plain int that counts thousandths, because Mesos computes with three decimals.
+Ranges are used for ports. All three types support `+` (union), `-` (difference), `>=` (contains) and a truth value (not
+empty), so `Resources` can treat them alike.
+
+`Quantities` is a simpler total: scalars by name, regardless of roles and reservations. The master uses it for quotas
+and fair shares.
 """
 
 from __future__ import annotations
@@ -16,34 +19,37 @@ from mesosctl.runtime.protocol.resources import Value
 
 
 class ResourcesError(ValueError):
-    """Resources are malformed, or an operation needs resources that are missing. The text is Mesos' message."""
+    """Resources are malformed, or an operation needs resources that are missing. The message is worded as in Mesos."""
 
 
 LARGEST = 2**63 / 1000
-"""Mesos counts thousandths in 64 bits."""
+"""The bound on a scalar, because Mesos stores its thousandths in a signed 64-bit integer."""
 
 
 def thousandths(value: float) -> int:
-    """Return a scalar in fixed point, rounded half away from zero as in Mesos. Raises ValueError beyond LARGEST."""
+    """Convert a scalar to whole thousandths, rounding halves away from zero as Mesos does.
+
+    Raise ValueError if it is NaN, or if its magnitude is not below `LARGEST`.
+    """
     if not abs(value) < LARGEST:
         raise ValueError(f"{value} is not a valid amount")
     return int(math.copysign(math.floor(abs(value) * 1000 + 0.5), value))
 
 
 def scalar_text(amount: int) -> str:
-    """Write thousandths as Mesos does: `1.5`, `8192`."""
+    """Format an amount in thousandths as Mesos does, such as `1.5` or `8192`."""
     return f"{amount / 1000:.15g}"
 
 
 @dataclass(frozen=True, slots=True)
 class Ranges:
-    """Inclusive ranges of integers, in order, with gaps between them."""
+    """Inclusive ranges of integers. They are sorted, and neither overlap nor touch."""
 
     bounds: tuple[tuple[int, int], ...] = ()
 
     @classmethod
     def of(cls, bounds: Iterable[tuple[int, int]]) -> Ranges:
-        """Create from any ranges. Overlapping and adjacent ones are joined."""
+        """Create ranges from pairs of first and last value in any order, joining those that overlap or touch."""
         joined: list[tuple[int, int]] = []
         for begin, end in sorted(bounds):
             if joined and begin <= joined[-1][1] + 1:
@@ -53,12 +59,14 @@ class Ranges:
         return cls(tuple(joined))
 
     def __add__(self, other: Ranges) -> Ranges:
-        if self.bounds == other.bounds:  # the ranges of most agents
+        # This shortcut is common, because most agents have the same range of ports.
+        if self.bounds == other.bounds:
             return self
         return Ranges.of(self.bounds + other.bounds)
 
     def __sub__(self, other: Ranges) -> Ranges:
         left: list[tuple[int, int]] = []
+        # Cut the other ranges out of each range from left to right. `begin` moves to the start of what is left.
         for begin, end in self.bounds:
             for low, high in other.bounds:
                 if high < begin or low > end:
@@ -85,7 +93,7 @@ class Ranges:
 
 @dataclass(frozen=True, slots=True)
 class Items:
-    """The items of a set, each once, in their original order."""
+    """The amount of a resource that is a set. It keeps the names in their original order, but equality ignores that."""
 
     names: tuple[str, ...] = ()
 
@@ -129,11 +137,15 @@ def minus(left: Amount, right: Amount) -> Amount:
 
 
 def covers(left: Amount, right: Amount) -> bool:
+    """Return whether `left` includes all of `right`, an amount of the same type."""
     return bool(left >= right)  # type: ignore[operator]
 
 
 class Quantities(dict[str, int]):
-    """Thousandths by name, always above zero: a missing name means none. Immutable, except for `add` and `take`."""
+    """Amounts of scalar resources in thousandths, by name.
+
+    Every amount is above zero, and a missing name means zero. Only `add` and `take` may change an instance.
+    """
 
     @classmethod
     def of(cls, amounts: Mapping[str, float]) -> Quantities:
@@ -148,7 +160,7 @@ class Quantities(dict[str, int]):
             self[name] = self.get(name, 0) + amount
 
     def take(self, other: Mapping[str, int]) -> None:
-        """Remove as much as there is."""
+        """Subtract in place. A name whose amount is used up is removed, so nothing becomes negative."""
         for name, amount in other.items():
             if name in self:
                 if self[name] > amount:
@@ -165,7 +177,7 @@ class Quantities(dict[str, int]):
         return all(self.get(name, 0) >= amount for name, amount in other.items())
 
     def floats(self) -> dict[str, float]:
-        """Return the values as in JSON bodies."""
+        """Return the amounts in their normal units, as JSON bodies have them."""
         return {name: amount / 1000 for name, amount in self.items()}
 
     def __str__(self) -> str:

@@ -1,5 +1,11 @@
-"""Kinds of resources: the properties that two resources must share to be added, and the forms in which they are
-written."""
+"""Splits a Mesos `Resource` message into a kind and an amount, and converts these back to a message or to text.
+
+The kind is everything about a resource except how much of it there is: its name, its reservations, the role that it is
+allocated to, and so on. Two resources can be added only if their kinds are equal.
+
+Reservations form a stack, because a reservation for the role `eng` can be "refined" to one for `eng/web`. Mesos has an
+older and a newer way to write them in a message, which `Form` lists.
+"""
 
 from __future__ import annotations
 
@@ -19,18 +25,18 @@ _DYNAMIC, _STATIC = Reservation.Type.DYNAMIC, Reservation.Type.STATIC
 
 
 class Form(Enum):
-    """The form of a reservation in a message."""
+    """The way in which a resource's reservations are written in a message."""
 
     REFINED = auto()
-    """The stack in `reservations`. For frameworks with RESERVATION_REFINEMENT, and among master and agents."""
+    """The whole stack, in `reservations`. Used by master and agents, and for frameworks with RESERVATION_REFINEMENT."""
     SIMPLE = auto()
-    """`role` and `reservation`, which cannot express several levels. For other frameworks."""
+    """The older fields `role` and `reservation`, which can express only one level. Used for other frameworks."""
     ENDPOINT = auto()
-    """Both, as far as possible. In the operator API and the older endpoints."""
+    """Both of the above, as far as possible. Used in the operator API and the older HTTP endpoints."""
 
 
 class ResourceKind(msgspec.Struct, frozen=True, cache_hash=True, gc=False):
-    """The identity of a resource. It caches its hash, which is needed often."""
+    """All properties of a resource except its amount. It caches its hash, because it is often a dictionary key."""
 
     name: str
     type: Value.Type
@@ -40,16 +46,17 @@ class ResourceKind(msgspec.Struct, frozen=True, cache_hash=True, gc=False):
     disk: Disk | None = None
     revocable: bool = False
     shared: int | None = None
-    """Set for a shared volume: its size in thousandths. The amount counts its copies instead."""
+    """For a shared volume, its size in thousandths. The amount of such a volume counts its copies instead."""
     provider: str | None = None
 
     @property
     def role(self) -> str | None:
-        """The role that it is reserved to."""
+        """The role that the resource is reserved for, or None."""
         return self.reservations[-1].role if self.reservations else None
 
     @property
     def dynamic(self) -> bool:
+        """Whether its last reservation is dynamic: made by a framework or an operator, and not by the agent's flags."""
         return bool(self.reservations) and self.reservations[-1].type is _DYNAMIC
 
     @property
@@ -75,12 +82,14 @@ class ResourceKind(msgspec.Struct, frozen=True, cache_hash=True, gc=False):
         return self.type is Value.Type.SCALAR
 
     def allocatable_to(self, role: str) -> bool:
-        """Check that it is unreserved, or reserved to that role or one above it."""
+        """Return whether the resource is unreserved, or is reserved for this role or for one of its ancestors."""
         mine = self.role
         return mine is None or mine == role or is_below(role, mine)
 
     def quantity(self, amount: Amount) -> int:
-        """Return the thousandths of a scalar, counting copies of a shared volume once; 0 for others."""
+        """Return the size of a scalar in thousandths, or 0 for ranges and sets. Copies of a shared volume count
+        once.
+        """
         if self.shared is not None:
             return self.shared
         return amount if isinstance(amount, int) else 0
@@ -88,7 +97,7 @@ class ResourceKind(msgspec.Struct, frozen=True, cache_hash=True, gc=False):
 
 @lru_cache(maxsize=65536)
 def _unique(kind: ResourceKind) -> ResourceKind:
-    """Return one object for all equal kinds: a dictionary finds an identical key without comparing fields."""
+    """Return the same object for all equal kinds, because a dictionary finds an identical key without comparing it."""
     return kind
 
 
@@ -102,14 +111,14 @@ def reserved_as(kind: ResourceKind, reservations: tuple[Reservation, ...]) -> Re
 
 
 def without_volume(kind: ResourceKind) -> ResourceKind:
-    """Return the disk space that a persistent volume was made of."""
+    """Return the kind of the disk space that a persistent volume was made from."""
     assert kind.disk is not None
     disk = msgspec.structs.replace(kind.disk, persistence=None, volume=None) if kind.disk.source else None
     return msgspec.structs.replace(kind, disk=disk, shared=None)
 
 
 def split(resource: Resource) -> tuple[ResourceKind, Amount]:
-    """Split a valid resource, in any form, into its kind and amount."""
+    """Return the kind and the amount of a valid `Resource` message, whichever form its reservations have."""
     amount: Amount
     shared = None
     if resource.scalar is not None:
@@ -120,6 +129,7 @@ def split(resource: Resource) -> tuple[ResourceKind, Amount]:
         amount = Ranges.of((part.begin, part.end) for part in resource.ranges.range)
     else:
         amount = Items(resource.set.item if resource.set else ())
+
     kind = ResourceKind(
         name=resource.name,
         type=resource.type,
@@ -134,6 +144,7 @@ def split(resource: Resource) -> tuple[ResourceKind, Amount]:
 
 
 def _stack(resource: Resource) -> tuple[Reservation, ...]:
+    """Return a message's reservations as a stack, converting the older fields `role` and `reservation` if necessary."""
     if resource.reservations or resource.role in (None, UNRESERVED):
         return resource.reservations
     if resource.reservation is None:
@@ -142,7 +153,10 @@ def _stack(resource: Resource) -> tuple[Reservation, ...]:
 
 
 def message(kind: ResourceKind, amount: Amount, form: Form) -> Resource:
-    """Create the message. Raises ResourcesError if the form cannot express the reservation."""
+    """Return the `Resource` message for a kind and an amount, with its reservations written in the given form.
+
+    Raise ResourcesError if the form is SIMPLE and there are several levels of reservation.
+    """
     role: str | None = None
     reservation: Reservation | None = None
     reservations = kind.reservations
@@ -154,6 +168,7 @@ def message(kind: ResourceKind, amount: Amount, form: Form) -> Resource:
         if len(reservations) > 1:
             raise ResourcesError("Invalid resource format conversion: the resource has refined reservations")
         reservations = ()
+
     scalar = kind.shared if kind.shared is not None else amount
     return Resource(
         name=kind.name,
@@ -175,7 +190,7 @@ def message(kind: ResourceKind, amount: Amount, form: Form) -> Resource:
 
 
 def text(kind: ResourceKind, amount: Amount) -> str:
-    """Describe it as Mesos does in its messages: `disk(allocated: r)(reservations: [(STATIC,r)])[id:path]:100`."""
+    """Format a resource as Mesos does in errors: `disk(allocated: r)(reservations: [(STATIC,r)])[id:path]:100`."""
     parts = [kind.name]
     if kind.allocated is not None:
         parts.append(f"(allocated: {kind.allocated})")
@@ -184,6 +199,7 @@ def text(kind: ResourceKind, amount: Amount) -> str:
     if kind.disk:
         parts.append(f"[{_disk_text(kind.disk)}]")
     parts.append("{REV}" if kind.revocable else "")
+
     if kind.shared is not None:
         return "".join([*parts, f"<SHARED>:{scalar_text(kind.shared)}<{amount}>"])
     return "".join([*parts, ":", scalar_text(amount) if isinstance(amount, int) else str(amount)])

@@ -1,4 +1,9 @@
-"""The effects of RESERVE, UNRESERVE, CREATE, DESTROY, GROW_VOLUME and SHRINK_VOLUME on resources."""
+"""Computes how Mesos' operations on offers change an agent's resources.
+
+RESERVE, UNRESERVE, CREATE (a persistent volume), DESTROY, GROW_VOLUME and SHRINK_VOLUME each turn some resources into
+others. `list_conversions` expresses an operation as `Conversion` objects, which can then be applied to any `Resources`,
+such as an offer or an agent's total.
+"""
 
 from __future__ import annotations
 
@@ -16,15 +21,15 @@ _Type = Offer.Operation.Type
 
 
 class Conversion(NamedTuple):
-    """Turns the resources `consumed` into `converted`."""
+    """A change that replaces the resources `consumed` by `converted`."""
 
     consumed: Resources
     converted: Resources
     last_copy: bool = False
-    """Nothing of `consumed` may be left afterwards (for a shared volume that is destroyed)."""
+    """Whether no further copy of `consumed` may exist. It is set for destroying a shared volume."""
 
     def apply(self, resources: Resources) -> Resources:
-        """Convert. Raises ResourcesError if the resources to consume are missing."""
+        """Return the resources after the conversion. Raise ResourcesError if they do not contain what it consumes."""
         if not resources.contains(self.consumed):
             raise ResourcesError(f"{resources} does not contain {self.consumed}")
         rest = resources - self.consumed
@@ -40,15 +45,17 @@ class Conversion(NamedTuple):
 
 
 def apply(resources: Resources, conversions: Iterable[Conversion]) -> Resources:
-    """Apply several conversions in order. Raises ResourcesError."""
+    """Return the resources after all conversions, in order. Raise ResourcesError if one cannot be applied."""
     for conversion in conversions:
         resources = conversion.apply(resources)
     return resources
 
 
 def with_checkpointed(resources: Iterable[Resource], checkpointed: Iterable[Resource]) -> Resources:
-    """Return an agent's resources with its dynamic reservations and volumes. Raises ResourcesError if these do not
-    fit."""
+    """Return an agent's configured resources with its saved dynamic reservations and persistent volumes applied.
+
+    Raise ResourcesError if those do not fit into the resources.
+    """
     total = Resources.of(resources)
     for resource in checkpointed:
         made = Resources.of([resource])
@@ -57,7 +64,7 @@ def with_checkpointed(resources: Iterable[Resource], checkpointed: Iterable[Reso
 
 
 def unclaimed(resources: Resources) -> Resources:
-    """Return what resources were before they were allocated, reserved dynamically or made into volumes."""
+    """Return the resources as they were before they were allocated, reserved dynamically or made into volumes."""
     base = resources.unallocated().without_volumes()
     while reserved := base.checkpointed():
         base = base - reserved + reserved.pop_reservation()
@@ -65,9 +72,9 @@ def unclaimed(resources: Resources) -> Resources:
 
 
 def covering(resources: Resources, held: Resources) -> Resources:
-    """Return an agent's resources, enlarged just enough to contain those that are `held`.
+    """Return an agent's resources, enlarged just enough to contain what the resources `held` were made from.
 
-    A MOUNT disk cannot be split, so it keeps the size with which it is held.
+    A MOUNT disk cannot be split, so it gets exactly the size that it has in `held`.
     """
     missing = unclaimed(held) - resources
     resized = {kind for kind, _ in missing.items() if kind.whole}
@@ -75,9 +82,10 @@ def covering(resources: Resources, held: Resources) -> Resources:
 
 
 def conversions(operation: Offer.Operation) -> tuple[Conversion, ...]:
-    """Return the conversions of an operation; none for LAUNCH and LAUNCH_GROUP.
+    """Return the conversions that an operation consists of. LAUNCH and LAUNCH_GROUP have none.
 
-    Raises ResourcesError if it is malformed or of another type. Does not check whether the framework may do it.
+    Raise ResourcesError if the operation is malformed or its type is not supported. This does not check whether the
+    framework is allowed to perform it.
     """
     try:
         return tuple(_conversions(operation))
@@ -86,10 +94,12 @@ def conversions(operation: Offer.Operation) -> tuple[Conversion, ...]:
 
 
 def _conversions(operation: Offer.Operation) -> Iterator[Conversion]:
+    """Yield the conversions of an operation, which usually has one for each resource that it lists."""
     match operation.type:
         case _Type.LAUNCH | _Type.LAUNCH_GROUP:
             pass
         case _Type.RESERVE if operation.reserve:
+            # With `source`, the operation changes an existing reservation instead of adding one.
             if operation.reserve.source:
                 yield Conversion(Resources.of(operation.reserve.source), Resources.of(operation.reserve.resources))
                 return
@@ -120,6 +130,10 @@ def _conversions(operation: Offer.Operation) -> Iterator[Conversion]:
 
 
 def _dynamic(resources: tuple[Resource, ...], unreserved: str) -> Iterator[Resources]:
+    """Yield each resource, after checking that it is reserved dynamically.
+
+    Raise ResourcesError otherwise, with `unreserved_message` if the resource is not reserved at all.
+    """
     for resource in resources:
         reserved = Resources.of((resource,))
         if reserved.unreserved():
@@ -130,6 +144,7 @@ def _dynamic(resources: tuple[Resource, ...], unreserved: str) -> Iterator[Resou
 
 
 def _volumes(resources: tuple[Resource, ...]) -> Iterator[Resources]:
+    """Yield each resource, after checking that it is a persistent volume. Raise ResourcesError otherwise."""
     for resource in resources:
         if resource.disk is None:
             raise ResourcesError("Missing 'disk'")

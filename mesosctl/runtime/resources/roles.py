@@ -1,4 +1,8 @@
-"""Names of roles: which ones Mesos allows, and their hierarchy (`eng/web` is below `eng`)."""
+"""Validates the names of Mesos roles, and compares them.
+
+A role is a name under which frameworks get resources and reserve them. Slashes arrange roles in a hierarchy: `eng/web`
+is below `eng`. The special role `*` stands for resources that are not reserved.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +16,7 @@ def check_role(role: str) -> None:
     """Raise ResourcesError, with Mesos' message, if a role's name is not valid."""
     if role == UNRESERVED:
         return
+
     if not role:
         raise ResourcesError("Empty role name is invalid")
     if role.startswith("/"):
@@ -20,6 +25,7 @@ def check_role(role: str) -> None:
         raise ResourcesError(f"Role '{role}' cannot end with a slash")
     if "//" in role:
         raise ResourcesError(f"Role '{role}' cannot contain two adjacent slashes")
+
     for component in role.split("/"):
         if component in (".", "..", "*"):
             raise ResourcesError(f"Role '{role}' cannot include '{component}' as a component")

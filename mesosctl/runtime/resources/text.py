@@ -1,4 +1,8 @@
-"""Parses resources in the syntax of flags: `cpus:4;mem:8192;ports:[31000-32000];disk(role):100`, or a JSON array."""
+"""Parses the text in which flags such as the agent's `--resources` describe Mesos resources.
+
+The text is either a list such as `cpus:4;mem:8192;ports:[31000-32000];disk(role):100`, where parentheses reserve a
+resource for a role, or a JSON array of `Resource` messages.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,10 @@ _DIGITS = re.compile(r"[0-9]+")
 
 
 def parse(text: str, default_role: str) -> list[Resource]:
-    """Parse and validate resources of a flag. Those without a role get the default one. Raises ResourcesError."""
+    """Parse and validate the resources in a flag's value. Raise ResourcesError if it is invalid.
+
+    A resource that names no role gets `default_role`.
+    """
     resources = list(_of_json(text, default_role) or _of_text(text, default_role))
     types: dict[str, Value.Type] = {}
     for resource in resources:
@@ -33,7 +40,9 @@ def parse(text: str, default_role: str) -> list[Resource]:
 
 
 def _check_flag(resource: Resource) -> None:
-    """Refuse resources that cannot exist before the agent runs."""
+    """Raise ResourcesError for a volume, a revocable resource or a dynamic reservation, which only arise at run
+    time.
+    """
     if resource.disk is not None and resource.disk.persistence is not None:
         raise ResourcesError("Persistent volumes cannot be specified at the command line")
     if resource.revocable is not None:
@@ -50,7 +59,7 @@ def _check_flag(resource: Resource) -> None:
 
 
 def _of_json(text: str, default_role: str) -> Iterator[Resource] | None:
-    """Return None if the text is not a JSON array."""
+    """Return the resources in a JSON array, or None if the text is not one."""
     try:
         entries = json.loads(text)
     except ValueError:
@@ -69,10 +78,12 @@ def _of_entry(entry: object, default_role: str) -> Resource:
 
 
 def _of_text(text: str, default_role: str) -> Iterator[Resource]:
+    """Yield the resources in a list of `name:value` or `name(role):value`, separated by semicolons."""
     for token in filter(None, text.split(";")):
         parts = [part for part in token.split(":") if part]
         if len(parts) != 2:
             raise ResourcesError(f"Bad value for resources, missing or extra ':' in {token}")
+
         name, role = parts[0].strip(), default_role
         if "(" in name:
             name, _, rest = name.partition("(")
@@ -80,6 +91,7 @@ def _of_text(text: str, default_role: str) -> Iterator[Resource]:
             if not closed or ")" in name:
                 raise ResourcesError(f"Bad value for resources, mismatched parentheses in {token}")
             name, role = name.strip(), role.strip()
+
         yield _resource(name, parts[1], role)
 
 
@@ -94,29 +106,35 @@ def _resource(name: str, value: str, role: str) -> Resource:
 
 
 def _value(text: str) -> Value:
+    """Parse a value without spaces: ranges in `[…]`, a set in `{…}`, a number, or else plain text."""
     if not text:
         raise ResourcesError("Expecting non-empty string")
     if any(not _balanced(text, *brackets) for brackets in ("{}", "[]", "()")):
         raise ResourcesError("Mismatched brackets")
+
     if text.startswith("["):
         return Value(Value.Type.RANGES, ranges=_ranges([t for t in re.split(r"[\[\]\-,\n]", text) if t]))
     if "[" in text:
         raise ResourcesError("Unexpected '[' found")
+
     if text.startswith("{"):
         return Value(Value.Type.SET, set=Value.Set(tuple(t for t in re.split(r"[{},\n]", text) if t)))
     if "{" in text:
         raise ResourcesError("Unexpected '{' found")
+
     if _NUMBER.fullmatch(text):
         return Value(Value.Type.SCALAR, scalar=Value.Scalar(float(text)))
     return Value(Value.Type.TEXT, text=Value.Text(text))
 
 
 def _ranges(tokens: list[str]) -> Value.Ranges:
+    """Return the ranges whose first and last values alternate in `tokens`, joining those that overlap or touch."""
     if len(tokens) % 2:
         raise ResourcesError('Expecting one or more "ranges"')
     for begin, end in zip(tokens[::2], tokens[1::2], strict=True):
         if not (_DIGITS.fullmatch(begin) and _DIGITS.fullmatch(end)):
             raise ResourcesError(f"Expecting non-negative integers in '{end}'")
+
     joined = Ranges.of((int(b), int(e)) for b, e in zip(tokens[::2], tokens[1::2], strict=True))
     return Value.Ranges(tuple(Value.Range(*bounds) for bounds in joined.bounds))
 

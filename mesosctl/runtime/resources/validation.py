@@ -1,4 +1,9 @@
-"""Validates resources, with Mesos' checks in its order, and its messages."""
+"""Validates a single Mesos `Resource` message.
+
+The checks run in the same order as in Apache Mesos, and give the same error messages. A resource can state its
+reservation in two forms: in the older fields `role` and `reservation`, or as a stack in `reservations`, where each
+level refines the one before it to a sub-role. If it uses both, they must agree.
+"""
 
 from __future__ import annotations
 
@@ -13,17 +18,19 @@ _TYPES = Reservation.Type
 
 
 def check(resource: Resource) -> None:
-    """Raises ResourcesError."""
+    """Raise ResourcesError if the resource's name, value, disk, reservations or sharing are invalid."""
     if not resource.name:
         raise ResourcesError("Empty resource name")
     _check_value(resource)
     if resource.disk is not None:
         _check_disk(resource.name, resource.disk)
+
     if resource.reservations:
         _check_stack(resource.reservations)
         _check_both_forms(resource)
     else:
         _check_simple(resource)
+
     if resource.shared is not None:
         if resource.name != "disk":
             raise ResourcesError(f"Resource {resource.name} cannot be shared")
@@ -32,6 +39,7 @@ def check(resource: Resource) -> None:
 
 
 def _check_value(resource: Resource) -> None:
+    """Check that the resource has exactly the one value that its type calls for, and that this value is valid."""
     values = {
         Value.Type.SCALAR: resource.scalar,
         Value.Type.RANGES: resource.ranges,
@@ -41,6 +49,7 @@ def _check_value(resource: Resource) -> None:
         raise ResourcesError("Unsupported resource type")
     if [kind for kind, value in values.items() if value is not None] != [resource.type]:
         raise ResourcesError(f"Invalid {resource.type.lower()} resource")
+
     if resource.scalar is not None:
         value = resource.scalar.value
         if not abs(value) < LARGEST:
@@ -62,10 +71,12 @@ def _check_ranges(ranges: Value.Ranges) -> None:
 
 
 def _check_disk(name: str, disk: Disk) -> None:
+    """Check a resource's `disk` field, which only the resource `disk` may have, and the source of that disk."""
     if name != "disk":
         raise ResourcesError(f"DiskInfo should not be set for {name} resource")
     if disk.volume is not None and disk.volume.source is not None:
         raise ResourcesError("Expecting 'source' to be unset for the volume of a disk")
+
     source = disk.source
     if source is None:
         return
@@ -79,9 +90,10 @@ def _check_disk(name: str, disk: Disk) -> None:
 
 
 def _check_simple(resource: Resource) -> None:
-    """Check the form with `role` and `reservation`."""
+    """Check a reservation that is written only in the older fields `role` and `reservation`."""
     role = UNRESERVED if resource.role is None else resource.role
     check_role(role)
+
     reservation = resource.reservation
     if reservation is None:
         return
@@ -95,6 +107,7 @@ def _check_simple(resource: Resource) -> None:
 
 
 def _check_stack(stack: tuple[Reservation, ...]) -> None:
+    """Check each reservation in `reservations`, and that each further one is dynamic and for a sub-role."""
     for reservation in stack:
         if reservation.type is None:
             raise ResourcesError("Invalid reservation: 'Resource.ReservationInfo.type' field must be set.")
@@ -103,6 +116,7 @@ def _check_stack(stack: tuple[Reservation, ...]) -> None:
         check_role(reservation.role)
         if reservation.role == UNRESERVED:
             raise ResourcesError('Invalid reservation: role "*" cannot be reserved')
+
     for above, below in itertools.pairwise(stack):
         if below.type is _TYPES.STATIC:
             raise ResourcesError("Invalid refined reservation: A refined reservation cannot be STATIC")
@@ -110,12 +124,17 @@ def _check_stack(stack: tuple[Reservation, ...]) -> None:
             raise ResourcesError(
                 f"Invalid refined reservation: role '{below.role}' is not a refinement of '{above.role}'"
             )
+
     if any(reservation.type is _TYPES.UNKNOWN for reservation in stack):
         raise ResourcesError("Unsupported 'Resource.ReservationInfo.Type'")
 
 
 def _check_both_forms(resource: Resource) -> None:
-    """If `reservations` is set, `role` and `reservation` must agree with it."""
+    """Check that the older fields `role` and `reservation`, if they are set, agree with the stack in `reservations`.
+
+    They must not be set if the stack has several levels. With a single level, the role must be the same. If that level
+    is dynamic, the principal and the labels must be the same too.
+    """
     stack, role, reservation = resource.reservations, resource.role, resource.reservation
     if len(stack) > 1:
         for name, value in (("role", role), ("reservation", reservation)):
@@ -125,12 +144,14 @@ def _check_both_forms(resource: Resource) -> None:
                     " there is more than one reservation in 'Resource.reservations'"
                 )
         return
+
     only = stack[0]
     if role is not None and role != only.role:
         raise ResourcesError(
             f"Invalid resource format: 'Resource.role' field with '{role}' does not match the role"
             f" '{only.role}' in 'Resource.reservations'"
         )
+
     if only.type is _TYPES.STATIC:
         if reservation is not None:
             raise ResourcesError(
@@ -138,6 +159,7 @@ def _check_both_forms(resource: Resource) -> None:
                 " 'Resource.reservations' is STATIC"
             )
         return
+
     if (role is None) != (reservation is None):
         raise ResourcesError(
             "Invalid resource format: 'Resource.role' and 'Resource.reservation' must either be both set or both"
@@ -145,6 +167,7 @@ def _check_both_forms(resource: Resource) -> None:
         )
     if reservation is None:
         return
+
     if (reservation.principal or "") != (only.principal or ""):
         raise ResourcesError(
             f"Invalid resource format: 'Resource.reservation.principal' field with '{reservation.principal or ''}'"

@@ -1,4 +1,8 @@
-"""Takes what an agent withholds out of the resources that the master offers."""
+"""Removes the resources that an agent withholds from those that the Mesos master offers to frameworks.
+
+An agent can tell the master, in a `Withheld` message, that some of its ports or MOUNT disks, or all its resources,
+cannot be used at present.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +13,11 @@ from mesosctl.runtime.resources.kinds import ResourceKind
 
 
 def without_withheld(resources: Resources, withheld: Withheld) -> Resources:
-    """Volumes and dynamically reserved ports stay: their task cannot go elsewhere, and should learn why it fails."""
+    """Return the resources without those that the agent withholds.
+
+    Unless everything is withheld, persistent volumes and dynamically reserved ports are kept. Their task cannot run
+    anywhere else, so it should be launched, and report why it fails.
+    """
     if withheld.everything:
         return Resources()
 
@@ -24,7 +32,7 @@ def without_withheld(resources: Resources, withheld: Withheld) -> Resources:
 
 
 def disks_of_volumes(resources: Resources) -> frozenset[str]:
-    """Return the roots of the MOUNT disks that are persistent volumes."""
+    """Return the mount points of the MOUNT disks that hold persistent volumes."""
     return frozenset(root for kind, _ in resources.items() if kind.volume and (root := _mount_root(kind)))
 
 
