@@ -75,8 +75,8 @@ def match_whole(pattern: str, text: str) -> MatchOutcome:
 
     The outcome of a slow match is cached, so that its time is spent only once. A timeout is logged.
     """
-    if known := _costly.get((pattern, text)):
-        return known
+    if cached := _costly.get((pattern, text)):
+        return cached
 
     began = time.thread_time()
     compiled = _compiled(pattern)

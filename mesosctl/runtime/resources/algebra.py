@@ -51,8 +51,8 @@ class Resources:
         amounts: dict[ResourceKind, Amount] = {}
         for part in parts:
             for kind, amount in part.items():
-                have = amounts.get(kind)
-                amounts[kind] = amount if have is None else plus(have, amount)
+                subtotal = amounts.get(kind)
+                amounts[kind] = amount if subtotal is None else plus(subtotal, amount)
         return _made(amounts)
 
     @classmethod
@@ -100,10 +100,10 @@ class Resources:
 
         amounts = dict(self._amounts)
         for kind, amount in other._amounts.items():
-            have = amounts.get(kind)
-            if have is None or (kind.whole and have != amount):
+            available = amounts.get(kind)
+            if available is None or (kind.whole and available != amount):
                 continue
-            if rest := minus(have, amount):
+            if rest := minus(available, amount):
                 amounts[kind] = rest
             else:
                 del amounts[kind]
@@ -111,16 +111,18 @@ class Resources:
 
     def contains(self, other: Resources) -> bool:
         """Return whether all of `other` is included. An indivisible resource must have exactly the same amount."""
-        have = self._amounts
+        available = self._amounts
         for kind, amount in other._amounts.items():
-            if kind not in have or (have[kind] != amount if kind.whole else not covers(have[kind], amount)):
+            if kind not in available or (
+                available[kind] != amount if kind.whole else not covers(available[kind], amount)
+            ):
                 return False
         return True
 
     # Selecting parts.
 
-    def filter(self, wanted: Callable[[ResourceKind], bool]) -> Resources:
-        return _made({kind: amount for kind, amount in self._amounts.items() if wanted(kind)})
+    def filter(self, predicate: Callable[[ResourceKind], bool]) -> Resources:
+        return _made({kind: amount for kind, amount in self._amounts.items() if predicate(kind)})
 
     def map(self, change: Callable[[ResourceKind, Amount], Amount]) -> Resources:
         """Return the resources with each amount replaced by `change(kind, amount)`. Empty amounts are dropped."""
@@ -180,13 +182,13 @@ class Resources:
 
     def without_volumes(self) -> Resources:
         """Return the resources with each persistent volume turned back into the disk space that it was made from."""
-        made: dict[ResourceKind, Amount] = {}
+        amounts: dict[ResourceKind, Amount] = {}
         for kind, amount in self._amounts.items():
             if kind.volume:
                 amount = kind.quantity(amount)
                 kind = kinds.without_volume(kind)
-            made[kind] = plus(made[kind], amount) if kind in made else amount
-        return _made(made)
+            amounts[kind] = plus(amounts[kind], amount) if kind in amounts else amount
+        return _made(amounts)
 
     # Totals by name, regardless of reservations and other properties.
 
@@ -223,11 +225,11 @@ class Resources:
         """Return the resources with each kind replaced by `change(kind)`. Amounts whose kinds become equal are
         added.
         """
-        made: dict[ResourceKind, Amount] = {}
+        amounts: dict[ResourceKind, Amount] = {}
         for kind, amount in self._amounts.items():
-            new = change(kind)
-            made[new] = plus(made[new], amount) if new in made else amount
-        return _made(made)
+            new_kind = change(kind)
+            amounts[new_kind] = plus(amounts[new_kind], amount) if new_kind in amounts else amount
+        return _made(amounts)
 
     def _by(self, key: Callable[[ResourceKind], str | None]) -> dict[str, Resources]:
         """Split the resources by `key(kind)`, leaving out those for which it is None."""
@@ -240,9 +242,9 @@ class Resources:
 
 def _made(amounts: dict[ResourceKind, Amount]) -> Resources:
     """Create a `Resources` that uses this dictionary without copying it."""
-    made = Resources()
-    made._amounts = amounts
-    return made
+    resources = Resources()
+    resources._amounts = amounts
+    return resources
 
 
 def _printed(resource: Resource) -> str:

@@ -65,18 +65,18 @@ class Ranges:
         return Ranges.of(self.bounds + other.bounds)
 
     def __sub__(self, other: Ranges) -> Ranges:
-        left: list[tuple[int, int]] = []
+        remaining: list[tuple[int, int]] = []
         # Cut the other ranges out of each range from left to right. `begin` moves to the start of what is left.
         for begin, end in self.bounds:
             for low, high in other.bounds:
                 if high < begin or low > end:
                     continue
                 if begin < low:
-                    left.append((begin, low - 1))
+                    remaining.append((begin, low - 1))
                 begin = high + 1
             if begin <= end:
-                left.append((begin, end))
-        return Ranges(tuple(left))
+                remaining.append((begin, end))
+        return Ranges(tuple(remaining))
 
     def __ge__(self, other: Ranges) -> bool:
         return all(any(low <= begin and end <= high for low, high in self.bounds) for begin, end in other.bounds)

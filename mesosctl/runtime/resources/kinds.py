@@ -83,8 +83,8 @@ class ResourceKind(msgspec.Struct, frozen=True, cache_hash=True, gc=False):
 
     def allocatable_to(self, role: str) -> bool:
         """Return whether the resource is unreserved, or is reserved for this role or for one of its ancestors."""
-        mine = self.role
-        return mine is None or mine == role or is_below(role, mine)
+        reserved_role = self.role
+        return reserved_role is None or reserved_role == role or is_below(role, reserved_role)
 
     def quantity(self, amount: Amount) -> int:
         """Return the size of a scalar in thousandths, or 0 for ranges and sets. Copies of a shared volume count
@@ -215,7 +215,11 @@ def _reservation_text(reservation: Reservation) -> str:
 
 
 def labels_text(labels: Labels) -> str:
-    return "{" + ", ".join(f"{x.key}: {x.value}" if x.value is not None else x.key for x in labels.labels) + "}"
+    return (
+        "{"
+        + ", ".join(f"{label.key}: {label.value}" if label.value is not None else label.key for label in labels.labels)
+        + "}"
+    )
 
 
 def _disk_text(disk: Disk) -> str:

@@ -58,8 +58,8 @@ def with_checkpointed(resources: Iterable[Resource], checkpointed: Iterable[Reso
     """
     total = Resources.of(resources)
     for resource in checkpointed:
-        made = Resources.of([resource])
-        total = Conversion(unclaimed(made), made).apply(total)
+        claimed = Resources.of([resource])
+        total = Conversion(unclaimed(claimed), claimed).apply(total)
     return total
 
 
@@ -129,7 +129,7 @@ def _conversions(operation: Offer.Operation) -> Iterator[Conversion]:
             raise ResourcesError("Operation not supported")
 
 
-def _dynamic(resources: tuple[Resource, ...], unreserved: str) -> Iterator[Resources]:
+def _dynamic(resources: tuple[Resource, ...], unreserved_message: str) -> Iterator[Resources]:
     """Yield each resource, after checking that it is reserved dynamically.
 
     Raise ResourcesError otherwise, with `unreserved_message` if the resource is not reserved at all.
@@ -137,7 +137,7 @@ def _dynamic(resources: tuple[Resource, ...], unreserved: str) -> Iterator[Resou
     for resource in resources:
         reserved = Resources.of((resource,))
         if reserved.unreserved():
-            raise ResourcesError(unreserved)
+            raise ResourcesError(unreserved_message)
         if any(not kind.dynamic for kind, _ in reserved.items()):
             raise ResourcesError("Missing 'reservation'")
         yield reserved

@@ -145,14 +145,14 @@ def _check_both_forms(resource: Resource) -> None:
                 )
         return
 
-    only = stack[0]
-    if role is not None and role != only.role:
+    single = stack[0]
+    if role is not None and role != single.role:
         raise ResourcesError(
             f"Invalid resource format: 'Resource.role' field with '{role}' does not match the role"
-            f" '{only.role}' in 'Resource.reservations'"
+            f" '{single.role}' in 'Resource.reservations'"
         )
 
-    if only.type is _TYPES.STATIC:
+    if single.type is _TYPES.STATIC:
         if reservation is not None:
             raise ResourcesError(
                 "Invalid resource format: 'Resource.reservation' must not be set if the single reservation in"
@@ -168,14 +168,15 @@ def _check_both_forms(resource: Resource) -> None:
     if reservation is None:
         return
 
-    if (reservation.principal or "") != (only.principal or ""):
+    if (reservation.principal or "") != (single.principal or ""):
         raise ResourcesError(
             f"Invalid resource format: 'Resource.reservation.principal' field with '{reservation.principal or ''}'"
-            f" does not match the principal '{only.principal or ''}' in 'Resource.reservations'"
+            f" does not match the principal '{single.principal or ''}' in 'Resource.reservations'"
         )
-    mine, theirs = (labels_text(x.labels) if x.labels else "{}" for x in (reservation, only))
-    if mine != theirs:
+    outer = labels_text(reservation.labels) if reservation.labels else "{}"
+    stacked = labels_text(single.labels) if single.labels else "{}"
+    if outer != stacked:
         raise ResourcesError(
-            f"Invalid resource format: 'Resource.reservation.labels' field with '{mine}' does not match the labels"
-            f" '{theirs}' in 'Resource.reservations'"
+            f"Invalid resource format: 'Resource.reservation.labels' field with '{outer}' does not match the labels"
+            f" '{stacked}' in 'Resource.reservations'"
         )
