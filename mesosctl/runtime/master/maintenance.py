@@ -1,8 +1,9 @@
-"""Manages maintenance: when machines will be unavailable, and which are down (Mesos' docs/maintenance.md).
+"""Manages the Mesos master's maintenance schedule: when machines will be unavailable, and which ones are down.
 
-A machine in the schedule is draining: its offers show the unavailability, and frameworks that use it get inverse
-offers. When an operator takes it down, its agents are removed, and none can register until it is up again. A machine is
-identified by the hostname and the address of its agents.
+Operators set the schedule, as described in Apache Mesos' docs/maintenance.md. A *machine* is identified by the host
+name and IP address of its agents. A machine in the schedule is *draining*: its offers show when it will be unavailable,
+and the frameworks that use it get inverse offers, which ask them to leave. When an operator takes the machine *down*,
+its agents are removed, and none can register until it is brought up again.
 """
 
 from __future__ import annotations
@@ -36,9 +37,15 @@ class Machine(msgspec.Struct, frozen=True):
 
 
 MACHINES = RecordKind("machines", Machine)
+"""The machines' records in the registry, the master's durable storage. The key is `hostname|ip`."""
 
 
 class Maintenance:
+    """Keeps the schedule and applies it to the agents.
+
+    The methods for operator calls only check the call. They return a `RegistryChange`, which the caller commits.
+    """
+
     def __init__(
         self,
         state: State,
@@ -51,8 +58,9 @@ class Maintenance:
         self._inverse_offers = inverse_offers
         self._remove_agent = remove_agent
         self._machines: dict[tuple[str, str], Machine] = {}
+        """The machines in the schedule, by host name and IP address."""
         self._up: set[tuple[str, str]] = set()
-        """Machines that were in the schedule before. Mesos remembers them."""
+        """The machines that have left the schedule. Apache Mesos remembers them too, which changes an error message."""
         state.admitted.append(self._admitted)
 
     def recover(self) -> None:
@@ -63,15 +71,18 @@ class Maintenance:
         )
 
     def schedule(self) -> Schedule:
+        """Return the current schedule, with the machines grouped by maintenance window."""
         windows: dict[int, Window] = {}
         for machine in self._machines.values():
-            assert machine.info.unavailability  # it is in a window
+            # Every machine belongs to a window, which gave it its unavailability.
+            assert machine.info.unavailability
             window = windows.setdefault(machine.window, Window(machine.info.unavailability))
             machine_ids = (*window.machine_ids, machine.info.id)
             windows[machine.window] = msgspec.structs.replace(window, machine_ids=machine_ids)
         return Schedule(tuple(windows.values()))
 
     def status(self) -> ClusterStatus:
+        """Return the draining machines, with the frameworks' answers to their inverse offers, and the down machines."""
         draining, down = [], []
         for key, machine in self._machines.items():
             if machine.info.mode is _Mode.DOWN:
@@ -83,7 +94,10 @@ class Maintenance:
         return ClusterStatus(tuple(draining), tuple(down))
 
     def update(self, schedule: Schedule) -> RegistryChange:
-        """Replace the schedule. Raises Refusal (400)."""
+        """Return the change that replaces the schedule. Machines that are down stay down, and new ones are draining.
+
+        Raises Refusal (400) if the schedule is invalid or leaves out a machine that is down.
+        """
         new: dict[tuple[str, str], Machine] = {}
         for number, window in enumerate(schedule.windows):
             if not window.machine_ids:
@@ -95,30 +109,39 @@ class Maintenance:
                 key = machine_key(machine_id)
                 mode = self._machines[key].info.mode if key in self._machines else _Mode.DRAINING
                 new[key] = Machine(MachineInfo(machine_id, mode, window.unavailability), number)
+
         for key, machine in self._machines.items():
             if machine.info.mode is _Mode.DOWN and key not in new:
                 name = _name(machine.info.id)
                 raise Refusal(400, f"Machine '{name}' is deactivated and cannot be removed from the schedule")
+
         return self._change(new)
 
     def start(self, machine_ids: tuple[MachineID, ...]) -> RegistryChange:
-        """Take machines down. Raises Refusal (400)."""
+        """Return the change that takes machines down. Raises Refusal (400) unless all of them are draining."""
         new = dict(self._machines)
         for key, machine in self._named(machine_ids, _Mode.DRAINING, "brought down"):
             new[key] = msgspec.structs.replace(machine, info=msgspec.structs.replace(machine.info, mode=_Mode.DOWN))
         return self._change(new)
 
     def stop(self, machine_ids: tuple[MachineID, ...]) -> RegistryChange:
-        """Bring machines up again and remove them from the schedule. Raises Refusal (400)."""
+        """Return the change that brings machines up again and removes them from the schedule.
+
+        Raises Refusal (400) unless all of them are down.
+        """
         up = {key for key, _ in self._named(machine_ids, _Mode.DOWN, "brought up")}
         return self._change({key: machine for key, machine in self._machines.items() if key not in up})
 
     def _named(
         self, machine_ids: tuple[MachineID, ...], mode: MachineInfo.Mode, what: str
     ) -> Iterable[tuple[tuple[str, str], Machine]]:
-        """Find the machines with these ids. Raises Refusal (400) if one is not in that mode."""
+        """Return the key and the record of each machine with one of these ids.
+
+        Raises Refusal (400) if a machine is not scheduled or not in `mode`. `action` is a phrase for that message.
+        """
         if not machine_ids:
             raise Refusal(400, "List of machines is empty")
+
         machines: dict[tuple[str, str], Machine] = {}
         for machine_id in machine_ids:
             _check(machine_id, machines)
@@ -132,6 +155,7 @@ class Maintenance:
         return machines.items()
 
     def _change(self, new: dict[tuple[str, str], Machine]) -> RegistryChange:
+        """Return the change that stores the records which differ in `new`, and then applies the new schedule."""
         old = self._machines
         records = [
             Record(MACHINES, "|".join(key), new.get(key)) for key in {**old, **new} if old.get(key) != new.get(key)
@@ -139,14 +163,21 @@ class Maintenance:
         return RegistryChange(tuple(records), lambda: self._replace(new))
 
     def _replace(self, machines: dict[tuple[str, str], Machine]) -> None:
+        """Make `machines` the current schedule, and update the agents.
+
+        Agents on machines that are down are removed. Agents whose unavailability has changed are offered anew, so that
+        frameworks learn of it.
+        """
         self._up = (self._up | self._machines.keys()) - machines.keys()
         self._machines = machines
         self._state.down = {key for key, machine in machines.items() if machine.info.mode is _Mode.DOWN}
+
         for agent in [*self._state.agents.values()]:
             if agent.machine in self._state.down:
                 self._state.tell(agent, agent_protocol.Refused(_DOWN))
                 self._remove_agent(agent, _DOWN)
                 continue
+
             before = agent.unavailability
             self._admitted(agent)
             if agent.unavailability != before:
@@ -154,14 +185,17 @@ class Maintenance:
                     self._offers.rescind(offer)
                 self._state.allocator.drop_filters(agent.id)
                 self._offers.allocate_soon(agent.id)
+
         self._inverse_offers.review()
 
     def _admitted(self, agent: RegisteredAgent) -> None:
+        """Copy the unavailability of an agent's machine from the schedule to the agent's record."""
         machine = self._machines.get(agent.machine)
         agent.unavailability = machine.info.unavailability if machine else None
 
 
 def _check(machine_id: MachineID, seen: Iterable[tuple[str, str]]) -> None:
+    """Raise Refusal (400) if a machine id is empty, has an invalid IP address, or is among the `seen` keys."""
     if not machine_id.hostname and not machine_id.ip:
         raise Refusal(400, "Both 'hostname' and 'ip' for a machine are empty")
     if machine_id.ip:

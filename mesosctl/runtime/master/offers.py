@@ -1,8 +1,14 @@
-"""Makes offers of what the allocator allocates, and rescinds them.
+"""Turns the decisions of the Mesos master's allocator into offers to frameworks, and takes offers back.
 
-The allocator counts offered resources as the framework's until the offer is accepted, declined, rescinded or timed out.
-It runs every `allocation_interval`; at the end of the current turn of the event loop, if agents or frameworks come or
-want offers again; and shortly after resources became free.
+An *offer* is a set of one agent's free resources that one framework may use. To *allocate* an agent means to ask the
+allocator who gets its free resources. The allocator counts offered resources as the framework's until the offer is
+accepted, declined, rescinded or timed out.
+
+This module runs the allocator:
+
+- every `allocation_interval`;
+- at the end of the current turn of the event loop, if agents or frameworks arrive or want offers again;
+- shortly after resources have become free.
 """
 
 from __future__ import annotations
@@ -21,20 +27,25 @@ from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.scheduler import Call, Event
 
 _GATHERING_SECONDS = 0.01
-"""How long freed resources wait for others, to be allocated together."""
+"""How long to wait after resources have become free, so that others can be allocated together with them."""
 _SECONDS_PER_AGENT = 0.005
-"""The pause after an allocation of freed resources, for each agent in it. An offer that nobody wants costs master and
-frameworks a millisecond or two, which must not block them when tasks end all the time."""
+"""The pause after an allocation of freed resources, for each agent that it covered.
+
+An offer that nobody wants costs the master and the frameworks a millisecond or two. Without the pause, such offers
+could keep them busy when tasks end all the time.
+"""
 
 
 class Offers:
+    """Schedules allocations, and keeps the records of the outstanding offers."""
+
     def __init__(self, state: State) -> None:
         self._state = state
         state.allocator.freed = self.freed
         self._wanted: set[str] | None = set()
-        """Agents to allocate at the end of this turn. None: all."""
+        """The agents to allocate at the end of this turn of the event loop, or None for all agents."""
         self._scheduled: float | None = None
-        """When the allocation at the end of this turn was requested. None: there is none."""
+        """When the allocation at the end of this turn was requested, or None if none is pending."""
         self._freed: set[str] = set()
         """Agents with freed resources, to allocate soon."""
         self._next_freed = 0.0
@@ -55,14 +66,14 @@ class Offers:
             self._state.clock.after(0, self._allocate_wanted)
 
     def freed(self, agent_id: str) -> None:
-        """Allocate an agent soon, as resources became free there."""
+        """Schedule an allocation of an agent on which resources have become free."""
         if not self._freed:
             wait = max(_GATHERING_SECONDS, self._next_freed - self._state.clock.monotonic())
             self._state.clock.after(wait, self._allocate_freed)
         self._freed.add(agent_id)
 
     def decline(self, framework: Framework, call: Call.Decline) -> None:
-        """Decline offers. Ids that are not (any more) offers of the framework are ignored."""
+        """Handle a DECLINE call. Ids that do not belong to an outstanding offer of the framework are ignored."""
         for offer_id in call.offer_ids:
             offer = framework.offers.get(offer_id.value)
             if offer is not None:
@@ -70,16 +81,23 @@ class Offers:
                 self.give_back(offer, call.filters or Filters())
 
     def give_back(self, offer: MasterOffer, filters: Filters | None = None) -> None:
-        """Remove an offer and free its resources."""
+        """Remove an offer and return its resources to the allocator, without telling the framework.
+
+        `filters` says for how long the framework does not want to be offered these resources again.
+        """
         self.remove(offer)
         self._state.allocator.recover_resources(offer.framework_id, offer.agent_id, offer.resources, filters)
 
     def rescind(self, offer: MasterOffer, *, recover: bool = True, filters: Filters | None = None) -> None:
-        """Rescind an offer. `recover=False`: its agent is not in the allocator any more."""
+        """Take an offer back and send its framework a RESCIND event.
+
+        Pass `recover=False` if the agent is no longer in the allocator, which then cannot take the resources back.
+        """
         if recover:
             self.give_back(offer, filters)
         else:
             self.remove(offer)
+
         event = Event.Rescind(offer_id=OfferID(offer.id))
         framework = self._state.frameworks[offer.framework_id]
         framework.counters["offers", "rescinded"] += 1
@@ -115,11 +133,16 @@ class Offers:
         self._allocate(freed)
 
     def _allocate(self, agent_ids: Iterable[str] | None) -> None:
+        """Run the allocator for these agents, or for all if None, and send each framework its new offers in one
+        event.
+        """
         made: dict[str, list[wire.Offer]] = {}
         began = self._state.clock.monotonic()
-        # Sorted, so that the allocator's shuffle is the only chance, and a seed repeats a simulation.
+        # The ids are sorted so that the allocator's shuffle is the only source of randomness. A simulation can then be
+        # repeated from its seed.
         allocations = self._state.allocator.allocate(None if agent_ids is None else sorted(agent_ids))
         self._state.timings.allocation.add(self._state.clock.monotonic() - began)
+
         for allocation in allocations:
             framework, agent = self._state.frameworks[allocation.framework_id], self._state.agents[allocation.agent_id]
             offer = MasterOffer(
@@ -127,24 +150,32 @@ class Offers:
             )
             self._keep(offer, framework, agent)
             message = offer_message(offer, framework, agent)
+            # Mark the offer if the agent's Docker engine is down, so that frameworks place containers elsewhere.
             if self._state.allocator.withheld(agent.id).containers:
                 message = replace(message, attributes=(*message.attributes, docker_down.ATTRIBUTE))
             made.setdefault(framework.id, []).append(message)
+
         for framework_id, offers in made.items():
             event = Event(type=Event.Type.OFFERS, offers=Event.Offers(offers=tuple(offers)))
             self._state.frameworks[framework_id].counters["offers", "sent"] += len(offers)
             self._state.send(self._state.frameworks[framework_id], event)
 
     def _keep(self, offer: MasterOffer, framework: Framework, agent: RegisteredAgent) -> None:
+        """Add an offer to the master's records, and start its timeout if `offer_timeout` is set."""
         self._state.offers[offer.id] = framework.offers[offer.id] = agent.offers[offer.id] = offer
         if self._state.options.offer_timeout is not None:
             offer.timeout = self._state.clock.after(self._state.options.offer_timeout, lambda: self.rescind(offer))
 
 
 def offer_message(offer: MasterOffer, framework: Framework, agent: RegisteredAgent) -> wire.Offer:
-    """Make the message for a framework. Its capabilities decide on allocations and refined reservations in it."""
+    """Return the protocol message for an offer, in a form that the framework understands.
+
+    Only a MULTI_ROLE framework is told which role the resources are allocated to. The framework's capabilities also
+    determine the format of reservations.
+    """
     multi_role = framework.can(Capability.MULTI_ROLE)
     resources = offer.resources if multi_role else offer.resources.unallocated()
+
     return wire.Offer(
         id=OfferID(offer.id),
         framework_id=framework.framework_id,

@@ -1,7 +1,8 @@
-"""Reports the status of operations that have an id, again and again until the scheduler acknowledges it.
+"""Tells schedulers the result of their offer operations, such as RESERVE or CREATE, in the Mesos master.
 
-Operations on an agent's own resources finish at once, so each has one status, which is final. The unacknowledged ones
-are lost when the master fails: the next one does not know them.
+A scheduler asks for this feedback by giving the operation an id. Operations on an agent's own resources finish at once,
+so each has just one status, which is final. The status of a finished operation is repeated until the scheduler
+acknowledges it. Unacknowledged statuses are kept only in memory, so they are lost when the master fails over.
 """
 
 from __future__ import annotations
@@ -21,25 +22,28 @@ from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.scheduler import Call, Event
 
 _FIRST_SECONDS = 10.0
+"""The delay before an unacknowledged status is first repeated. It doubles each time, up to `_LAST_SECONDS`."""
 _LAST_SECONDS = 600.0
 
 
 @dataclass
 class _Waiting:
-    """An operation whose status is not acknowledged."""
+    """A finished operation whose status has not been acknowledged, with the timer for repeating it."""
 
     operation: wire.Operation
     timer: Timer
 
 
 class Operations:
+    """Sends the statuses of operations, and keeps those that have not been acknowledged."""
+
     def __init__(self, state: State) -> None:
         self._state = state
         self._waiting: dict[tuple[str, str], _Waiting] = {}
-        """By framework and operation."""
+        """The unacknowledged operations, by framework id and operation id."""
 
     def failed(self, framework: Framework, operation: Offer.Operation, agent: RegisteredAgent, problem: str) -> None:
-        """Report that an operation failed. This needs no acknowledgement."""
+        """Count a failed operation and, if it has an id, send its status once. That needs no acknowledgement."""
         count(self._state, operation, OperationState.OPERATION_ERROR)
         if operation.id is not None:
             message = f"{problem}; on agent {agent}"
@@ -48,10 +52,14 @@ class Operations:
     def finished(
         self, framework: Framework, operation: Offer.Operation, agent: RegisteredAgent, converted: tuple[Resource, ...]
     ) -> None:
-        """Report that an operation finished and made these resources."""
+        """Count a finished operation and, if it has an id, send its status until that is acknowledged.
+
+        `converted` are the resources that the operation produced.
+        """
         count(self._state, operation, OperationState.OPERATION_FINISHED)
         if operation.id is None:
             return
+
         identifier = UUID(uuid.uuid4().bytes)
         status = OperationStatus(
             OperationState.OPERATION_FINISHED,
@@ -68,6 +76,7 @@ class Operations:
             agent_id=status.agent_id,
             statuses=(status,),
         )
+
         key = framework.id, operation.id.value
         if before := self._waiting.pop(key, None):
             before.timer.cancel()
@@ -84,23 +93,28 @@ class Operations:
             del self._waiting[key]
 
     def repeat(self, framework_id: str) -> None:
-        """Send the unacknowledged statuses again, as the framework has a new scheduler."""
+        """Send a framework's unacknowledged statuses again, because its scheduler has just subscribed."""
         for key, waiting in [*self._waiting.items()]:
             if key[0] == framework_id:
                 waiting.timer.cancel()
                 self._tell(key, waiting.operation, _FIRST_SECONDS)
 
     def reconcile(self, framework: Framework, call: Call.ReconcileOperations) -> None:
-        """Send the status of these operations, or of all if none is named. Acknowledged ones are unknown."""
+        """Handle RECONCILE_OPERATIONS: send the status of the listed operations, or of all if the list is empty.
+
+        The master forgets an operation when it is acknowledged, and reports it as OPERATION_UNKNOWN afterwards.
+        """
         if not call.operations:
             for (framework_id, _), waiting in self._waiting.items():
                 if framework_id == framework.id:
                     self._send(framework, replace(waiting.operation.latest_status, uuid=None))
+
         for asked in call.operations:
             known = self._waiting.get((framework.id, asked.operation_id.value))
             if known is not None:
                 self._send(framework, replace(known.operation.latest_status, uuid=None))
                 continue
+
             without = "" if asked.agent_id else " and no 'agent_id' was provided"
             status = OperationStatus(
                 state=OperationState.OPERATION_UNKNOWN,
@@ -115,11 +129,15 @@ class Operations:
         return tuple(waiting.operation for waiting in self._waiting.values())
 
     def _tell(self, key: tuple[str, str], operation: wire.Operation, seconds: float) -> None:
-        """Send a status now, and again after `seconds`, which doubles, until it is acknowledged."""
+        """Send an operation's status now, and schedule its repetition after `seconds`, which doubles each time.
+
+        The operation is forgotten if its framework has been removed.
+        """
         framework = self._state.frameworks.get(key[0])
         if framework is None:
             del self._waiting[key]
             return
+
         again = self._state.clock.after(seconds, lambda: self._tell(key, operation, min(2 * seconds, _LAST_SECONDS)))
         self._waiting[key] = _Waiting(operation, again)
         self._send(framework, operation.latest_status)

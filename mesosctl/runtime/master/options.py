@@ -1,4 +1,7 @@
-"""The settings of a master that never change: who it is, and the flags that `core` needs."""
+"""The settings of a Mesos master that are fixed while it runs: its identity, and the flags that its core needs.
+
+`program.py` builds them from the command line. Most fields have the name and the meaning of a flag of Apache Mesos.
+"""
 
 from __future__ import annotations
 
@@ -14,10 +17,10 @@ from mesosctl.shared.limits import ServerLimits
 
 
 class MasterOptions(msgspec.Struct, frozen=True):
-    """Times in seconds."""
+    """The master's settings. All times are in seconds."""
 
     info: MasterInfo
-    """The ids of agents, frameworks and offers begin with its `id`."""
+    """The master's own id and address. The ids that it gives to agents, frameworks and offers begin with its id."""
     allocation: AllocatorOptions = AllocatorOptions()
     offer_timeout: float | None = None
     agent_ping_timeout: float = 15.0
@@ -26,11 +29,15 @@ class MasterOptions(msgspec.Struct, frozen=True):
     watch_hosts: bool = False
     """Whether an agent whose host is silent is marked unreachable before its pings time out (`host_watch`)."""
     watch_hosts_after_failover: bool = False
-    """The same before `agent_reregister_timeout`. Needs `watch_hosts`."""
+    """Whether an agent that is missing after a failover, and whose host is silent, is marked unreachable before
+    `agent_reregister_timeout`. This requires `watch_hosts`.
+    """
     agent_removal_interval: float = 0.0
     """The least time between marking two agents unreachable."""
     recovery_agent_removal_limit: float = 1.0
-    """The share of recovered agents that may be marked unreachable, from 0 to 1."""
+    """The share of the known agents, from 0 to 1, that may fail to return after a failover. If more do, the master
+    exits instead of marking them unreachable.
+    """
     registry_fetch_timeout: float = 60.0
     registry_store_timeout: float = 20.0
     registry_gc_interval: float = 900.0
@@ -41,19 +48,19 @@ class MasterOptions(msgspec.Struct, frozen=True):
     max_completed_tasks_per_framework: int = 1000
     max_unreachable_tasks_per_framework: int = 1000
     root_submissions: bool = True
-    """Whether frameworks of the user root are admitted."""
+    """Whether frameworks that run as root may subscribe."""
     roles: frozenset[str] | None = None
-    """The roles that frameworks may have in addition to `*`. None: any."""
+    """The roles that frameworks may have in addition to `*`, or None to allow any role."""
     weights: Mapping[str, float] = msgspec.field(default_factory=dict)
     """The weights of roles until operators set others."""
     rate_limits: RateLimits | None = None
     """Limits for calls of frameworks."""
     regex_size: int = 100
-    """The most characters and sets in a regular expression of offer constraints, with its repetitions."""
+    """The most characters and character sets in a regular expression of an offer constraint, counting repetitions."""
     limits: ServerLimits = ServerLimits()
     require_agent_domain: bool = False
     acls: Acls | None = None
-    """What frameworks and agents may do. None: everything."""
+    """The access control lists that say what frameworks and agents may do, or None to allow everything."""
 
     def admits_role(self, role: str) -> bool:
         """Check whether the flag `roles` allows a role."""

@@ -1,4 +1,8 @@
-"""The main function of mesos-master."""
+"""The main program of `mesos-master`: builds the server from the command-line flags and runs it.
+
+It connects the HTTP server, the leader election in ZooKeeper and the *registry*, which is the master's durable storage.
+`__main__.py` starts `DAEMON`, which parses the flags and calls `run`.
+"""
 
 from __future__ import annotations
 
@@ -40,16 +44,23 @@ from mesosctl.shared.limits import ServerLimits
 
 PROGRAM = "mesos-master"
 COLLECT_AFTER = 50_000
-"""New objects before Python collects garbage. Most of a master's objects are permanent, and searching them took a
-third of its time."""
+"""The number of new objects after which Python collects garbage.
+
+Most of a master's objects are permanent. With the default threshold, scanning them took a third of its time.
+"""
 _PING_TIMERS = frozenset({"agent_ping_timeout", "max_agent_ping_timeouts"})
 _FAILOVER_TIMERS = frozenset({"agent_reregister_timeout", "recovery_agent_removal_limit"})
-"""Whoever sets one of these has decided how long to wait, so it takes precedence over `quick_agent_detection`."""
+"""An operator who sets a flag of these two groups has decided how long to wait for an agent. That takes precedence over
+`quick_agent_detection`.
+"""
 log = logging.getLogger(PROGRAM)
 
 
 async def run(flags: MasterFlags) -> None:
-    """Serve until SIGTERM or SIGINT. Raises OSError if the port is not available, ValueError for an invalid flag."""
+    """Start the master's HTTP server and its election, serve until SIGTERM or SIGINT, and then shut down.
+
+    Raises OSError if the port is not available, and ValueError for an invalid flag.
+    """
     gc.set_threshold(COLLECT_AFTER)
     address, secure = flags.address(), tls(os.environ)
     master_options = options(flags, address)
@@ -60,12 +71,14 @@ async def run(flags: MasterFlags) -> None:
         )
     for warning in secure.warnings if secure else ():
         log.warning("%s", warning)
+
     server = Server(master_options, storage(flags, election))
     leadership = Leadership(server.master, election, is_mixed=bool(secure and secure.plain_too))
     server.guard = leadership.guard
     app = application(
         "/master", [*server.routes(), *endpoints.routes(server, flags.shown(), secure.client if secure else None)]
     )
+
     audit, logins = AuditLog("master"), logins_of(flags)
     app.middlewares.append(audit.middleware())
     app.middlewares.append(BrowserCheck((address.hostname,), flags.browser_hosts).middleware())
@@ -74,6 +87,8 @@ async def run(flags: MasterFlags) -> None:
     app.middlewares.append(leadership.middleware())
     if flags.jsonp is False:
         app.middlewares.append(without_jsonp)
+
+    # Schedulers that use the old libmesos driver speak another protocol on the same port.
     advertised = address_text(address.ip, address.port) if flags.advertise_ip or flags.advertise_port else None
     drivers = Drivers(
         server,
@@ -84,9 +99,11 @@ async def run(flags: MasterFlags) -> None:
         requires_login=flags.authenticate_frameworks or flags.authenticate_http_frameworks,
         is_alone=election is None,
     )
+
     connections = Connections(ConnectionLimits.of(flags), needs_login=bool(asked.required))
     runner = await serve(app, address.listen_ip, address.listen_port, secure, drivers.receive, None, connections)
     log.info("Master %s is listening on %s:%d", master_options.info.id, address.listen_ip, address.listen_port)
+
     stop = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, stop.set)
@@ -95,9 +112,11 @@ async def run(flags: MasterFlags) -> None:
         parts.append(asyncio.create_task(election.run()))
     if flags.whitelist:
         parts.append(asyncio.create_task(whitelist.watch(flags.whitelist, server.master.set_whitelist)))
+    # Run until a signal arrives or a background task fails. `result` raises the failure.
     ended, _ = await asyncio.wait(parts, return_when=asyncio.FIRST_COMPLETED)
     for part in ended:
         part.result()
+
     server.close()
     for part in parts:
         part.cancel()
@@ -107,13 +126,17 @@ async def run(flags: MasterFlags) -> None:
 
 
 def storage(flags: MasterFlags, election: Election | None) -> Storage:
-    """Return the storage of the registry that the flags declare. Raises ValueError."""
+    """Return the storage for the registry: memory, ZooKeeper, or a file in the work directory of a single master.
+
+    Raises ValueError if the flags are invalid or incomplete.
+    """
     if flags.registry == "in_memory":
         return MemoryStorage()
     if flags.registry != "replicated_log":
         raise ValueError(f"'{flags.registry}' is not a supported option for registry persistence")
     if flags.zk_protect_root and not (election and election.url.credentials):
         raise ValueError("--zk_protect_root needs a login in --zk: zk://user:password@host:port/path")
+
     if election is not None:
         return ZooKeeperStorage(election.session, election.url.path, protects_root=bool(flags.zk_protect_root))
     if flags.work_dir is None:
@@ -122,6 +145,7 @@ def storage(flags: MasterFlags, election: Election | None) -> Storage:
 
 
 def options(flags: MasterFlags, address: ServerAddress) -> MasterOptions:
+    """Convert the flags to the settings of the master's core. Raises ValueError for an invalid flag."""
     watch_hosts = bool(flags.quick_agent_detection) and not flags.given & _PING_TIMERS
     return MasterOptions(
         info=replace(master_info(address), domain=flags.domain),
@@ -154,7 +178,7 @@ def options(flags: MasterFlags, address: ServerAddress) -> MasterOptions:
 
 
 def master_info(address: ServerAddress) -> MasterInfo:
-    """Create the MasterInfo of this master, with a new id. `ip` is in network order, as clients expect it."""
+    """Create the MasterInfo of this master, with a new id. Its `ip` is in network byte order, as clients expect."""
     kinds = MasterInfo.Capability.Type
     return MasterInfo(
         id=str(uuid.uuid4()),
@@ -164,7 +188,8 @@ def master_info(address: ServerAddress) -> MasterInfo:
         hostname=address.hostname,
         version=VERSION,
         address=basics.Address(hostname=address.hostname, ip=address.ip, port=address.port),
-        # Not QUOTA_V2, which only /state shows: messages of Mesos 1.11 have no name for it, and mesos-go refuses it.
+        # QUOTA_V2 is left out here and shown only in /state. The messages of Mesos 1.11 have no name for it, and the
+        # client library mesos-go rejects it.
         capabilities=tuple(MasterInfo.Capability(type=kind) for kind in (kinds.AGENT_UPDATE, kinds.AGENT_DRAINING)),
     )
 

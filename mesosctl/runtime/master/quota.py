@@ -1,7 +1,8 @@
-"""Manages quota: the guarantees and limits that operators set for roles.
+"""Checks and stores quota in the Mesos master: the guarantees and limits on resources that operators set for roles.
 
-The checks are those of Mesos (src/master/quota_handler.cpp). Only top-level roles have quota. It covers the roles below
-them. `allocator/quota.py` enforces it.
+A *role* is a name, such as `dev` or `dev/web`, among which the cluster's resources are shared. Only top-level roles can
+have quota, and it also covers the roles below them. The checks are those of Apache Mesos
+(src/master/quota_handler.cpp). `allocator/quota.py` enforces the quota.
 """
 
 from __future__ import annotations
@@ -19,24 +20,35 @@ from mesosctl.runtime.resources.amounts import scalar_text, thousandths
 from mesosctl.runtime.resources.roles import is_below
 
 QUOTAS = RecordKind("quotas", QuotaConfig)
-"""By role."""
+"""The quota records in the registry, the master's durable storage, keyed by role."""
 _EXABYTE = 1024**4
+"""One exabyte in megabytes, the unit of `mem` and `disk`."""
 _TRILLION = 1000**4
 _Scalars = Mapping[str, Value.Scalar]
 
 
 class Quotas:
+    """Handles the operators' quota calls.
+
+    The methods that change quota only check the call. They return a `RegistryChange`, which the caller commits.
+    """
+
     def __init__(self, state: State, offers: Offers) -> None:
         self._state = state
         self._offers = offers
 
     def status(self) -> QuotaStatus:
+        """Return the quota of all roles, in both the current and the older format."""
         configs = tuple(self._state.quotas.values())
         infos = tuple(QuotaInfo(role=config.role, guarantee=_as_resources(config.guarantees)) for config in configs)
         return QuotaStatus(infos=infos, configs=configs)
 
     def update(self, configs: tuple[QuotaConfig, ...], *, force: bool) -> RegistryChange:
-        """UPDATE_QUOTA. A config without guarantees and limits removes the quota of the role. Raises Refusal (400)."""
+        """Return the change for UPDATE_QUOTA. A config without guarantees and limits removes its role's quota.
+
+        Raises Refusal (400) if a config is invalid. Unless `force` is set, it also does so if the guarantees exceed the
+        cluster's capacity, or if a role already uses more than its new limit.
+        """
         for config in configs:
             if not self._state.options.admits_role(config.role):
                 raise Refusal(400, f"Invalid QuotaConfig: '{config.role}' is not on the roles whitelist")
@@ -44,6 +56,7 @@ class Quotas:
                 raise Refusal(400, f"Updating quota on nested role '{config.role}' is not supported yet")
             if problem := problem_of_config(config):
                 raise Refusal(400, f"Invalid QuotaConfig: {problem}")
+
         new = self._with(configs)
         if not force:
             hint = "(use 'force' flag to bypass this check)"
@@ -52,10 +65,15 @@ class Quotas:
             for config in configs:
                 if problem := self._exceeded(config):
                     raise Refusal(400, f"Invalid QuotaConfig: {problem} {hint}")
+
         return self._change(configs, rescind=True)
 
     def set(self, request: QuotaRequest) -> RegistryChange:
-        """SET_QUOTA, the older call, in which the guarantee is also the limit. Raises Refusal (400, 409)."""
+        """Return the change for SET_QUOTA, the older call, in which the guarantee is also the limit.
+
+        Raises Refusal (400) if the request is invalid or the role has quota already. Unless the request is forced,
+        raises Refusal (409) if the guarantees exceed the cluster's capacity.
+        """
         before = "Failed to validate set quota request:"
         try:
             Resources.of(request.guarantee)
@@ -63,6 +81,7 @@ class Quotas:
             raise Refusal(400, f"{before} QuotaInfo with invalid resource: {error}") from None
         if problem := _problem_of_request(request):
             raise Refusal(400, f"{before} {problem}")
+
         role = request.role or ""
         if not self._state.options.admits_role(role):
             raise Refusal(400, f"{before} Unknown role '{role}'")
@@ -70,16 +89,21 @@ class Quotas:
             raise Refusal(400, f"{before} Cannot set quota for role '{role}' which already has quota")
         if "/" in role:
             raise Refusal(400, f"Setting quota on nested role '{role}' is not supported yet")
+
         amounts = {resource.name: resource.scalar for resource in request.guarantee if resource.scalar}
         config = QuotaConfig(role=role, guarantees=amounts, limits=amounts)
         new = self._with([config])
         if not request.force and (problem := self._overcommitted(new)):
             hint = "(use 'force' to bypass this check)"
             raise Refusal(409, f"Quota guarantees overcommit the cluster {hint}: Total quota guarantees {problem}")
+
         return self._change((config,), rescind=True)
 
     def remove(self, role: str, path: str | None = None) -> RegistryChange:
-        """REMOVE_QUOTA, or DELETE with a `path` of the older endpoint. Raises Refusal (400)."""
+        """Return the change that removes a role's quota. Raises Refusal (400) if the role is unknown or has none.
+
+        This serves REMOVE_QUOTA, and DELETE on the older endpoint, which passes its `path` for the error messages.
+        """
         where = f" for path '{path}'" if path else ""
         if not self._state.options.admits_role(role):
             raise Refusal(400, f"Failed to validate remove quota request{where}: Unknown role '{role}'")
@@ -89,10 +113,11 @@ class Quotas:
         return self._change((config,), rescind=False)
 
     def recover(self) -> None:
-        """Read the quota from the registry. `Allocator.recover` gets it later."""
+        """Read the quota from the registry. `Master.recover` then passes it to the allocator."""
         self._state.quotas = self._state.registrar.recovered(QUOTAS)
 
     def _with(self, configs: Iterable[QuotaConfig]) -> dict[str, QuotaConfig]:
+        """Return the quota of all roles as it would be after applying `configs`."""
         new = dict(self._state.quotas)
         for config in configs:
             new.pop(config.role, None)
@@ -101,6 +126,12 @@ class Quotas:
         return new
 
     def _change(self, configs: tuple[QuotaConfig, ...], *, rescind: bool) -> RegistryChange:
+        """Return the change that stores `configs` and passes them to the allocator.
+
+        With `rescind`, all outstanding offers are taken back, so that their resources are allocated under the new
+        quota.
+        """
+
         def take_effect() -> None:
             self._state.quotas = self._with(configs)
             for config in configs:
@@ -113,7 +144,7 @@ class Quotas:
         return RegistryChange(tuple(records), take_effect)
 
     def _overcommitted(self, quotas: Mapping[str, QuotaConfig]) -> str | None:
-        """Return what is wrong if the guarantees exceed the resources of all registered agents."""
+        """Return an error message if the guarantees exceed the non-revocable resources of all agents, or else None."""
         guaranteed, capacity = Quantities(), Quantities()
         for config in quotas.values():
             guaranteed.add(Quantities.of_scalars(config.guarantees))
@@ -124,11 +155,13 @@ class Quotas:
         return f"'{_text(guaranteed)}' exceed cluster capacity '{_text(capacity)}'"
 
     def _exceeded(self, config: QuotaConfig) -> str | None:
-        """Return what is wrong if the role already uses more than its new limits."""
+        """Return an error message if the role already uses more than its new limits, or else None."""
         consumed = self._state.allocator.consumed_quota(config.role)
+        # The allocator counts offered resources as consumed, but the role is not using them yet.
         for offer in self._state.offers.values():
             if offer.role == config.role or is_below(offer.role, config.role):
                 consumed.take(offer.resources.unreserved().quantities())
+
         if all(consumed.get(name, 0) <= thousandths(limit.value) for name, limit in config.limits.items()):
             return None
         return (
@@ -138,11 +171,14 @@ class Quotas:
 
 
 def problem_of_config(config: QuotaConfig) -> str | None:
-    """Return what is wrong with a config, or None."""
+    """Return an error message if a config has an invalid role or amount, or a guarantee above its limit, or else
+    None.
+    """
     try:
         check_role(config.role)
     except ResourcesError as error:
         return f"Invalid 'QuotaConfig.role': {error}"
+
     for field, scalars in (("guarantees", config.guarantees), ("limits", config.limits)):
         for name, scalar in scalars.items():
             if problem := _too_large(name, scalar.value):
@@ -151,6 +187,7 @@ def problem_of_config(config: QuotaConfig) -> str | None:
         for name, scalar in scalars.items():
             if problem := _problem_of_value(scalar.value):
                 return f"Invalid {word} configuration {{'{name}': {scalar.value:.15g}}}: {problem}"
+
     for name, scalar in config.guarantees.items():
         if name in config.limits and thousandths(scalar.value) > thousandths(config.limits[name].value):
             return (
@@ -161,6 +198,7 @@ def problem_of_config(config: QuotaConfig) -> str | None:
 
 
 def _too_large(name: str, value: float) -> str | None:
+    """Return an error message if the amount of a resource is larger than Mesos supports, or else None."""
     bound, words = (_EXABYTE, "1 exabyte") if name in ("mem", "disk") else (_TRILLION, "1 trillion")
     if not value > bound:
         return None
@@ -174,12 +212,17 @@ def _problem_of_value(value: float) -> str | None:
 
 
 def _problem_of_request(request: QuotaRequest) -> str | None:
+    """Return an error message if a SET_QUOTA request is invalid, or else None.
+
+    The request needs a valid role and a guarantee of plain scalar resources, each of which appears once.
+    """
     if request.role is None:
         return "QuotaInfo must specify a role"
     try:
         check_role(request.role)
     except ResourcesError as error:
         return f"QuotaInfo with invalid role: {error}"
+
     if not request.guarantee:
         return "QuotaInfo with empty 'guarantee'"
     names: set[str] = set()

@@ -1,4 +1,8 @@
-"""Limits how often something happens: the removal of agents, and calls of frameworks."""
+"""Rate limits of the Mesos master.
+
+`RateLimiter` spaces out the removal of agents (`--agent_removal_rate_limit`). `Throttle` slows down the calls of
+frameworks (`--rate_limits`).
+"""
 
 from __future__ import annotations
 
@@ -11,10 +15,10 @@ from mesosctl.runtime.protocol.errors import Refusal
 
 
 class RateLimiter:
-    """Spaces out actions: one that comes too early waits for its turn."""
+    """Spaces out actions, by delaying each one that comes too soon after the previous one."""
 
     def __init__(self, clock: Clock, interval: float) -> None:
-        """`interval`: seconds from one turn to the next. 0: no limit."""
+        """`interval` is the least number of seconds between two actions. With 0 there is no limit."""
         self._clock = clock
         self._interval = interval
         self._next = 0.0
@@ -32,16 +36,21 @@ class RateLimiter:
 
 @dataclass
 class _Queue:
+    """The rate limit of one principal, or the one that all unlisted principals share."""
+
     seconds: float
     """The time from one call to the next."""
     capacity: int | None
+    """The most calls that may be waiting, or None for no limit."""
     free_at: float = 0.0
+    """The earliest time for the next call, by the monotonic clock."""
 
 
 class Throttle:
-    """Limits the calls per second of frameworks by their principal (Mesos' docs/framework-rate-limiting.md).
+    """Limits the calls per second of frameworks by their principal, the identity under which they call.
 
-    Calls beyond the limit wait for their turn. If too many are waiting, further ones are refused.
+    Calls beyond the limit wait for their turn. If too many are waiting, further ones are refused. See Apache Mesos'
+    docs/framework-rate-limiting.md.
     """
 
     def __init__(self, limits: RateLimits, clock: Clock) -> None:
@@ -50,10 +59,14 @@ class Throttle:
         self._others = _queue(limits.aggregate_default_qps, limits.aggregate_default_capacity)
 
     def delay(self, principal: str | None) -> float:
-        """Return how many seconds a call must wait. Raises Refusal (503) if too many are waiting."""
+        """Reserve the next turn for a call, and return how many seconds the call must wait for it.
+
+        Raises Refusal (503) if too many calls are waiting.
+        """
         queue = self._queues.get(principal or "", self._others)
         if queue is None:
             return 0.0
+
         now = self._clock.monotonic()
         turn = max(queue.free_at, now)
         if queue.capacity is not None and (turn - now) / queue.seconds > queue.capacity:
@@ -63,4 +76,5 @@ class Throttle:
 
 
 def _queue(qps: float | None, capacity: int | None) -> _Queue | None:
+    """Return the queue for `qps` calls per second, or None if the rate is not limited."""
     return _Queue(1 / qps, capacity) if qps else None

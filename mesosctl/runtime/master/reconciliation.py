@@ -1,8 +1,14 @@
-"""Answers RECONCILE: a scheduler asks for the state of its tasks.
+"""Handles a scheduler's RECONCILE call, which asks the Mesos master for the state of its tasks, and its KILL call.
 
-If it names tasks, it gets for each the first of these that is true: the latest state; TASK_GONE, if the agent is
-registered without the task; TASK_UNREACHABLE; TASK_GONE_BY_OPERATOR; TASK_UNKNOWN. There is no answer as long as an
-agent may still reregister after a failover. If it names none, it gets all tasks that have not ended.
+If RECONCILE lists no tasks, the scheduler gets a status update for each task that has not ended. Otherwise it gets the
+first of these that applies for each listed task:
+
+1. the task's latest state, if the master knows the task;
+2. no answer, if the task's agent may still register again after a failover of the master;
+3. TASK_GONE, if the agent is registered and does not have the task;
+4. TASK_UNREACHABLE, if the task or its agent is unreachable;
+5. TASK_GONE_BY_OPERATOR, if an operator has marked the agent gone;
+6. TASK_UNKNOWN.
 """
 
 from __future__ import annotations
@@ -27,13 +33,20 @@ class MasterReconciliation:
         self._state = state
 
     def reconcile(self, framework: Framework, call: Call.Reconcile) -> None:
+        """Send a status update for each listed task, or for all running tasks if none is listed.
+
+        A long list is spread over several turns of the event loop.
+        """
         if call.tasks:
             each_in_turn(self._state.clock, partial(self._answer_asked, framework), call.tasks)
         else:
             each_in_turn(self._state.clock, partial(self._answer_living, framework), [*framework.tasks])
 
     def kill(self, framework: Framework, call: Call.Kill) -> None:
-        """Let the agent kill a task. For an unknown task, answer like RECONCILE."""
+        """Tell a task's agent to kill it. For an unknown task, answer as for RECONCILE.
+
+        A call that names an agent other than the task's is ignored.
+        """
         agent_id = call.agent_id.value if call.agent_id else None
         task = framework.tasks.get(call.task_id.value)
         if task is None:
@@ -52,10 +65,13 @@ class MasterReconciliation:
             self._state.update(framework, self._latest(framework, task))
 
     def _answer(self, framework: Framework, task_id: str, agent_id: str | None) -> None:
+        """Send the framework what the master knows about a task, by the rules in the module's docstring."""
         if task := framework.tasks.get(task_id):
             self._state.update(framework, self._latest(framework, task))
             return
+
         since: TimeInfo | None = None
+        # An agent that has not returned yet after a failover may still run the task.
         if agent_id in self._state.recovered or (agent_id is None and self._state.recovered):
             return
         if agent_id in self._state.agents:
@@ -69,11 +85,12 @@ class MasterReconciliation:
             state, message = TaskState.TASK_GONE_BY_OPERATOR, "Task is gone"
         else:
             state, message = TaskState.TASK_UNKNOWN, "Task is unknown"
+
         status = self._state.status(framework, task_id, agent_id, state, _REASON, f"Reconciliation: {message}")
         self._state.update(framework, msgspec.structs.replace(status, unreachable_time=since))
 
     def _latest(self, framework: Framework, task: MasterTask) -> TaskStatus:
-        """Make a status of the state that the framework heard of last."""
+        """Return a status that repeats the state which the framework was last told for the task."""
         status = self._state.status(
             framework, task.id, task.agent_id, task.told_state, _REASON, "Reconciliation: Latest task state"
         )

@@ -1,4 +1,8 @@
-"""The records of frameworks, tasks, executors, agents and offers in the master's memory. Ids are plain strings."""
+"""The Mesos master's in-memory records of frameworks, tasks, executors, agents and offers.
+
+`state.State` holds them, and the other modules of the master change them. Ids are plain strings here, and times are in
+seconds since the epoch unless stated otherwise. A *stream* is the id of the open connection to a scheduler or an agent.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +33,10 @@ REMEMBERED_ACKNOWLEDGEMENTS = 1024
 
 
 def resources_of(resources: tuple[Resource, ...]) -> Resources:
-    """Convert the resources of a message. Cached, as many tasks have the same. Raises ResourcesError."""
+    """Convert the resources of a protocol message to `Resources`. Raises ResourcesError if they are invalid.
+
+    The result is cached, because many tasks have the same resources.
+    """
     try:
         return _remembered(resources)
     except TypeError:  # a volume with secrets, which cannot be hashed
@@ -40,10 +47,10 @@ _remembered = lru_cache(maxsize=4096)(Resources.of)
 
 
 class MasterTask(Struct, eq=False, gc=False):
-    """A task that was sent to an agent. `executor_id` is None for tasks of the command executor.
+    """A task that was sent to an agent. Its `executor_id` is None if it runs under the built-in command executor.
 
-    There may be hundreds of thousands. The garbage collector ignores them and their statuses (`gc`), as they refer to
-    nothing that refers back.
+    There may be hundreds of thousands of tasks, so Python's garbage collector is told to ignore them and their statuses
+    (`gc=False`). That is safe because they are never part of a reference cycle.
     """
 
     info: TaskInfo
@@ -54,9 +61,11 @@ class MasterTask(Struct, eq=False, gc=False):
     state: TaskState = TaskState.TASK_STAGING
     """The newest state, which the framework may not know yet."""
     statuses: tuple[TaskStatus, ...] = ()
-    """The statuses that the framework got. Of consecutive ones with the same state only the newest is kept."""
+    """The statuses that were sent to the framework. Of consecutive ones with the same state, only the newest is
+    kept.
+    """
     told: TaskStatus | None = None
-    """The status that the framework got last."""
+    """The status that was last sent to the framework."""
 
     @property
     def id(self) -> str:
@@ -74,6 +83,8 @@ class MasterTask(Struct, eq=False, gc=False):
 
 @dataclass(eq=False)
 class MasterExecutor:
+    """An executor that runs on an agent, with the resources that it uses besides those of its tasks."""
+
     info: ExecutorInfo
     framework_id: str
     agent_id: str
@@ -86,6 +97,8 @@ class MasterExecutor:
 
 @dataclass(eq=False)
 class MasterOffer:
+    """An outstanding offer of one agent's resources to one framework."""
+
     id: str
     framework_id: str
     agent_id: str
@@ -96,7 +109,7 @@ class MasterOffer:
 
 @dataclass(frozen=True)
 class PendingInverseOffer:
-    """An inverse offer that the scheduler has not answered."""
+    """A request that a framework leave an agent before its maintenance, which the scheduler has not answered yet."""
 
     message: offers.InverseOffer
     framework_id: str
@@ -109,7 +122,10 @@ class PendingInverseOffer:
 
 @dataclass(eq=False)
 class Framework:
-    """A framework: known as long as it is subscribed, within its failover timeout, or has tasks on agents."""
+    """A scheduler, such as Marathon, with its tasks, executors and offers.
+
+    The master keeps it while it is subscribed, is within its failover timeout, or has tasks on agents.
+    """
 
     info: FrameworkInfo
     registered: float
@@ -118,34 +134,38 @@ class Framework:
     stream: str | None = None
     """The stream of the scheduler. None while it is disconnected."""
     pid: str | None = None
-    """The address of the scheduler that subscribed last, if it uses libmesos' driver."""
+    """The address of the scheduler that subscribed last, if it uses the old libmesos driver instead of HTTP."""
     aborted: bool = False
-    """Whether its driver was aborted: it takes no more offers."""
+    """Whether its libmesos driver was aborted, after which it gets no more offers."""
     recovered: bool = False
-    """Whether only agents have reported it: it has not subscribed since this master leads."""
+    """Whether the master knows it only from agents' reports, because it has not subscribed to this master yet."""
     reregistered: float = 0.0
     unregistered: float = 0.0
     suppressed: set[str] = field(default_factory=set)
+    """The roles for which it has asked not to get offers."""
     offer_constraints: OfferConstraints = field(default_factory=OfferConstraints)
     tasks: dict[str, MasterTask] = field(default_factory=dict)
     unreachable: dict[str, MasterTask] = field(default_factory=dict)
     completed: deque[MasterTask] = field(init=False)
     executors: dict[tuple[str, str], MasterExecutor] = field(default_factory=dict)
-    """By agent and executor."""
+    """Its executors, by agent id and executor id."""
     offers: dict[str, MasterOffer] = field(default_factory=dict)
     used: Resources = field(default_factory=Resources)
     counters: Counter[tuple[str, str | None]] = field(default_factory=Counter)
-    """Counts by ("calls", type), ("events", type), ("terminal", state of a task), ("operations", type) and ("offers",
-    "sent", "accepted", "declined" or "rescinded")."""
+    """Counts for the metrics. The keys are ("calls", type), ("events", type), ("operations", type), ("terminal", task
+    state) and ("offers", outcome), where the outcome is "sent", "accepted", "declined" or "rescinded".
+    """
     heartbeat: Timer | None = None
     failover: Timer | None = None
+    """The timer that removes the framework if its scheduler does not reconnect in time."""
 
     def __post_init__(self) -> None:
         self.completed = deque(maxlen=self.max_completed)
 
     @property
     def framework_id(self) -> FrameworkID:
-        assert self.info.id is not None  # the master gives one to every framework
+        # The master gives every framework an id.
+        assert self.info.id is not None
         return self.info.id
 
     @property
@@ -172,7 +192,7 @@ class Framework:
 
     @property
     def form(self) -> Form:
-        """The form in which it reads and writes reservations."""
+        """The format of reservations that the framework understands."""
         return Form.REFINED if self.can(Capability.RESERVATION_REFINEMENT) else Form.SIMPLE
 
     def complete(self, task: MasterTask) -> None:
@@ -181,14 +201,14 @@ class Framework:
         self.completed.append(task)
 
     def remember(self, tasks: Iterable[MasterTask]) -> None:
-        """Add tasks that ended before this master led. Only the newest completed tasks are kept."""
+        """Add tasks that ended before this master began to lead to the history, which keeps only the newest tasks."""
         known = {(task.agent_id, task.id) for task in self.completed}
         new = [task for task in tasks if task.id not in self.tasks and (task.agent_id, task.id) not in known]
         if new:
             self.completed = deque(sorted([*self.completed, *new], key=_last_told), maxlen=self.max_completed)
 
     def lose_sight_of(self, task: MasterTask) -> None:
-        """Move a task to the unreachable ones. The oldest of too many are dropped."""
+        """Move a task to the unreachable ones. If there are too many of those, drop the oldest."""
         self.tasks.pop(task.id, None)
         self.unreachable[task.id] = task
         while len(self.unreachable) > self.max_unreachable:
@@ -200,14 +220,14 @@ def _last_told(task: MasterTask) -> float:
 
 
 class Restriction(Struct, frozen=True):
-    """A decision of operators: the agent is deactivated, and perhaps draining or drained."""
+    """An operator's decision that an agent is deactivated and, if `drain` is set, also draining or drained."""
 
     drain: DrainInfo | None = msgspec.field(name="drain", default=None)
 
 
 @dataclass(eq=False)
 class RegisteredAgent:
-    """A registered agent. It may be disconnected for a while."""
+    """An agent that has registered with this master or an earlier one. It may be disconnected for a while."""
 
     id: str
     info: AgentInfo
@@ -216,33 +236,44 @@ class RegisteredAgent:
     total: Resources
     registered: float
     order: tuple[int, int] = (0, 0)
-    """The `order` of its newest registration."""
+    """The `order` of its newest registration, by which the master recognizes older ones that arrive late."""
     capabilities: tuple[AgentInfo.Capability, ...] = ()
     stream: str | None = None
     reregistered: float = 0.0
     checkpointed: tuple[Resource, ...] = ()
+    """The dynamic reservations and persistent volumes that the agent must store on its disk."""
     tasks: dict[tuple[str, str], MasterTask] = field(default_factory=dict)
-    """By framework and task."""
+    """Its tasks, by framework id and task id."""
     executors: dict[tuple[str, str], MasterExecutor] = field(default_factory=dict)
-    """By framework and executor."""
+    """Its executors, by framework id and executor id."""
     used: dict[str, Resources] = field(default_factory=dict)
-    """By framework."""
+    """The resources in use, by framework id."""
     offers: dict[str, MasterOffer] = field(default_factory=dict)
     killed: set[tuple[str, str]] = field(default_factory=set)
-    """Tasks to kill, by framework and task. If the agent comes back with one, it is told to kill it again."""
+    """The tasks that it was told to kill, by framework id and task id.
+
+    If the agent reconnects and still has one of them, it is told again.
+    """
     unavailability: Unavailability | None = None
-    """When its machine will be maintained."""
+    """The time for which maintenance of its machine is scheduled, if any."""
     restriction: Restriction | None = None
-    """None: operators have not deactivated it."""
+    """Set while an operator has deactivated or drained the agent."""
     drain_started: float | None = None
-    """Since when it is draining, in seconds since the epoch, as far as this master knows."""
+    """When its draining began, as far as this master knows."""
     acknowledged: dict[bytes, None] = field(default_factory=dict)
-    """The uuids of the latest acknowledged updates. If such an update comes again, the agent is told again."""
+    """An ordered set of the uuids of the latest status updates that frameworks have acknowledged.
+
+    If the agent repeats such an update, the master repeats the acknowledgement.
+    """
     ping: Timer | None = None
     missed_pings: int = 0
     ponged: bool = True
+    """Whether the agent has answered the latest ping."""
     answers_probes: bool = False
-    """Whether a leader's probes reach its port, so that no firewall would explain their silence (`host_watch`)."""
+    """Whether the leading master's TCP probes reach the agent's port.
+
+    If they do, a firewall cannot explain why they later go unanswered (see `host_watch.py`).
+    """
 
     @property
     def connected(self) -> bool:
@@ -263,6 +294,7 @@ class RegisteredAgent:
 
     @property
     def machine(self) -> tuple[str, str]:
+        """The key of its machine in the maintenance schedule: the host name in lower case, and the IP address."""
         return self.info.hostname.lower(), self.ip
 
     def __str__(self) -> str:
@@ -270,23 +302,25 @@ class RegisteredAgent:
         return f"{self.id} at {self.pid} ({self.info.hostname})"
 
     def come_back(self, agent: RegisteredAgent) -> None:
-        """Take over the data of a new registration. `AgentReconciler` handles the tasks."""
+        """Copy the data of a newer registration of this agent. `AgentReconciler` handles the tasks."""
         self.info, self.ip, self.version, self.total = agent.info, agent.ip, agent.version, agent.total
         self.reregistered, self.checkpointed = agent.reregistered, agent.checkpointed
         self.capabilities, self.order = agent.capabilities, agent.order
         self.answers_probes = agent.answers_probes
 
     def hold(self, framework: Framework, resources: Resources) -> None:
-        """Account for resources that a framework uses from now on."""
+        """Add resources to those that a framework uses, both on this agent and in total."""
         self.used[framework.id] = self.used.get(framework.id, NOTHING) + resources
         framework.used = framework.used + resources
 
     def note_acknowledged(self, uuid: bytes) -> None:
+        """Remember that a status update was acknowledged, and forget the oldest one if there are too many."""
         self.acknowledged[uuid] = None
         if len(self.acknowledged) > REMEMBERED_ACKNOWLEDGEMENTS:
             del self.acknowledged[next(iter(self.acknowledged))]
 
     def release(self, framework: Framework, resources: Resources) -> None:
+        """Subtract resources from those that a framework uses, both on this agent and in total."""
         left = self.used.get(framework.id, NOTHING) - resources
         if left:
             self.used[framework.id] = left
@@ -296,7 +330,7 @@ class RegisteredAgent:
 
 
 def pid(ip: str, port: int) -> str:
-    """Return the name of an agent process, like in Mesos."""
+    """Return the address of an agent's process in the form that Apache Mesos calls a PID."""
     return f"slave(1)@{address_text(ip, port)}"
 
 

@@ -1,13 +1,18 @@
-"""Writes the registry: typed records by kind and name, which are durable before anybody sees their effect.
+"""Reads and writes the Mesos master's registry, the durable records that the next leader reads after a failover.
 
-    WEIGHTS = Kind("weights", WeightInfo)                       # next to the code that uses it
-    for role, weight in registrar.recovered(WEIGHTS).items():   # called by `Master.recover`, before it leads
+Each record has a kind and a name. A change takes effect only after it is durable:
+
+    WEIGHTS = RecordKind("weights", WeightInfo)                    # declared next to the code that uses it
+    for role, weight in registrar.read_recovered(WEIGHTS).items():  # during `Master.recover`, before the master leads
         ...
-    registrar.put(WEIGHTS, role, weight, done=lambda: ...)      # None in place of a record removes it
+    registrar.put(WEIGHTS, role, weight, done=lambda: ...)         # None in place of the record deletes it
 
-Changes are written in batches, one at a time. `done` is called once the change is durable, in the order of the changes.
-There is no failure to handle: a master that cannot write stops. Records must be small: one for each role, machine or
-agent, not one for all. `problem` tells whether a record is too large.
+This module does no I/O. It collects changes into batches and emits a `Persist` action for one batch at a time, which
+`server.py` writes. Each `done` callback is called once its change is durable, in the order of the changes. Callers need
+not handle failures, because a master that cannot write exits.
+
+Records must be small, so store one for each role, machine or agent instead of one for all. `Registrar.problem` checks
+whether a record is too large.
 """
 
 from __future__ import annotations
@@ -29,35 +34,41 @@ T = TypeVar("T", bound=msgspec.Struct)
 log = logging.getLogger(__name__)
 
 MAX_NAME_BYTES = 1024
-"""Names are those of roles, machines or agents. ZooKeeper lists hundreds of them in one message of 1 MB."""
+"""The longest name of a record, which is that of a role, machine or agent.
+
+ZooKeeper must be able to list hundreds of names in one message of 1 MB.
+"""
 
 Done = Callable[[], object]
 
 
 @dataclass(frozen=True)
 class RecordKind(Generic[T]):
-    """A kind of record. `name` is part of the stored keys and never changes. New fields of `type` need defaults."""
+    """A kind of record. `name` is part of the stored keys and must never change. New fields of `type` need defaults."""
 
     name: str
     type: type[T]
 
 
 class Registrar:
+    """Queues changes to the registry, and holds the records that were read when this master became the leader."""
+
     def __init__(self, emit: Emit, clock: Clock) -> None:
         self._emit = emit
         self._clock = clock
         self._encode = msgspec.json.Encoder().encode
         self._recovered: dict[str, dict[str, bytes]] = {}
         self.unreadable: dict[str, str] = {}
-        """Why, by key."""
+        """The reason why each unreadable record could not be decoded, by its key."""
         self._waiting: dict[str, bytes | None] = {}
+        """The changes for the next batch, by key. A value of None deletes the record."""
         self._sizes: dict[str, int] = {}
         self._waiting_done: list[Done] = []
         self._written_done: list[Done] | None = None
-        """The callbacks of the batch that is being written. None: there is no batch."""
+        """The callbacks of the batch that is being written, or None while no write is under way."""
 
     def recover(self, content: Mapping[str, bytes]) -> None:
-        """Take the content of the storage when this master becomes the leader."""
+        """Load the stored records, keyed by `kind/name`, when this master becomes the leader."""
         self._recovered = {}
         for key, value in content.items():
             kind, _, name = key.partition("/")
@@ -65,9 +76,10 @@ class Registrar:
             self._sizes[key] = len(value)
 
     def recovered(self, kind: RecordKind[T]) -> dict[str, T]:
-        """Return the records of a kind that earlier masters stored, by name.
+        """Return the records of one kind that earlier masters stored, by name.
 
-        One that cannot be read is set aside: it stays in the registry until a record of that name is put.
+        A record that cannot be decoded is skipped and listed in `unreadable`. It stays in the registry until a record
+        of the same name is written.
         """
         decode = msgspec.json.Decoder(kind.type).decode
         records = {}
@@ -82,7 +94,7 @@ class Registrar:
         return records
 
     def problem(self, kind: RecordKind[T], name: str, record: T | None) -> str | None:
-        """Return why `put` would refuse this record, or None. Records can always be removed."""
+        """Return why `put` would refuse this record, or None. Deleting a record is always possible."""
         if record is None:
             return None
         if (length := len(name.encode())) > MAX_NAME_BYTES:
@@ -92,9 +104,13 @@ class Registrar:
         return None
 
     def put(self, kind: RecordKind[T], name: str, record: T | None, done: Done | None = None) -> None:
-        """Write a record, or remove it if it is None. Raises ValueError if there is a `problem`."""
+        """Queue a record to be written, or to be deleted if it is None, and call `done` once that is durable.
+
+        Raises ValueError if the name or the record is too large.
+        """
         if problem := self.problem(kind, name, record):
             raise ValueError(problem)
+
         value = None if record is None else self._encode(record)
         key = f"{kind.name}/{name}"
         self._waiting[key] = value
@@ -103,13 +119,14 @@ class Registrar:
             self._sizes.pop(key, None)
         else:
             self._sizes[key] = len(value)
+
         if done:
             self._waiting_done.append(done)
         self._write()
 
     @property
     def queued(self) -> int:
-        """The number of changes that wait for the current batch."""
+        """The number of changes that are waiting for the write under way to finish."""
         return len(self._waiting)
 
     @property
@@ -118,7 +135,11 @@ class Registrar:
         return sum(self._sizes.values())
 
     def persisted(self) -> None:
-        """The batch of the last `Persist` is durable. All agents of a cluster may be in it, with their tasks."""
+        """Call the callbacks of the batch that has just become durable, and then write the next batch.
+
+        The callbacks are spread over several turns of the event loop if necessary, because one batch may admit all
+        agents of a cluster with their tasks.
+        """
         assert self._written_done is not None
         each_in_turn(self._clock, lambda done: done(), [*self._written_done, self._go_on])
 
@@ -127,6 +148,7 @@ class Registrar:
         self._write()
 
     def _write(self) -> None:
+        """Emit the waiting changes as one batch, unless another batch is still being written."""
         if self._written_done is None and self._waiting:
             changes, self._waiting = self._waiting, {}
             self._written_done, self._waiting_done = self._waiting_done, []
@@ -149,9 +171,9 @@ class RegistryChange(NamedTuple):
 
 
 def commit(change: RegistryChange, registrar: Registrar, done: Callable[[], None] = lambda: None) -> None:
-    """Let a change take effect once all its records are durable, then call `done`.
+    """Write a change's records, let the change take effect once they are all durable, and then call `done`.
 
-    Raises Refusal (400) if a record is too large. Then nothing is written.
+    Raises Refusal (400), and writes nothing, if a record is too large.
     """
     for record in change.records:
         if problem := registrar.problem(*record):
@@ -164,6 +186,8 @@ def commit(change: RegistryChange, registrar: Registrar, done: Callable[[], None
     if not change.records:
         durable()
         return
+
+    # Changes become durable in order, so the callback of the last record covers them all.
     *first, last = change.records
     for record in first:
         registrar.put(*record)

@@ -1,6 +1,8 @@
-"""Deletes old agents from the registry: those that were unreachable or gone for too long, and the oldest of too many.
+"""Periodically deletes old agents from the registry, the Mesos master's durable storage, so that it stays small.
 
-If a scheduler asks for tasks of a deleted agent, they are TASK_UNKNOWN.
+This affects only agents that are unreachable or were marked gone. One is deleted when it has been so for longer than
+`registry_max_agent_age`, or when it is among the oldest of more than `registry_max_agent_count`. If a scheduler later
+asks about a task of a deleted agent, the answer is TASK_UNKNOWN.
 """
 
 from __future__ import annotations
@@ -19,11 +21,12 @@ class RegistryGc:
         self._draining = draining
 
     def start(self) -> None:
-        """Collect from now on, every `registry_gc_interval`."""
+        """Schedule the next collection, which repeats every `registry_gc_interval`."""
         self._state.clock.after(self._state.options.registry_gc_interval, self._collect)
 
     def _collect(self) -> None:
-        self.start()  # first, so that a failure does not end the series
+        # Schedule the next collection first, so that an exception in this one does not stop all later ones.
+        self.start()
 
         unreachable = {name: agent.since.nanoseconds / 1e9 for name, agent in self._state.unreachable.items()}
         for agent_id in self._too_old(unreachable):
@@ -32,13 +35,16 @@ class RegistryGc:
             self._draining.forget(agent_id)
 
     def _too_old(self, since: Mapping[str, float]) -> list[str]:
-        """Return the agents that are beyond the limits. `since`: when they went away, in seconds since the epoch."""
+        """Return the ids of the agents that exceed the limit on their number or age.
+
+        `since` says when each agent became unreachable or gone, in seconds since the epoch.
+        """
         options = self._state.options
         oldest_first = sorted(since, key=since.__getitem__)
         too_many = max(0, len(oldest_first) - options.registry_max_agent_count)
         earliest = self._state.clock.now() - options.registry_max_agent_age
         expired = (agent_id for agent_id in oldest_first[too_many:] if since[agent_id] < earliest)
-        # A drain holds however long the repair of its host takes.
+        # A deactivated or drained agent does not expire, so that it stays so however long the repair of its host takes.
         return oldest_first[:too_many] + [
             agent_id for agent_id in expired if not self._draining.is_restricted(agent_id)
         ]

@@ -1,4 +1,9 @@
-"""Makes and removes reservations and persistent volumes on agents, for operators and in an ACCEPT."""
+"""Creates and removes reservations and persistent volumes on the agents of a Mesos master.
+
+Each such operation is a list of *conversions*, which replace some of an agent's resources by others, for example
+unreserved disk by reserved disk. `Reservations` performs the operations of operators. `apply_conversions` is also used
+for those that a framework sends in an ACCEPT call.
+"""
 
 from __future__ import annotations
 
@@ -28,9 +33,10 @@ class Reservations:
         self._offers = offers
 
     def perform(self, agent_id: str, operation: Offer.Operation) -> None:
-        """Perform an operator's RESERVE, UNRESERVE, CREATE, DESTROY, GROW_VOLUME or SHRINK_VOLUME on unused resources.
+        """Perform an operator's RESERVE, UNRESERVE, CREATE, DESTROY, GROW_VOLUME or SHRINK_VOLUME on an agent.
 
-        Offers that contain these are rescinded. Raises Refusal: 400, or 409 if the resources are in use.
+        Offers that contain the needed resources are rescinded first. Raises Refusal (400) if the agent is unknown or
+        the operation is invalid, and Refusal (409) if the resources are in use.
         """
         agent = self._state.agents.get(agent_id)
         if agent is None:
@@ -42,17 +48,22 @@ class Reservations:
             made = conversions(operation)
         except ResourcesError as error:
             raise Refusal(400, str(error)) from None
+
         self._free(agent, sum((conversion.consumed for conversion in made), NOTHING))
         try:
             self._state.allocator.update_available(agent.id, made)
         except ResourcesError as error:
             raise Refusal(409, str(error)) from None
+
         convert(self._state, agent, made)
         count(self._state, operation, OperationState.OPERATION_FINISHED)
         self._offers.allocate_soon(agent.id)
 
     def _free(self, agent: RegisteredAgent, needed: Resources) -> None:
-        """Rescind the offers that contain some of these resources, with a filter so that they do not return at once."""
+        """Rescind the agent's offers that contain some of the `needed` resources.
+
+        The default filter keeps the allocator from offering them to the same framework again at once.
+        """
         for offer in [*agent.offers.values()]:
             left = needed - offer.resources.unallocated()
             if left != needed:
@@ -61,15 +72,18 @@ class Reservations:
 
 
 def convert(state: State, agent: RegisteredAgent, made: Iterable[Conversion]) -> None:
-    """Convert resources of an agent, and let it checkpoint the result.
+    """Apply conversions to an agent's total resources, and tell the agent to store its new reservations and volumes.
 
-    Raises ResourcesError if it does not have the resources to convert. Then nothing changes.
+    Raises ResourcesError, and changes nothing, if the agent does not have the resources to convert.
     """
     before = agent.total
     agent.total = apply(before, (conversion.unallocated() for conversion in made))
+
     if emptied := disks_of_volumes(before) - disks_of_volumes(agent.total):
-        # Until the agent's next Pong says whether they hold trash.
+        # These disks may still hold the data of their destroyed volumes. Do not offer them until the agent's next
+        # answer to a ping says whether they do.
         withheld = state.allocator.withheld(agent.id)
         state.allocator.withhold(agent.id, replace(withheld, disks=withheld.disks | emptied))
+
     agent.checkpointed = agent.total.checkpointed().messages(Form.REFINED)
     state.tell(agent, agent_protocol.Checkpoint(agent.checkpointed))

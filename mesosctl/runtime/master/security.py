@@ -1,4 +1,7 @@
-"""Sets up authentication by the flags: who may call the master's APIs."""
+"""Builds the Mesos master's HTTP authentication from its flags: which APIs need credentials, and which are valid.
+
+`program.py` calls these functions when the master starts.
+"""
 
 from __future__ import annotations
 
@@ -9,17 +12,24 @@ from mesosctl.runtime.http.logins import Logins
 
 
 def logins_of(flags: MasterFlags) -> Logins:
-    """Return the logins of the flags `logins` and `credentials`. Raises ValueError."""
+    """Return the accounts from the files that `--logins` and `--credentials` name. Raises ValueError if one is
+    invalid.
+    """
     return Logins(flags.logins, read_credentials(flags.credentials) if flags.credentials else None)
 
 
 def authentication(flags: MasterFlags, logins: Logins) -> Authentication:
-    """Return who must authenticate, and how. Raises ValueError for flags with which Mesos does not start either."""
+    """Return an `Authentication` that requires credentials for the kinds of access that the flags protect.
+
+    The kinds are reading, writing, the scheduler API and the registration of agents. Raises ValueError for flags with
+    which Apache Mesos would not start either, such as authentication without any credentials.
+    """
     authenticators: dict[Access, str | None] = {}
     if flags.authenticate_http_readonly:
         authenticators[Access.READ] = flags.http_authenticators
     if flags.authenticate_http_readwrite:
         authenticators[Access.WRITE] = flags.http_authenticators
+
     if flags.authenticate_http_frameworks and flags.http_framework_authenticators is None:
         raise ValueError(
             "Missing `--http_framework_authenticators` flag. This must be used in conjunction with"
@@ -29,6 +39,7 @@ def authentication(flags: MasterFlags, logins: Logins) -> Authentication:
         authenticators[Access.SCHEDULER] = flags.http_framework_authenticators
     if flags.authenticate_agents:
         authenticators[Access.AGENT] = None
+
     for access, names in authenticators.items():
         check_basic(names, logins, f"mesos-master-{access.value}")
     return Authentication("master", "/master", set(authenticators), logins, flags.acls)

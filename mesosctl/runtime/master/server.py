@@ -1,5 +1,10 @@
-"""Runs the state machine of `core` on the event loop: serves `/api/v1/scheduler` and the agents, and carries out the
-core's actions."""
+"""Does the I/O of the Mesos master: serves schedulers and agents over HTTP, and writes the registry.
+
+The master's logic is the state machine in `core.py`. This module passes it the calls of schedulers and the messages of
+agents, and carries out the *actions* that it emits, such as sending an event or storing records. A subscribed scheduler
+or a registered agent keeps one HTTP response open, its *stream*, which the core knows only by id. The routes for
+operators are in `endpoints.py`.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +59,7 @@ log = logging.getLogger(__name__)
 
 STREAM_ID = "Mesos-Stream-Id"
 MAX_RECORD_BYTES = 128 * 2**20
-"""The limit for a message of an agent, which registers with all that it runs and remembers."""
+"""The size limit for a message from an agent. A registration lists all the agent's current and past tasks."""
 
 
 class SchedulerStream(Protocol):
@@ -64,23 +69,27 @@ class SchedulerStream(Protocol):
         """Send an event."""
 
     def close(self) -> None:
-        """End the stream after what was sent. May be repeated."""
+        """End the stream after the events that have been sent. Calling this again is harmless."""
 
 
 class Server:
     """Serves the scheduler API and the agent protocol. Must be used in a running event loop."""
 
     def __init__(self, options: MasterOptions, storage: Storage | None = None) -> None:
-        """`storage`: that of the registry. None: it is only kept in memory."""
+        """`storage` holds the registry, the master's durable records. With None, they are kept only in memory."""
         self.master = Master(options, LoopClock(), self._carry_out)
         self.storage = storage or MemoryStorage()
         self.guard: Callable[[], None] = lambda: None
-        """Called before any message is sent."""
+        """Called before any message is sent. `program.py` sets it to a check that exits if this master no longer
+        leads.
+        """
+
         self.schedulers: dict[str, SchedulerStream] = {}
-        """By the ids of streams that the master knows."""
+        """The connections to schedulers, by stream id."""
         self._agents: dict[str, RecordStream] = {}
         self.delegation_keys: dict[str, str | None] = {}
-        """By the ids of the agents' streams."""
+        """The key that signs the requests which the master forwards to an agent, by the id of the agent's stream."""
+
         self._to_agent = msgspec.json.Encoder()
         self._from_agent: msgspec.json.Decoder[agent_protocol.FromAgent] = msgspec.json.Decoder(
             agent_protocol.FromAgent
@@ -90,6 +99,9 @@ class Server:
         return [web.post("/api/v1/scheduler", self.scheduler), web.post(agent_protocol.PATH, self.agent)]
 
     async def scheduler(self, request: web.Request) -> web.StreamResponse:
+        """Handle a request to `/api/v1/scheduler`, and log why a call without a stream id, usually SUBSCRIBE, is
+        refused.
+        """
         try:
             return await self._scheduler(request)
         except (Refusal, DecodeError) as problem:
@@ -99,30 +111,43 @@ class Server:
             raise
 
     async def _scheduler(self, request: web.Request) -> web.StreamResponse:
+        """Read, check and rate-limit a scheduler's call, and pass it to the core.
+
+        SUBSCRIBE is answered with a stream of events, and this function returns when that stream ends. Any other call
+        gets an empty response.
+        """
         media = request_media(request.headers.get(hdrs.CONTENT_TYPE))
         call = await read_message(request, Call, media)
         check_call(call)
+        # `read_body` runs the check in a thread if the body is large.
         await read_body(request, lambda _: check_limits(call, self.master.state.options.limits))
+
+        # Describe the calls that add or remove a framework for the audit log.
         if call.subscribe or call.type is Call.Type.TEARDOWN:
             framework_id = call.framework_id.value if call.framework_id else ""
             name = call.subscribe.framework_info.name if call.subscribe else ""
             describe(request, str(call.type), f"{name} {framework_id}".strip(), changes=True)
+
         caller = principal_of(request)
         principal = caller.name if caller else None
         call = with_principal(call, principal)
         if delay := self.master.delay(call):
             await asyncio.sleep(delay)
+
         stream_id = request.headers.get(STREAM_ID)
         if call.type is not Call.Type.SUBSCRIBE:
             framework = self.master.framework_for(call, stream_id)
             check_principal(framework.info, principal)
             status = self.master.call(framework, call)
-            await asyncio.sleep(0)  # messages that it caused to agents are sent before the answer
+            # Yield once, so that the messages to agents that the call caused are sent before the response.
+            await asyncio.sleep(0)
             return empty_response(status)
+
         accepted = response_media(request.headers.get(hdrs.ACCEPT))
         if stream_id is not None:
             raise Refusal(400, f"Subscribe calls should not include the '{STREAM_ID}' header")
         await prepare(Event, accepted)
+
         stream_id, stream = str(uuid.uuid4()), EventStream(accepted)
         self.schedulers[stream_id] = stream
         self.master.subscribe(stream_id, call)
@@ -134,6 +159,11 @@ class Server:
             self.master.scheduler_disconnected(stream_id)
 
     async def agent(self, request: web.Request) -> web.StreamResponse:
+        """Serve an agent's connection until it ends.
+
+        The request's body is a stream of the agent's messages, the first of which must be its registration. The
+        response is the stream of the master's messages to the agent.
+        """
         messages = self._messages(request)
         try:
             register = await anext(messages, None)
@@ -144,13 +174,16 @@ class Server:
             raise Refusal(400, f"Failed to read a message from an agent: {error}") from None
         if not isinstance(register, agent_protocol.Register):
             raise Refusal(400, "An agent has to register first")
+
         describe(request, "REGISTER_AGENT", register.agent.hostname, changes=True)
         self._authorize_agent(permit_of(request), register.agent, request.remote)
+
         stream_id, stream = str(uuid.uuid4()), RecordStream()
         self._agents[stream_id] = stream
         self.delegation_keys[stream_id] = register.delegation_key
         self.master.register_agent(stream_id, request.remote or "", register)
         log_now(request, "failed" if stream.closed else "done")
+
         listening = start_one_off(self._listen(stream_id, stream, messages))
         try:
             return await stream.run(request, {hdrs.CONTENT_TYPE: MediaType.JSON})
@@ -160,23 +193,29 @@ class Server:
             self.master.agent_disconnected(stream_id)
 
     def _authorize_agent(self, permit: Permit, agent: AgentInfo, peer: str | None) -> None:
-        """`peer` is the address that it connects from. Raises Refusal (403)."""
+        """Raise Refusal (403) unless the request's credentials allow this agent to register.
+
+        They must allow its static reservations. If they belong to one host, the agent must have that host's name.
+        `peer` is the address from which the agent connects.
+        """
         permit.require("register_agents")
         permit.require("reserve_resources", static_roles(agent.resources))
         if permit.login and permit.login.host:
-            # With another agent's id it would take over that agent's tasks.
+            # Check the name on record for this agent id too. Otherwise a host could take over another agent's tasks by
+            # sending that agent's id.
             known = self.master.known_agent(agent.id.value) if agent.id else None
             if known and peer == known.ip and not ip_address(known.ip).is_loopback:
-                known = None  # it is the same machine, so it may have been renamed
+                # This is the same machine, which may have been renamed.
+                known = None
             for hostname in (agent.hostname, *([known.info.hostname] if known else [])):
                 if hostname.lower() != permit.login.host.lower():
                     raise permit.refusal(f"register as '{hostname}', only as '{permit.login.host}'")
 
     async def _messages(self, request: web.Request) -> AsyncGenerator[agent_protocol.FromAgent, None]:
-        """Read the messages of an agent.
+        """Yield the messages in the body of an agent's request as they arrive.
 
-        Raises IncompatibleError for the first one, RecordError, msgspec.MsgspecError, and OSError or
-        RequestPayloadError if the agent is gone.
+        Raises IncompatibleError if the first message shows an incompatible agent, RecordError or msgspec.MsgspecError
+        for a malformed message, and OSError or RequestPayloadError if the connection breaks.
         """
         records = RecordDecoder(MAX_RECORD_BYTES)
         is_first = True
@@ -210,6 +249,7 @@ class Server:
             agent.close()
 
     def _carry_out(self, action: Action) -> None:
+        """Perform an action that the core has emitted. A message for a stream that has already closed is dropped."""
         self.guard()
         match action:
             case ToScheduler(stream_id, event):
@@ -229,14 +269,19 @@ class Server:
             case Abort(reason):
                 abort(reason)
             case Persist(changes):
-                start_essential(self._persist(changes))  # all later writes wait for this one
+                # All later writes wait for this one, so the master must not outlive its failure.
+                start_essential(self._persist(changes))
 
     async def _probe(self, host: ProbeHost) -> None:
+        """Test whether an agent's host is running, and report the result to the core."""
         stream = self._agents.get(host.stream or "")
         answer = await probe(host.ip, host.port, stream.transport if stream else None)
         self.master.host_probed(host.agent_id, answer)
 
     async def _persist(self, changes: Changes) -> None:
+        """Write a batch of changes to the registry and report that to the core. Exit if the write fails or times
+        out.
+        """
         began = time.monotonic()
         try:
             async with asyncio.timeout(self.master.state.options.registry_store_timeout):
@@ -244,5 +289,6 @@ class Server:
             self.master.state.timings.store.add(time.monotonic() - began)
         except (DeposedError, OSError, KazooException) as error:
             abort(f"Cannot write the registry: {error!r}")
+
         self.guard()
         self.master.persisted()

@@ -1,4 +1,8 @@
-"""The state that all parts of the master share: its records, its clock, and functions that send events and messages."""
+"""The state that all parts of the Mesos master share: its records, its clock, and the means to send messages.
+
+Sending does no I/O. It emits an action, which `server.py` carries out. A *stream* is the id of the open connection to a
+scheduler or an agent. The *registry* is the master's durable storage.
+"""
 
 from __future__ import annotations
 
@@ -35,14 +39,15 @@ class MasterTimings:
     def __init__(self) -> None:
         self.allocation = Timings()
         self.allocation_latency = Timings()
-        """From the first reason for an allocation to its beginning."""
+        """The time from the first request for an allocation to its start."""
         self.fetch = Timings()
+        """The time to read the registry."""
         self.store = Timings()
-        """Both timings of the registry."""
+        """The time to write a batch of changes to the registry."""
 
 
 class State:
-    """The records of one master. The other modules change them; nothing here decides anything."""
+    """The records of one master. Other modules change them, and nothing here makes decisions."""
 
     def __init__(self, options: MasterOptions, clock: Clock, allocator: Allocator, emit: Emit) -> None:
         self.options = options
@@ -52,14 +57,20 @@ class State:
         self.changed: Callable[[Change], None] = _pass_over
         """Called with each change that operators may subscribe to."""
         self.registrar = Registrar(emit, clock)
+
         self.started = clock.now()
         self.running_since = clock.monotonic()
         self.elected: float | None = None
-        """Since when this master leads."""
+        """When this master began to lead, or None before that."""
+
         self.frameworks: dict[str, Framework] = {}
         self.completed: dict[str, Framework] = {}
+        """The most recently removed frameworks."""
         self.histories: dict[str, deque[MasterTask]] = {}
-        """Tasks that ended on agents, by framework, for frameworks that are not subscribed (yet)."""
+        """The completed tasks that agents have reported for frameworks which this master does not know yet, by
+        framework id.
+        """
+
         self.agents: dict[str, RegisteredAgent] = {}
         self.agents_by_stream: dict[str, RegisteredAgent] = {}
         self.agents_by_pid: dict[str, RegisteredAgent] = {}
@@ -67,23 +78,29 @@ class State:
         """Agents that an earlier master admitted, and that have not reregistered yet."""
         self.unreachable: dict[str, Unreachable] = {}
         self.gone: dict[str, float] = {}
-        """Agents that will not come back under this id, with the time when they were marked."""
+        """The agents that will never come back under their id, with the time at which they were marked gone."""
+
         self.offers: dict[str, MasterOffer] = {}
         self.counters: Counter[str] = Counter()
-        """Numbers of events since the start, by the name after `master/` in `/metrics/snapshot`."""
+        """The numbers of events since the start, by the metric's name after `master/` in `/metrics/snapshot`."""
         self.timings = MasterTimings()
         self.inverse_offers: dict[tuple[str, str], PendingInverseOffer] = {}
-        """By framework and agent."""
+        """The unanswered requests to leave an agent before its maintenance, by framework id and agent id."""
+
         self.quotas: dict[str, QuotaConfig] = {}
-        """By role. Roles with neither guarantees nor limits are missing."""
+        """The quota of each role that has a guarantee or a limit."""
         self.weights: dict[str, float] = {}
-        """By role, if they were ever set."""
+        """The weight of each role for which one was ever set."""
         self.down: set[tuple[str, str]] = set()
-        """Machines whose agents may not register (see `machine_key`)."""
+        """The machines that are down for maintenance, whose agents may not register (see `machine_key`)."""
+
         self.arriving: list[Callable[[RegisteredAgent], None]] = []
-        """Called for an agent with a new id. What they write to the registry is durable before it is admitted."""
+        """Callbacks for each agent that gets a new id. What they write to the registry is durable before its
+        admission.
+        """
         self.admitted: list[Callable[[RegisteredAgent], None]] = []
-        """Called with every agent that has registered, after the allocator knows it."""
+        """Callbacks for each agent that has registered, called after the allocator has got the agent."""
+
         self._next = {"framework": 0, "agent": 0, "offer": 0}
 
     def permit(self, framework: FrameworkInfo) -> Permit:
@@ -91,14 +108,14 @@ class State:
         return Permit(self.options.acls, framework.principal)
 
     def new_framework_id(self) -> str:
-        """Return a new id. Schedulers may choose ids of this form themselves, so taken ones are skipped."""
+        """Return an unused framework id. Schedulers may choose ids of the same form, so taken ones are skipped."""
         while True:
             framework_id = f"{self.options.info.id}-{self._count('framework'):04d}"
             if framework_id not in self.frameworks and framework_id not in self.completed:
                 return framework_id
 
     def new_agent_id(self) -> str:
-        """Return a new id. Agents may bring their own, so known ones are skipped."""
+        """Return an unused agent id. Agents may bring their own ids, so known ones are skipped."""
         while True:
             agent_id = f"{self.options.info.id}-S{self._count('agent')}"
             known = (self.agents, self.recovered, self.unreachable, self.gone)
@@ -109,23 +126,23 @@ class State:
         return f"{self.options.info.id}-O{self._count('offer')}"
 
     def send(self, framework: Framework, event: Event) -> None:
-        """Send an event to the framework's scheduler. Dropped while it is disconnected."""
+        """Send an event to the framework's scheduler, or drop it if the scheduler is disconnected."""
         if framework.stream is not None:
             framework.counters["events", event.type] += 1
             self.emit(ToScheduler(framework.stream, event))
 
     def tell(self, agent: RegisteredAgent, message: agent_protocol.ToAgent) -> None:
-        """Send a message to the agent. Dropped while it is disconnected."""
+        """Send a message to the agent, or drop it if the agent is disconnected."""
         if agent.stream is not None:
             self.emit(ToAgent(agent.stream, message))
 
     def connect(self, agent: RegisteredAgent, stream: str) -> None:
-        """The agent is connected by this stream, and has this address."""
+        """Record that the agent is connected on this stream, and index it by stream and by address."""
         agent.stream = stream
         self.agents_by_stream[stream] = self.agents_by_pid[agent.pid] = agent
 
     def disconnect(self, agent: RegisteredAgent) -> None:
-        """The agent's stream has ended, or another one has replaced it."""
+        """Forget the agent's stream, which has ended or is being replaced."""
         if agent.stream is not None:
             del self.agents_by_stream[agent.stream]
             agent.stream = None
@@ -142,8 +159,10 @@ class State:
         reason: TaskStatus.Reason,
         message: str,
     ) -> TaskStatus:
-        """Create a status of the master's own, which needs no acknowledgement, with a state that the framework
-        supports."""
+        """Create a task status that comes from the master instead of an agent, and so needs no acknowledgement.
+
+        If the framework does not support `state`, the status has TASK_LOST instead.
+        """
         return TaskStatus(
             task_id=TaskID(task_id),
             state=state_for(framework, state),
@@ -155,7 +174,7 @@ class State:
         )
 
     def tasks(self) -> Iterator[MasterTask]:
-        """Yield the tasks of all frameworks that are not completed, including unreachable ones."""
+        """Yield the current and the unreachable tasks of all frameworks that have not been removed."""
         for framework in self.frameworks.values():
             yield from framework.tasks.values()
             yield from framework.unreachable.values()
@@ -189,10 +208,11 @@ _NEW_STATES = frozenset(
         TaskState.TASK_UNKNOWN,
     }
 )
+"""The task states that only frameworks with the PARTITION_AWARE capability understand."""
 
 
 def state_for(framework: Framework, state: TaskState) -> TaskState:
-    """Return TASK_LOST instead of the states that only PARTITION_AWARE frameworks support."""
+    """Return `state` if the framework understands it, and TASK_LOST otherwise."""
     if state in _NEW_STATES and not framework.can(Capability.PARTITION_AWARE):
         return TaskState.TASK_LOST
     return state
