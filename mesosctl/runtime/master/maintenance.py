@@ -66,9 +66,8 @@ class Maintenance:
     def recover(self) -> None:
         """Read the schedule from the registry."""
         machines = self._state.registrar.recovered(MACHINES).values()
-        self._replace(
-            {machine_key(machine.info.id): machine for machine in sorted(machines, key=lambda each: each.window)}
-        )
+        machines_by_window = sorted(machines, key=lambda machine: machine.window)
+        self._replace({machine_key(machine.info.id): machine for machine in machines_by_window})
 
     def schedule(self) -> Schedule:
         """Return the current schedule, with the machines grouped by maintenance window."""
@@ -98,31 +97,33 @@ class Maintenance:
 
         Raises Refusal (400) if the schedule is invalid or leaves out a machine that is down.
         """
-        new: dict[tuple[str, str], Machine] = {}
+        new_machines: dict[tuple[str, str], Machine] = {}
         for number, window in enumerate(schedule.windows):
             if not window.machine_ids:
                 raise Refusal(400, "List of machines in the maintenance window is empty")
             if window.unavailability.duration and window.unavailability.duration.nanoseconds < 0:
                 raise Refusal(400, "Unavailability 'duration' is negative")
             for machine_id in window.machine_ids:
-                _check(machine_id, new)
+                _check(machine_id, new_machines)
                 key = machine_key(machine_id)
                 mode = self._machines[key].info.mode if key in self._machines else _Mode.DRAINING
-                new[key] = Machine(MachineInfo(machine_id, mode, window.unavailability), number)
+                new_machines[key] = Machine(MachineInfo(machine_id, mode, window.unavailability), number)
 
         for key, machine in self._machines.items():
-            if machine.info.mode is _Mode.DOWN and key not in new:
+            if machine.info.mode is _Mode.DOWN and key not in new_machines:
                 name = _name(machine.info.id)
                 raise Refusal(400, f"Machine '{name}' is deactivated and cannot be removed from the schedule")
 
-        return self._change(new)
+        return self._change(new_machines)
 
     def start(self, machine_ids: tuple[MachineID, ...]) -> RegistryChange:
         """Return the change that takes machines down. Raises Refusal (400) unless all of them are draining."""
-        new = dict(self._machines)
+        new_machines = dict(self._machines)
         for key, machine in self._named(machine_ids, _Mode.DRAINING, "brought down"):
-            new[key] = msgspec.structs.replace(machine, info=msgspec.structs.replace(machine.info, mode=_Mode.DOWN))
-        return self._change(new)
+            new_machines[key] = msgspec.structs.replace(
+                machine, info=msgspec.structs.replace(machine.info, mode=_Mode.DOWN)
+            )
+        return self._change(new_machines)
 
     def stop(self, machine_ids: tuple[MachineID, ...]) -> RegistryChange:
         """Return the change that brings machines up again and removes them from the schedule.
@@ -133,7 +134,7 @@ class Maintenance:
         return self._change({key: machine for key, machine in self._machines.items() if key not in up})
 
     def _named(
-        self, machine_ids: tuple[MachineID, ...], mode: MachineInfo.Mode, what: str
+        self, machine_ids: tuple[MachineID, ...], mode: MachineInfo.Mode, action: str
     ) -> Iterable[tuple[tuple[str, str], Machine]]:
         """Return the key and the record of each machine with one of these ids.
 
@@ -150,7 +151,7 @@ class Maintenance:
             if machine is None and key not in self._up:
                 raise Refusal(400, f"Machine '{_name(machine_id)}' is not part of a maintenance schedule")
             if machine is None or machine.info.mode is not mode:
-                raise Refusal(400, f"Machine '{_name(machine_id)}' is not in {mode} mode and cannot be {what}")
+                raise Refusal(400, f"Machine '{_name(machine_id)}' is not in {mode} mode and cannot be {action}")
             machines[key] = machine
         return machines.items()
 
@@ -178,9 +179,9 @@ class Maintenance:
                 self._remove_agent(agent, _DOWN)
                 continue
 
-            before = agent.unavailability
+            old_unavailability = agent.unavailability
             self._admitted(agent)
-            if agent.unavailability != before:
+            if agent.unavailability != old_unavailability:
                 for offer in [*agent.offers.values()]:
                     self._offers.rescind(offer)
                 self._state.allocator.drop_filters(agent.id)

@@ -123,8 +123,8 @@ class Offers:
     def _allocate_wanted(self) -> None:
         assert self._scheduled is not None
         self._state.timings.allocation_latency.add(self._state.clock.monotonic() - self._scheduled)
-        wanted, self._wanted, self._scheduled = self._wanted, set(), None
-        self._allocate(wanted)
+        agent_ids, self._wanted, self._scheduled = self._wanted, set(), None
+        self._allocate(agent_ids)
 
     def _allocate_freed(self) -> None:
         freed, self._freed = self._freed, set()
@@ -136,7 +136,7 @@ class Offers:
         """Run the allocator for these agents, or for all if None, and send each framework its new offers in one
         event.
         """
-        made: dict[str, list[wire.Offer]] = {}
+        offers_by_framework: dict[str, list[wire.Offer]] = {}
         began = self._state.clock.monotonic()
         # The ids are sorted so that the allocator's shuffle is the only source of randomness. A simulation can then be
         # repeated from its seed.
@@ -153,9 +153,9 @@ class Offers:
             # Mark the offer if the agent's Docker engine is down, so that frameworks place containers elsewhere.
             if self._state.allocator.withheld(agent.id).containers:
                 message = replace(message, attributes=(*message.attributes, docker_down.ATTRIBUTE))
-            made.setdefault(framework.id, []).append(message)
+            offers_by_framework.setdefault(framework.id, []).append(message)
 
-        for framework_id, offers in made.items():
+        for framework_id, offers in offers_by_framework.items():
             event = Event(type=Event.Type.OFFERS, offers=Event.Offers(offers=tuple(offers)))
             self._state.frameworks[framework_id].counters["offers", "sent"] += len(offers)
             self._state.send(self._state.frameworks[framework_id], event)

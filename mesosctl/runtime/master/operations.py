@@ -60,27 +60,27 @@ class Operations:
         if operation.id is None:
             return
 
-        identifier = UUID(uuid.uuid4().bytes)
+        status_uuid = UUID(uuid.uuid4().bytes)
         status = OperationStatus(
             OperationState.OPERATION_FINISHED,
             operation.id,
             converted_resources=converted,
-            uuid=identifier,
+            uuid=status_uuid,
             agent_id=AgentID(agent.id),
         )
-        known = wire.Operation(
+        finished_operation = wire.Operation(
             info=operation,
             latest_status=status,
-            uuid=identifier,
+            uuid=status_uuid,
             framework_id=framework.framework_id,
             agent_id=status.agent_id,
             statuses=(status,),
         )
 
         key = framework.id, operation.id.value
-        if before := self._waiting.pop(key, None):
-            before.timer.cancel()
-        self._tell(key, known, _FIRST_SECONDS)
+        if previous := self._waiting.pop(key, None):
+            previous.timer.cancel()
+        self._tell(key, finished_operation, _FIRST_SECONDS)
 
     def acknowledge(self, framework: Framework, call: Call.AcknowledgeOperationStatus) -> None:
         """Stop repeating the status of an operation. Unknown ones are ignored."""
@@ -109,19 +109,19 @@ class Operations:
                 if framework_id == framework.id:
                     self._send(framework, replace(waiting.operation.latest_status, uuid=None))
 
-        for asked in call.operations:
-            known = self._waiting.get((framework.id, asked.operation_id.value))
-            if known is not None:
-                self._send(framework, replace(known.operation.latest_status, uuid=None))
+        for requested in call.operations:
+            unacknowledged = self._waiting.get((framework.id, requested.operation_id.value))
+            if unacknowledged is not None:
+                self._send(framework, replace(unacknowledged.operation.latest_status, uuid=None))
                 continue
 
-            without = "" if asked.agent_id else " and no 'agent_id' was provided"
+            hint = "" if requested.agent_id else " and no 'agent_id' was provided"
             status = OperationStatus(
                 state=OperationState.OPERATION_UNKNOWN,
-                operation_id=asked.operation_id,
-                message=f"Reconciliation: Operation is unknown{without}",
-                agent_id=asked.agent_id,
-                resource_provider_id=asked.resource_provider_id,
+                operation_id=requested.operation_id,
+                message=f"Reconciliation: Operation is unknown{hint}",
+                agent_id=requested.agent_id,
+                resource_provider_id=requested.resource_provider_id,
             )
             self._send(framework, status)
 
@@ -138,8 +138,8 @@ class Operations:
             del self._waiting[key]
             return
 
-        again = self._state.clock.after(seconds, lambda: self._tell(key, operation, min(2 * seconds, _LAST_SECONDS)))
-        self._waiting[key] = _Waiting(operation, again)
+        timer = self._state.clock.after(seconds, lambda: self._tell(key, operation, min(2 * seconds, _LAST_SECONDS)))
+        self._waiting[key] = _Waiting(operation, timer)
         self._send(framework, operation.latest_status)
 
     def _send(self, framework: Framework, status: OperationStatus) -> None:

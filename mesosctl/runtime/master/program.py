@@ -62,28 +62,29 @@ async def run(flags: MasterFlags) -> None:
     Raises OSError if the port is not available, and ValueError for an invalid flag.
     """
     gc.set_threshold(COLLECT_AFTER)
-    address, secure = flags.address(), tls(os.environ)
+    address, tls_settings = flags.address(), tls(os.environ)
     master_options = options(flags, address)
     election = None
     if flags.zk:
         election = Election(
             with_logins(parse_zookeeper(flags.zk), flags.zk_logins), master_options.info, flags.zk_session_timeout
         )
-    for warning in secure.warnings if secure else ():
+    for warning in tls_settings.warnings if tls_settings else ():
         log.warning("%s", warning)
 
     server = Server(master_options, storage(flags, election))
-    leadership = Leadership(server.master, election, is_mixed=bool(secure and secure.plain_too))
+    leadership = Leadership(server.master, election, is_mixed=bool(tls_settings and tls_settings.plain_too))
     server.guard = leadership.guard
     app = application(
-        "/master", [*server.routes(), *endpoints.routes(server, flags.shown(), secure.client if secure else None)]
+        "/master",
+        [*server.routes(), *endpoints.routes(server, flags.shown(), tls_settings.client if tls_settings else None)],
     )
 
     audit, logins = AuditLog("master"), logins_of(flags)
     app.middlewares.append(audit.middleware())
     app.middlewares.append(BrowserCheck((address.hostname,), flags.browser_hosts).middleware())
-    asked = authentication(flags, logins)
-    app.middlewares.append(asked.middleware())
+    auth = authentication(flags, logins)
+    app.middlewares.append(auth.middleware())
     app.middlewares.append(leadership.middleware())
     if flags.jsonp is False:
         app.middlewares.append(without_jsonp)
@@ -93,34 +94,34 @@ async def run(flags: MasterFlags) -> None:
     drivers = Drivers(
         server,
         lambda: leadership.is_ready,
-        Dialer(advertised, secure.client if secure else None),
+        Dialer(advertised, tls_settings.client if tls_settings else None),
         logins,
         audit=audit,
         requires_login=flags.authenticate_frameworks or flags.authenticate_http_frameworks,
         is_alone=election is None,
     )
 
-    connections = Connections(ConnectionLimits.of(flags), needs_login=bool(asked.required))
-    runner = await serve(app, address.listen_ip, address.listen_port, secure, drivers.receive, None, connections)
+    connections = Connections(ConnectionLimits.of(flags), needs_login=bool(auth.required))
+    runner = await serve(app, address.listen_ip, address.listen_port, tls_settings, drivers.receive, None, connections)
     log.info("Master %s is listening on %s:%d", master_options.info.id, address.listen_ip, address.listen_port)
 
     stop = asyncio.Event()
-    for number in (signal.SIGTERM, signal.SIGINT):
-        asyncio.get_running_loop().add_signal_handler(number, stop.set)
-    parts = [asyncio.create_task(leadership.run(server.storage)), asyncio.create_task(stop.wait())]
+    for signal_number in (signal.SIGTERM, signal.SIGINT):
+        asyncio.get_running_loop().add_signal_handler(signal_number, stop.set)
+    background_tasks = [asyncio.create_task(leadership.run(server.storage)), asyncio.create_task(stop.wait())]
     if election:
-        parts.append(asyncio.create_task(election.run()))
+        background_tasks.append(asyncio.create_task(election.run()))
     if flags.whitelist:
-        parts.append(asyncio.create_task(whitelist.watch(flags.whitelist, server.master.set_whitelist)))
+        background_tasks.append(asyncio.create_task(whitelist.watch(flags.whitelist, server.master.set_whitelist)))
     # Run until a signal arrives or a background task fails. `result` raises the failure.
-    ended, _ = await asyncio.wait(parts, return_when=asyncio.FIRST_COMPLETED)
-    for part in ended:
-        part.result()
+    done, _ = await asyncio.wait(background_tasks, return_when=asyncio.FIRST_COMPLETED)
+    for task in done:
+        task.result()
 
     server.close()
-    for part in parts:
-        part.cancel()
-    await asyncio.wait(parts)
+    for task in background_tasks:
+        task.cancel()
+    await asyncio.wait(background_tasks)
     await server.storage.close()
     await runner.cleanup()
 

@@ -57,10 +57,10 @@ class Quotas:
             if problem := problem_of_config(config):
                 raise Refusal(400, f"Invalid QuotaConfig: {problem}")
 
-        new = self._with(configs)
+        new_quotas = self._with(configs)
         if not force:
             hint = "(use 'force' flag to bypass this check)"
-            if problem := self._overcommitted(new):
+            if problem := self._overcommitted(new_quotas):
                 raise Refusal(400, f"Invalid QuotaConfig: total quota guarantees {problem} {hint}")
             for config in configs:
                 if problem := self._exceeded(config):
@@ -74,26 +74,26 @@ class Quotas:
         Raises Refusal (400) if the request is invalid or the role has quota already. Unless the request is forced,
         raises Refusal (409) if the guarantees exceed the cluster's capacity.
         """
-        before = "Failed to validate set quota request:"
+        prefix = "Failed to validate set quota request:"
         try:
             Resources.of(request.guarantee)
         except ResourcesError as error:
-            raise Refusal(400, f"{before} QuotaInfo with invalid resource: {error}") from None
+            raise Refusal(400, f"{prefix} QuotaInfo with invalid resource: {error}") from None
         if problem := _problem_of_request(request):
-            raise Refusal(400, f"{before} {problem}")
+            raise Refusal(400, f"{prefix} {problem}")
 
         role = request.role or ""
         if not self._state.options.admits_role(role):
-            raise Refusal(400, f"{before} Unknown role '{role}'")
+            raise Refusal(400, f"{prefix} Unknown role '{role}'")
         if role in self._state.quotas:
-            raise Refusal(400, f"{before} Cannot set quota for role '{role}' which already has quota")
+            raise Refusal(400, f"{prefix} Cannot set quota for role '{role}' which already has quota")
         if "/" in role:
             raise Refusal(400, f"Setting quota on nested role '{role}' is not supported yet")
 
         amounts = {resource.name: resource.scalar for resource in request.guarantee if resource.scalar}
         config = QuotaConfig(role=role, guarantees=amounts, limits=amounts)
-        new = self._with([config])
-        if not request.force and (problem := self._overcommitted(new)):
+        new_quotas = self._with([config])
+        if not request.force and (problem := self._overcommitted(new_quotas)):
             hint = "(use 'force' to bypass this check)"
             raise Refusal(409, f"Quota guarantees overcommit the cluster {hint}: Total quota guarantees {problem}")
 
@@ -118,12 +118,12 @@ class Quotas:
 
     def _with(self, configs: Iterable[QuotaConfig]) -> dict[str, QuotaConfig]:
         """Return the quota of all roles as it would be after applying `configs`."""
-        new = dict(self._state.quotas)
+        new_quotas = dict(self._state.quotas)
         for config in configs:
-            new.pop(config.role, None)
+            new_quotas.pop(config.role, None)
             if config.guarantees or config.limits:
-                new[config.role] = config
-        return new
+                new_quotas[config.role] = config
+        return new_quotas
 
     def _change(self, configs: tuple[QuotaConfig, ...], *, rescind: bool) -> RegistryChange:
         """Return the change that stores `configs` and passes them to the allocator.

@@ -56,8 +56,8 @@ class MasterReconciliation:
             agent.killed.add((framework.id, task.id))
             self._state.tell(agent, agent_protocol.KillTask(framework.framework_id, call.task_id, call.kill_policy))
 
-    def _answer_asked(self, framework: Framework, asked: Call.Reconcile.Task) -> None:
-        self._answer(framework, asked.task_id.value, asked.agent_id.value if asked.agent_id else None)
+    def _answer_asked(self, framework: Framework, listed: Call.Reconcile.Task) -> None:
+        self._answer(framework, listed.task_id.value, listed.agent_id.value if listed.agent_id else None)
 
     def _answer_living(self, framework: Framework, task_id: str) -> None:
         task = framework.tasks.get(task_id)

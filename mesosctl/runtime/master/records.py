@@ -202,10 +202,10 @@ class Framework:
 
     def remember(self, tasks: Iterable[MasterTask]) -> None:
         """Add tasks that ended before this master began to lead to the history, which keeps only the newest tasks."""
-        known = {(task.agent_id, task.id) for task in self.completed}
-        new = [task for task in tasks if task.id not in self.tasks and (task.agent_id, task.id) not in known]
-        if new:
-            self.completed = deque(sorted([*self.completed, *new], key=_last_told), maxlen=self.max_completed)
+        known_keys = {(task.agent_id, task.id) for task in self.completed}
+        new_tasks = [task for task in tasks if task.id not in self.tasks and (task.agent_id, task.id) not in known_keys]
+        if new_tasks:
+            self.completed = deque(sorted([*self.completed, *new_tasks], key=_last_told), maxlen=self.max_completed)
 
     def lose_sight_of(self, task: MasterTask) -> None:
         """Move a task to the unreachable ones. If there are too many of those, drop the oldest."""
@@ -321,9 +321,9 @@ class RegisteredAgent:
 
     def release(self, framework: Framework, resources: Resources) -> None:
         """Subtract resources from those that a framework uses, both on this agent and in total."""
-        left = self.used.get(framework.id, NOTHING) - resources
-        if left:
-            self.used[framework.id] = left
+        remaining = self.used.get(framework.id, NOTHING) - resources
+        if remaining:
+            self.used[framework.id] = remaining
         else:
             self.used.pop(framework.id, None)
         framework.used = framework.used - resources

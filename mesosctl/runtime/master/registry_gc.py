@@ -41,10 +41,10 @@ class RegistryGc:
         """
         options = self._state.options
         oldest_first = sorted(since, key=since.__getitem__)
-        too_many = max(0, len(oldest_first) - options.registry_max_agent_count)
+        excess_count = max(0, len(oldest_first) - options.registry_max_agent_count)
         earliest = self._state.clock.now() - options.registry_max_agent_age
-        expired = (agent_id for agent_id in oldest_first[too_many:] if since[agent_id] < earliest)
+        expired = (agent_id for agent_id in oldest_first[excess_count:] if since[agent_id] < earliest)
         # A deactivated or drained agent does not expire, so that it stays so however long the repair of its host takes.
-        return oldest_first[:too_many] + [
+        return oldest_first[:excess_count] + [
             agent_id for agent_id in expired if not self._draining.is_restricted(agent_id)
         ]

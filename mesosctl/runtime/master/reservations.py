@@ -45,17 +45,17 @@ class Reservations:
             where = "" if operation.type in _WITHOUT_AGENT else f" on agent {agent}"
             raise Refusal(400, f"Invalid {operation.type} operation{where}: {problem}")
         try:
-            made = conversions(operation)
+            resource_conversions = conversions(operation)
         except ResourcesError as error:
             raise Refusal(400, str(error)) from None
 
-        self._free(agent, sum((conversion.consumed for conversion in made), NOTHING))
+        self._free(agent, sum((conversion.consumed for conversion in resource_conversions), NOTHING))
         try:
-            self._state.allocator.update_available(agent.id, made)
+            self._state.allocator.update_available(agent.id, resource_conversions)
         except ResourcesError as error:
             raise Refusal(409, str(error)) from None
 
-        convert(self._state, agent, made)
+        convert(self._state, agent, resource_conversions)
         count(self._state, operation, OperationState.OPERATION_FINISHED)
         self._offers.allocate_soon(agent.id)
 
@@ -65,25 +65,25 @@ class Reservations:
         The default filter keeps the allocator from offering them to the same framework again at once.
         """
         for offer in [*agent.offers.values()]:
-            left = needed - offer.resources.unallocated()
-            if left != needed:
-                needed = left
+            still_needed = needed - offer.resources.unallocated()
+            if still_needed != needed:
+                needed = still_needed
                 self._offers.rescind(offer, filters=Filters())
 
 
-def convert(state: State, agent: RegisteredAgent, made: Iterable[Conversion]) -> None:
+def convert(state: State, agent: RegisteredAgent, resource_conversions: Iterable[Conversion]) -> None:
     """Apply conversions to an agent's total resources, and tell the agent to store its new reservations and volumes.
 
     Raises ResourcesError, and changes nothing, if the agent does not have the resources to convert.
     """
-    before = agent.total
-    agent.total = apply(before, (conversion.unallocated() for conversion in made))
+    old_total = agent.total
+    agent.total = apply(old_total, (conversion.unallocated() for conversion in resource_conversions))
 
-    if emptied := disks_of_volumes(before) - disks_of_volumes(agent.total):
+    if emptied_disks := disks_of_volumes(old_total) - disks_of_volumes(agent.total):
         # These disks may still hold the data of their destroyed volumes. Do not offer them until the agent's next
         # answer to a ping says whether they do.
         withheld = state.allocator.withheld(agent.id)
-        state.allocator.withhold(agent.id, replace(withheld, disks=withheld.disks | emptied))
+        state.allocator.withhold(agent.id, replace(withheld, disks=withheld.disks | emptied_disks))
 
     agent.checkpointed = agent.total.checkpointed().messages(Form.REFINED)
     state.tell(agent, agent_protocol.Checkpoint(agent.checkpointed))

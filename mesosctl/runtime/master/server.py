@@ -143,17 +143,17 @@ class Server:
             await asyncio.sleep(0)
             return empty_response(status)
 
-        accepted = response_media(request.headers.get(hdrs.ACCEPT))
+        response_type = response_media(request.headers.get(hdrs.ACCEPT))
         if stream_id is not None:
             raise Refusal(400, f"Subscribe calls should not include the '{STREAM_ID}' header")
-        await prepare(Event, accepted)
+        await prepare(Event, response_type)
 
-        stream_id, stream = str(uuid.uuid4()), EventStream(accepted)
+        stream_id, stream = str(uuid.uuid4()), EventStream(response_type)
         self.schedulers[stream_id] = stream
         self.master.subscribe(stream_id, call)
         log_now(request, "refused" if stream.records.closed else "done")
         try:
-            return await stream.records.run(request, {hdrs.CONTENT_TYPE: accepted, STREAM_ID: stream_id})
+            return await stream.records.run(request, {hdrs.CONTENT_TYPE: response_type, STREAM_ID: stream_id})
         finally:
             del self.schedulers[stream_id]
             self.master.scheduler_disconnected(stream_id)
@@ -184,11 +184,11 @@ class Server:
         self.master.register_agent(stream_id, request.remote or "", register)
         log_now(request, "failed" if stream.closed else "done")
 
-        listening = start_one_off(self._listen(stream_id, stream, messages))
+        listener = start_one_off(self._listen(stream_id, stream, messages))
         try:
             return await stream.run(request, {hdrs.CONTENT_TYPE: MediaType.JSON})
         finally:
-            listening.cancel()
+            listener.cancel()
             del self._agents[stream_id], self.delegation_keys[stream_id]
             self.master.agent_disconnected(stream_id)
 
@@ -203,11 +203,11 @@ class Server:
         if permit.login and permit.login.host:
             # Check the name on record for this agent id too. Otherwise a host could take over another agent's tasks by
             # sending that agent's id.
-            known = self.master.known_agent(agent.id.value) if agent.id else None
-            if known and peer == known.ip and not ip_address(known.ip).is_loopback:
+            known_agent = self.master.known_agent(agent.id.value) if agent.id else None
+            if known_agent and peer == known_agent.ip and not ip_address(known_agent.ip).is_loopback:
                 # This is the same machine, which may have been renamed.
-                known = None
-            for hostname in (agent.hostname, *([known.info.hostname] if known else [])):
+                known_agent = None
+            for hostname in (agent.hostname, *([known_agent.info.hostname] if known_agent else [])):
                 if hostname.lower() != permit.login.host.lower():
                     raise permit.refusal(f"register as '{hostname}', only as '{permit.login.host}'")
 

@@ -118,8 +118,8 @@ class State:
         """Return an unused agent id. Agents may bring their own ids, so known ones are skipped."""
         while True:
             agent_id = f"{self.options.info.id}-S{self._count('agent')}"
-            known = (self.agents, self.recovered, self.unreachable, self.gone)
-            if not any(agent_id in agent_ids for agent_ids in known):
+            collections = (self.agents, self.recovered, self.unreachable, self.gone)
+            if not any(agent_id in agent_ids for agent_ids in collections):
                 return agent_id
 
     def new_offer_id(self) -> str:
