@@ -1,7 +1,8 @@
-"""The calls of the Docker Engine API that this runtime needs, over the engine's Unix socket.
+"""An asynchronous client for the Docker Engine API, over the engine's Unix socket.
 
-Engine and client use the newest version that both support. Lists, images and the engine's description of itself are
-decoded (see `answers.py`); the other objects of the API stay plain JSON values.
+It has only the calls that the agent and the Docker executor need, and uses the newest API version that both sides
+support. Lists, images and `docker info` are decoded into structs (see `answers.py`); all other responses stay plain
+JSON values. Failures raise `EngineError`, or its subclass `EngineAway` if the engine did not answer at all.
 """
 
 from __future__ import annotations
@@ -27,11 +28,11 @@ STDOUT, STDERR = 1, 2
 NEWEST = 1, 51
 """The newest version of the API that this client knows (Docker 28.3)."""
 _MAC_OF_NETWORKS = 1, 44
-"""Since this version each network has its own MAC address."""
+"""From this API version on, a container's MAC address is set per network."""
 _BAD_REQUEST, _NOT_FOUND, _CONFLICT = 400, 404, 409
 _FRAME_HEAD = 8
 _SWAP_FACTOR = 2
-"""Docker's limit for memory and swap together, as a multiple of the memory limit."""
+"""Docker's default limit for memory and swap together, as a multiple of the memory limit."""
 
 
 class EngineError(Exception):
@@ -43,7 +44,7 @@ class EngineError(Exception):
 
     @property
     def is_lack_of_space(self) -> bool:
-        """The engine has no code for that. It passes on the text of ENOSPC."""
+        """Whether the disk is full. The engine has no error code for that, but passes on the text of ENOSPC."""
         return "no space left on device" in str(self).lower()
 
 
@@ -52,8 +53,10 @@ class EngineAway(EngineError):
 
 
 class Engine:
+    """A connection to the Docker engine. Create it in the running event loop that uses it."""
+
     def __init__(self, socket: str) -> None:
-        """`socket` is a path, with or without `unix://`. Must be created in the running event loop that uses it."""
+        """`socket` is a path, with or without `unix://`."""
         self._socket = socket.removeprefix("unix://")
         connector = aiohttp.UnixConnector(path=self._socket, limit=0)
         self._session = aiohttp.ClientSession(connector=connector, timeout=aiohttp.ClientTimeout(total=None))
@@ -99,7 +102,10 @@ class Engine:
         return {container.image_id for container in await self._containers()}
 
     async def remove_image(self, reference: str) -> None:
-        """Remove a name, and with the last one its image. Never forces. Does nothing if it does not exist."""
+        """Remove an image's name, and the image too if that was its last name.
+
+        The removal is never forced. Nothing happens if the name does not exist.
+        """
         with _allowing(_NOT_FOUND):
             await self._call("DELETE", f"/images/{quote(reference)}", {"noprune": "1"})
 
@@ -109,12 +115,13 @@ class Engine:
         return ((about or {}).get("Config") or {}).get("WorkingDir") or None
 
     async def pull(self, image: str, login: Mapping[str, str] | None) -> None:
-        """Pull an image. `login` is an AuthConfig of the API."""
+        """Pull an image. `login` has the credentials for the registry, as the API's AuthConfig object."""
         headers = {}
         if login:
             headers["X-Registry-Auth"] = base64.urlsafe_b64encode(json.dumps(login).encode()).decode()
         name, tag = split_image(image)
         async with self._request("POST", "/images/create", {"fromImage": name, "tag": tag}, None, headers) as answer:
+            # The engine streams its progress, and reports errors in that stream.
             async for line in answer.content:
                 said = json.loads(line)
                 if problem := (said.get("errorDetail") or {}).get("message") or said.get("error"):
@@ -123,6 +130,7 @@ class Engine:
     # Containers
 
     async def create(self, name: str, body: Json) -> None:
+        """Create a container. The request `body` is adapted to the engine's version."""
         if self._version is None:
             await self.ping()
         if "MacAddress" in body and self._version and self._version >= _MAC_OF_NETWORKS:
@@ -132,7 +140,7 @@ class Engine:
         await self._call("POST", "/containers/create", {"name": name}, body)
 
     async def archive(self, name: str, path: str, most: int) -> bytes:
-        """Return the first `most` bytes of a tar archive with a file of a container; none if it has no such file."""
+        """Return a container's file as a tar archive, cut off after `max_bytes`. Empty if there is no such file."""
         content = b""
         with _allowing(_NOT_FOUND):
             async with self._request("GET", f"/containers/{name}/archive", {"path": path}, None) as answer:
@@ -149,7 +157,7 @@ class Engine:
         return details
 
     async def wait(self, name: str) -> int:
-        """Return the exit status of a container, as soon as it has ended."""
+        """Wait until a container has exited, and return its exit code."""
         ended = await self._call("POST", f"/containers/{name}/wait")
         if ended is None:
             raise EngineAway(f"Docker engine at {self._socket}: it has stopped waiting for {name}")
@@ -166,16 +174,18 @@ class Engine:
             await self._call("DELETE", f"/containers/{name}", {"force": "1", "v": "1"})
 
     async def update(self, name: str, resources: Json) -> None:
-        """Change the limits of a container. Does nothing if it does not exist.
+        """Change the limits of a container. Does nothing if the container does not exist.
 
-        Memory and swap together have a limit as well, which must not be below that of memory. It grows in proportion.
+        The limit for memory plus swap must not be below the memory limit, so it is scaled by the same factor.
         """
         if (details := await self.inspect(name)) is None:
             return
+
         memory, both = details["HostConfig"].get("Memory") or 0, details["HostConfig"].get("MemorySwap") or 0
         if "Memory" in resources and both >= 0:
             factor = both / memory if memory and both else _SWAP_FACTOR
             resources = {**resources, "MemorySwap": int(resources["Memory"] * factor)}
+
         with _allowing(_NOT_FOUND):
             await self._call("POST", f"/containers/{name}/update", body=resources)
 
@@ -194,9 +204,9 @@ class Engine:
         return statistics
 
     async def output(self, name: str, *, tty: bool, ready: Callable[[], None]) -> AsyncIterator[tuple[int, bytes]]:
-        """Yield the output of a container (STDOUT or STDERR), from before its start to its end.
+        """Attach to a container that has not started yet, and yield (STDOUT or STDERR, data) until it exits.
 
-        `ready` is called once no output can be missed: then the container may be started.
+        `ready` is called as soon as no output can be missed any more. The container may be started then.
         """
         query = {"stream": "1", "stdout": "1", "stderr": "1"}
         async with self._request("POST", f"/containers/{name}/attach", query, None) as answer:
@@ -211,9 +221,9 @@ class Engine:
     async def run(
         self, name: str, arguments: list[str], environment: list[str], running: asyncio.Event | None = None
     ) -> int:
-        """Run a program inside a running container and return its exit code; its output is dropped.
+        """Run a program inside a running container, and return its exit code. Its output is discarded.
 
-        `running` is set from the program's start to its end. At other times, any delay is the engine's.
+        `running` is set while the program runs, so that callers can tell a slow program from a slow engine.
         """
         running = running or asyncio.Event()
         body = {"Cmd": arguments, "Env": environment, "AttachStdout": True, "AttachStderr": True}
@@ -226,7 +236,8 @@ class Engine:
         running.clear()
 
         ended = await self.inspect_exec(created["Id"])
-        if ended is None or ended["ExitCode"] is None:  # it was restarted, or is about to exit
+        # This happens if the engine was restarted, or is about to exit.
+        if ended is None or ended["ExitCode"] is None:
             raise EngineAway(f"Docker engine at {self._socket}: it has lost track of the command")
         return int(ended["ExitCode"])
 
@@ -235,15 +246,16 @@ class Engine:
     async def create_exec(
         self, name: str, arguments: list[str], environment: list[str], *, tty: bool, size: tuple[int, int] | None
     ) -> str:
-        """Prepare a command in a running container, and return its id. `size`: rows and columns of its terminal."""
+        """Prepare a command in a running container, and return its id. `size` is its terminal's (rows, columns)."""
         body: Json = {"Cmd": arguments, "Env": environment, "Tty": tty, "ConsoleSize": size}
         body |= {"AttachStdin": True, "AttachStdout": True, "AttachStderr": True}
         return str((await self._call("POST", f"/containers/{name}/exec", body=body))["Id"])
 
     async def start_exec(self, id: str, *, tty: bool) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        """Start a command, and return its output (in `frames`, unless it has a terminal) and its input.
+        """Start a prepared command, and return the streams for its output and its input.
 
-        The engine takes the connection over, for which aiohttp has no interface.
+        Without a terminal, the output must be split with `read_frames`. The request is written by hand, because the
+        engine turns the HTTP connection into a raw stream, which aiohttp does not support.
         """
         assert self._version is not None
         body = json.dumps({"Detach": False, "Tty": tty})
@@ -252,6 +264,7 @@ class Engine:
             "Connection: Upgrade\r\nUpgrade: tcp\r\nContent-Type: application/json\r\n"
             f"Content-Length: {len(body)}\r\n\r\n{body}"
         )
+
         try:
             with contextlib.ExitStack() as failure:
                 reader, writer = await asyncio.open_unix_connection(self._socket)
@@ -284,7 +297,7 @@ class Engine:
             raise EngineError(f"Docker engine at {self._socket}: unexpected answer: {error}") from None
 
     async def _maybe(self, method: str, path: str, query: Mapping[str, str] | None = None) -> Any:
-        """Return the answer, or None if the object does not exist."""
+        """Like `_call`, but return None if the engine answers 404."""
         try:
             return await self._call(method, path, query)
         except EngineError as error:
@@ -299,6 +312,7 @@ class Engine:
         query: Mapping[str, str] | None = None,
         body: Json | None = None,
     ) -> Any:
+        """Send a request, and return the response's parsed JSON, or None if the body is empty."""
         async with self._request(method, path, query, body) as answer:
             content = await answer.read()
             return json.loads(content) if content else None
@@ -312,12 +326,17 @@ class Engine:
         body: Json | None,
         headers: Mapping[str, str] | None = None,
     ) -> AsyncIterator[aiohttp.ClientResponse]:
-        """Send a request in the negotiated version. Raises EngineError."""
+        """Send a request with the negotiated API version, and yield the response. Raises EngineError.
+
+        If the engine rejects a version that was negotiated earlier, it has been replaced by another release. The
+        version is then negotiated again, and the request repeated once.
+        """
         for is_known in (self._version is not None, False):
             if not is_known:
                 await self.ping()
             assert self._version is not None
             prefix = "/v{}.{}".format(*self._version)
+
             try:
                 async with self._send(method, prefix + path, query, body, headers) as answer:
                     yield answer
@@ -336,7 +355,10 @@ class Engine:
         body: Json | None = None,
         headers: Mapping[str, str] | None = None,
     ) -> AsyncIterator[aiohttp.ClientResponse]:
-        """Send a request. Raises EngineError."""
+        """Send a request for exactly this path, and yield the response.
+
+        Raises EngineError for an error status, and EngineAway if the connection fails.
+        """
         if self._session.closed:
             raise EngineError(f"Docker engine at {self._socket}: the connection is closed")
         try:
@@ -369,6 +391,7 @@ def _message(content: bytes) -> str:
 
 @contextlib.contextmanager
 def _allowing(*statuses: int) -> Any:
+    """Suppress an EngineError that has one of these HTTP statuses."""
     try:
         yield
     except EngineError as error:
@@ -377,8 +400,10 @@ def _allowing(*statuses: int) -> Any:
 
 
 async def frames(content: aiohttp.StreamReader | asyncio.StreamReader) -> AsyncIterator[tuple[int, bytes]]:
-    """Yield the frames of an attached stream: one byte for the stream, three empty, four for the size, then the
-    bytes."""
+    """Split Docker's multiplexed output stream, and yield (STDOUT or STDERR, data) for each frame.
+
+    A frame has one byte for the stream, three zero bytes, four bytes for the size, and then the data.
+    """
     while True:
         try:
             head = await content.readexactly(_FRAME_HEAD)

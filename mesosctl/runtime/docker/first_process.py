@@ -1,4 +1,7 @@
-"""The first process of a container, as the host sees it. It shows what the engine cannot say while it is away."""
+"""Watches and signals a Docker container's main process directly on the host.
+
+`DockerContainer` falls back on this while the Docker engine is down or not responding.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +11,7 @@ from pathlib import Path
 
 
 class FirstProcess:
-    """Must be created while the container runs."""
+    """The process with pid 1 in a container, by its pid on the host. Create it while the container is running."""
 
     def __init__(self, pid: int, container_id: str) -> None:
         self.pid = pid
@@ -18,11 +21,14 @@ class FirstProcess:
 
     @property
     def has_ended(self) -> bool:
-        """False if that is unknown."""
+        """Whether the process is known to have exited. False if it cannot be seen from this host."""
         return self._is_visible and not self._is_in_container()
 
     def signal(self, number: int) -> bool:
-        """Returns False if only the engine can send it, as when this agent is not root."""
+        """Send a signal unless the process has exited.
+
+        Return False if only the engine can send it, for example because the agent is not root.
+        """
         if not self._is_visible:
             return False
         try:
@@ -34,7 +40,7 @@ class FirstProcess:
         return True
 
     def _is_in_container(self) -> bool:
-        """The control group tells it from a later process with the same pid."""
+        """Return whether the pid exists in the container's control group. That rules out a reused pid."""
         try:
             return self.container_id in Path(f"/proc/{self.pid}/cgroup").read_text()
         except (FileNotFoundError, ProcessLookupError, PermissionError):

@@ -1,4 +1,4 @@
-"""The accounts of an image, and the ids that Docker makes of a `user` with them."""
+"""Reads /etc/passwd and /etc/group from a Docker image, to find the uid and gid that a container will run as."""
 
 from __future__ import annotations
 
@@ -14,38 +14,44 @@ from mesosctl.runtime.process.user import ROOT, Ids
 _LARGEST_BYTES = 2**18
 _LARGEST_ID = 2**31 - 1
 _MOST_ACCOUNTS = 100
-"""An access control list has to fit into one block."""
+"""The uids go into a file's access control list, which must fit into one disk block."""
 _FIRST_OF_TASKS = 60_000
-"""From here on, ids are those of `nobody` and of the groups' accounts."""
+"""From here on, uids belong to `nobody` and to the accounts that mesosctl uses for the tasks of app groups."""
 
 
 class ImageAccounts(NamedTuple):
+    """The users and groups that an image defines, by name."""
+
     default_user: str
     """The image's `USER`; empty for root."""
     users: dict[str, Ids]
     groups: dict[str, int]
 
     def resolve(self, user: str | None) -> Ids | None:
-        """The ids for `USER[:GROUP]`, each a name or a number. None if the image lacks a name."""
+        """Return the uid and gid for `USER[:GROUP]`, as Docker would. Each part is a name or a number.
+
+        Without `user`, the image's default applies. The result is None if the image does not define one of the names.
+        """
         name, _, group = (user or self.default_user or "0").partition(":")
         ids = self.users.get(name)
         if (uid := _number(name)) is not None:
             ids = next((known for known in self.users.values() if known.uid == uid), Ids(uid, ROOT.gid))
+
         if ids is None or not group:
             return ids
         gid = _number(group) if group.isdecimal() else self.groups.get(group)
         return None if gid is None else Ids(ids.uid, gid)
 
     def service_uids(self) -> list[int]:
-        """The accounts that a program may switch to after it has started as root."""
+        """Return the uids of the image's accounts to which a program that starts as root might switch."""
         return sorted({ids.uid for ids in self.users.values() if 0 < ids.uid < _FIRST_OF_TASKS})[-_MOST_ACCOUNTS:]
 
 
 async def read_accounts(engine: Engine, image: str, place: ContainerPlace) -> ImageAccounts:
-    """Raises EngineError.
+    """Read the users and groups of an image. Raises EngineError.
 
-    The engine only hands out the files of a container, so one is created but never started. It has the name and the
-    label of the task's, so that it is cleaned up like that one if the agent stops meanwhile.
+    The engine only gives access to the files of containers, so a container is created, but never started. It gets the
+    name and label of the task's container, so that it is cleaned up in the same way if the agent stops meanwhile.
     """
     body = {"Image": image, "Cmd": ["none"], "Labels": {LABEL_AGENT: place.agent_work_dir}}
     await engine.create(place.name, body)
@@ -60,7 +66,7 @@ async def read_accounts(engine: Engine, image: str, place: ContainerPlace) -> Im
 
 
 def parse_accounts(default_user: str, passwd: bytes, group: bytes) -> ImageAccounts:
-    """`passwd` and `group` are tar archives with these files. The first line for a name counts."""
+    """Parse /etc/passwd and /etc/group, each given as a tar archive. The first line for a name counts."""
     accounts = ImageAccounts(default_user, users={}, groups={})
     for name, uid, gid in _entries(passwd):
         if uid is not None and gid is not None:
@@ -72,7 +78,7 @@ def parse_accounts(default_user: str, passwd: bytes, group: bytes) -> ImageAccou
 
 
 def _entries(archive: bytes) -> Iterator[tuple[str, int | None, int | None]]:
-    """The name of each line, and its third and fourth field as numbers."""
+    """Yield the name, and the third and fourth fields as numbers, of each line of the file in a tar archive."""
     try:
         with tarfile.TarFile(fileobj=io.BytesIO(archive)) as tar:
             member = tar.next()
@@ -80,6 +86,7 @@ def _entries(archive: bytes) -> Iterator[tuple[str, int | None, int | None]]:
             content = file.read(_LARGEST_BYTES) if file else b""
     except tarfile.TarError:
         return
+
     for line in content.decode(errors="replace").splitlines():
         fields = line.split(":")
         if len(fields) >= 4:

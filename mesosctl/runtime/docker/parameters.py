@@ -1,7 +1,8 @@
-"""The parameters of a docker task: options of `docker run`, translated to the body of the create call.
+"""Translates a task's Docker parameters, which are options of `docker run`, into fields of the engine's create call.
 
-Options with which the executor would lose control of the container (`restart`, `rm`, `detach`, `name`) are refused, and
-so are unknown ones: a task must not run in another way than requested.
+The runtime calls the engine's API directly, so it must do here what the `docker` client would do. Options that would
+take control of the container away from the executor (`restart`, `rm`, `detach`, `name`) are refused. So are unknown
+options, because a task must not run differently from what was requested.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from mesosctl.runtime.protocol.basics import Parameter
 
 Json = dict[str, Any]
 Reader = Callable[[str], Any]
+"""Converts an option's text into the value that the engine expects. Raises ValueError."""
 
 _REFUSED = {"cidfile", "d", "detach", "name", "restart", "rm", "sig-proxy"}
 _SHORT = {
@@ -66,6 +68,7 @@ def _ulimit(text: str) -> Json:
 
 
 def _device(text: str) -> Json:
+    """Parse `HOST[:CONTAINER][:PERMISSIONS]`."""
     host, container, permissions = (*text.split(":"), "", "")[:3]
     if container and set(container) <= set("rwm"):
         container, permissions = "", container
@@ -73,7 +76,7 @@ def _device(text: str) -> Json:
 
 
 def _security(text: str) -> str:
-    """`seccomp=FILE` with the file's content, which the engine expects."""
+    """Return a value of `security-opt`. In `seccomp=FILE`, the path is replaced by the JSON that the engine expects."""
     name, sign, value = text.partition("=")
     if name != "seccomp" or not sign or value in ("unconfined", "builtin"):
         return text
@@ -84,7 +87,7 @@ def _security(text: str) -> str:
 
 
 def _read(name: str) -> str:
-    """Read a file of the agent's host. The docker client also reads such files before it calls the engine."""
+    """Read a file on the agent's host, as the `docker` client would before calling the engine. Raises ValueError."""
     path = Path(name)
     try:
         if not path.is_file() or path.stat().st_size > _LARGEST_FILE_BYTES:
@@ -112,16 +115,16 @@ _APPENDED: dict[str, tuple[str, Reader]] = {
     "security-opt": ("HostConfig.SecurityOpt", _security),
     "volumes-from": ("HostConfig.VolumesFrom", str),
 }
-"""Options that may be given several times, each with the list of the body that it adds to."""
+"""The options that may be repeated. Each has the dotted path of the list that it appends to, and its parser."""
 _FILES = {"env-file": "Env", "label-file": "Labels"}
-"""Options that name a file with a line for each value."""
+"""The options whose value is a file with one entry per line, each with the field that receives the entries."""
 _MAPPED = {
     "label": "Labels",
     "log-opt": "HostConfig.LogConfig.Config",
     "storage-opt": "HostConfig.StorageOpt",
     "sysctl": "HostConfig.Sysctls",
 }
-"""Options of the form name=value, each with the object of the body that collects them."""
+"""The options whose value is NAME=VALUE, each with the dotted path of the object that collects them."""
 _SET: dict[str, tuple[str, Reader]] = {
     "hostname": ("Hostname", str),
     "domainname": ("Domainname", str),
@@ -161,7 +164,7 @@ _SET: dict[str, tuple[str, Reader]] = {
     "uts": ("HostConfig.UTSMode", str),
     "volume-driver": ("HostConfig.VolumeDriver", str),
 }
-"""Options with one value, each with its place in the body."""
+"""The options with a single value. Each has the dotted path of the field that it sets, and its parser."""
 
 
 def apply(body: Json, parameters: tuple[Parameter, ...]) -> None:
@@ -175,6 +178,7 @@ def apply(body: Json, parameters: tuple[Parameter, ...]) -> None:
 
 
 def _apply(body: Json, name: str, value: str) -> None:
+    """Apply one option, given by its long name, to the body. Raises ValueError if it is invalid or not allowed."""
     if name in _REFUSED:
         raise ValueError("it is not allowed for a task's container")
     if name in _APPENDED:
@@ -205,7 +209,10 @@ def _apply(body: Json, name: str, value: str) -> None:
 
 
 def _apply_file(body: Json, name: str, path: str) -> None:
-    """A file has a `NAME=VALUE` on each line. The engine takes variables as such lines, and labels as a map."""
+    """Apply `env-file` or `label-file`, whose file has one NAME=VALUE per line.
+
+    The engine expects variables as a list of such lines, and labels as a map.
+    """
     place, key = _at(body, _FILES[name])
     stripped = (line.strip() for line in _read(path).splitlines())
     lines = [line for line in stripped if line and not line.startswith("#")]
@@ -217,7 +224,7 @@ def _apply_file(body: Json, name: str, path: str) -> None:
 
 
 def _at(body: Json, path: str) -> tuple[Json, str]:
-    """Return the object that contains the last part of a dotted path, and that part."""
+    """Return the object and the key that a dotted path refers to. Missing objects on the way are created."""
     *parents, key = path.split(".")
     for parent in parents:
         body = body.setdefault(parent, {})
@@ -225,7 +232,7 @@ def _at(body: Json, path: str) -> tuple[Json, str]:
 
 
 def _publish(body: Json, value: str) -> None:
-    """Parse `[[ip:][host port]:]container port[/protocol]`."""
+    """Apply the option `publish`, whose value is `[[ip:][host port]:]container port[/protocol]`."""
     ports, _, protocol = value.partition("/")
     address, host, container = ("", "", *ports.rsplit(":", 2))[-3:]
     if not container.isdigit() or (host and not host.isdigit()):
@@ -242,7 +249,7 @@ def publish(body: Json, container_port: int, host_port: str, protocol: str, addr
 
 
 def _attach(body: Json, name: str, value: str) -> None:
-    """Apply the parameters that only user-defined networks have."""
+    """Apply a network alias or a fixed IP address. These need a user-defined network."""
     networks = body.get("NetworkingConfig", {}).get("EndpointsConfig", {})
     if not networks:
         raise ValueError("it needs a user-defined network")

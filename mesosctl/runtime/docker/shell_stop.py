@@ -1,11 +1,11 @@
-"""Stops the programs of a container whose first process is a shell.
+"""Gracefully stops the programs in a Docker container whose first process is a shell, as with `sh -c COMMAND`.
 
-The engine signals only the first process, and a shell passes nothing on. Ending the shell is no better: the kernel
-would kill the rest of the container with it. So the shell is frozen, which keeps the container alive but starts no
-further command, and its programs are signalled from the host.
+The engine signals only the first process, and a shell does not forward signals. Killing the shell would make the kernel
+kill everything else in the container. So the shell is frozen with SIGSTOP, which keeps the container alive but starts
+no further command, and the programs below it are signalled from the host.
 
-A process gets the signal once, and only when its parent is the frozen shell or has ended. A server thus stops its own
-workers: those of Celery abandon their jobs if they are signalled directly.
+Each process is signalled once, and only when its parent is the frozen shell or has exited. This lets a server stop its
+own workers. Celery's workers, for example, abandon their jobs if they are signalled directly.
 """
 
 from __future__ import annotations
@@ -24,26 +24,32 @@ _POLL_SECONDS = 0.1
 
 
 class _Process(NamedTuple):
+    """What /proc reports about a running process."""
+
     parent: int
     is_shell: bool
     caught: int
-    """A mask of signals, like `ignored`."""
+    """The bit mask of the signals that the process has handlers for. `ignored` is the mask of those it ignores."""
     ignored: int
 
     def handles(self, number: int) -> bool:
+        """Return whether the process has its own handler for a signal."""
         if self.is_shell and number == Signals.SIGINT:
-            number = Signals.SIGTERM  # every shell catches SIGINT, so that does not reveal a trap
+            # Every shell catches SIGINT, so that does not show whether it has a trap. Look at SIGTERM instead.
+            number = Signals.SIGTERM
         return bool(self.caught >> (number - 1) & 1)
 
 
 def freeze_shell(pid: int, container_id: str, stop_signal: int, *, has_init: bool) -> bool:
-    """Freeze a container's first process if its programs would miss the stop signal. Returns whether it did.
+    """Freeze a container's first process if its programs would miss the stop signal. Return whether it was frozen.
 
-    A shell with a trap stops its programs itself. With `has_init`, the command is a child of the engine's init.
+    That is the case if the container's command is a shell without a trap. A shell with a trap stops its programs
+    itself. With `has_init`, the first process is Docker's init, and the command is its child.
     """
     try:
         if container_id not in Path(f"/proc/{pid}/cgroup").read_text():
-            return False  # the engine runs in a virtual machine, and here that pid is somebody else's
+            # The engine runs in a virtual machine, so on this host the pid belongs to another process.
+            return False
         children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
         command = _read(int(children[0]) if has_init and children else pid)
         if command is None or not command.is_shell or _has_trap(command, stop_signal):
@@ -55,21 +61,24 @@ def freeze_shell(pid: int, container_id: str, stop_signal: int, *, has_init: boo
 
 
 async def stop_programs(frozen: int, stop_signal: int) -> None:
-    """Signal the programs below a frozen process, and return when all have ended."""
+    """Send the stop signal to the programs below the frozen process, top down, and return when all have exited."""
     signalled: set[int] = set()
     living: dict[int, _Process] = {}
     listed: set[int] | None = None
     while True:
-        # Known processes are kept, because in the host's pid namespace orphans leave the tree.
+        # Keep following the processes that are already known. In the host's PID namespace, orphans leave the tree.
         before, listed = listed, {*living, *descendants(frozen, *living)}
         living = {pid: process for pid in listed if (process := _read(pid))}
-        if not living and listed == before:  # a single listing can miss the children of a process that is just ending
+        # Require two equal listings, because a single one can miss the children of a process that is just exiting.
+        if not living and listed == before:
             return
+
         for pid, process in living.items():
             if process.parent not in living and pid not in signalled:
                 signalled.add(pid)
                 with suppress(OSError):
-                    # The image's signal is meant for its own server. SIGQUIT makes other programs dump core.
+                    # The image's stop signal is meant for its own server. Programs that do not handle it get SIGTERM,
+                    # because SIGQUIT, for example, would make them dump core.
                     os.kill(pid, stop_signal if process.handles(stop_signal) else Signals.SIGTERM)
         await asyncio.sleep(_POLL_SECONDS)
 
@@ -82,16 +91,18 @@ def signal_number(name: str) -> int:
 
 
 def _has_trap(shell: _Process, stop_signal: int) -> bool:
+    """Return whether a shell handles the stop signal or ignores SIGTERM."""
     return shell.handles(stop_signal) or bool(shell.ignored >> (Signals.SIGTERM - 1) & 1)
 
 
 def _read(pid: int) -> _Process | None:
-    """Return None for a process that has ended."""
+    """Read a process's parent and signal masks from /proc. Return None if it has exited."""
     try:
         lines = Path(f"/proc/{pid}/status").read_bytes().splitlines()
         program = Path(f"/proc/{pid}/cmdline").read_bytes().partition(b"\0")[0]
     except OSError:
         return None
+
     status = {name: value.strip() for name, _, value in (line.partition(b":") for line in lines)}
     if status[b"State"].startswith((b"Z", b"X")) and int(status[b"Threads"]) <= 1:
         return None

@@ -1,4 +1,4 @@
-"""`python -m mesosctl.runtime.executor`: mesos-executor."""
+"""The entry point of mesos-executor: `python -m mesosctl.runtime.executor`."""
 
 from mesosctl.runtime.launch import require_linux
 

@@ -1,7 +1,10 @@
-"""An executor's connection to its agent: stays subscribed, receives events, and makes calls.
+"""An executor's connection to its agent, over the v1 executor HTTP API.
 
-HTTP/1.1 with or without TLS and a token, one connection for the event stream and one for calls. It is implemented here
-in a few lines, because importing the usual library takes longer than most tasks run.
+`AgentLink` is the base class of the built-in executors. It keeps the executor subscribed, passes the agent's events to
+the executor's core (the part that makes decisions), and sends the core's calls. It uses one connection for the event
+stream and one for calls, optionally with TLS and a token.
+
+The small HTTP/1.1 client is written here by hand, because importing aiohttp takes longer than most tasks run.
 """
 
 from __future__ import annotations
@@ -28,14 +31,16 @@ from mesosctl.runtime.tls_choice import TlsChoice
 
 _STDERR = 2
 _BACKOFF_SECONDS = 1.0
-"""The longest wait before reconnecting, unless half of the agent's own timeout is shorter: no executor may come back
-too late."""
+"""The longest wait before reconnecting.
+
+Half of the agent's own limit is used if that is shorter, so that no executor reconnects too late.
+"""
 _LAST_CALLS_SECONDS = 5.0
 """How long a crashed executor tries to report its failure. Without that report, the agent still fails its tasks."""
 
 
 class ExecutorCore(Protocol):
-    """The part that makes the decisions."""
+    """The part of an executor that makes the decisions. `AgentLink` calls these methods."""
 
     def subscription(self) -> Call: ...
 
@@ -47,8 +52,10 @@ class ExecutorCore(Protocol):
 
 
 class AgentLink:
+    """Connects an `ExecutorCore` to the agent, and runs the executor's background tasks."""
+
     def __init__(self, environment: Mapping[str, str], agent: AgentEndpoint | None = None) -> None:
-        """`environment` is the one that the agent gives executors. `agent` replaces the address in it.
+        """Read the settings from `environment`, which the agent has prepared. `agent` overrides the address in it.
 
         Raises KeyError and ValueError.
         """
@@ -57,11 +64,13 @@ class AgentLink:
             FrameworkID(environment["MESOS_FRAMEWORK_ID"]), ExecutorID(environment["MESOS_EXECUTOR_ID"])
         )
         self.shutdown_grace_seconds = parse_duration(environment["MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD"])
+
         self._connection = AgentConnection(self.endpoint)
         self._checkpoint = environment["MESOS_CHECKPOINT"] == "1"
         self._recovery_seconds = parse_duration(environment.get("MESOS_RECOVERY_TIMEOUT", "15mins"))
         longest = parse_duration(environment.get("MESOS_SUBSCRIPTION_BACKOFF_MAX", "1secs"))
         self._backoff_seconds = min(longest / 2, _BACKOFF_SECONDS)
+
         self._calls: asyncio.Queue[Call] = asyncio.Queue()
         self._done = asyncio.Event()
         self._running: set[asyncio.Task[None]] = set()
@@ -74,7 +83,10 @@ class AgentLink:
         self._done.set()
 
     def complain(self, text: str) -> None:
-        """Log a failure once for each absence of the agent, which may last for months and rotates no log meanwhile."""
+        """Log a failure, unless the same text has been logged since the executor last subscribed.
+
+        The agent may be down for months, and nothing rotates the log during that time.
+        """
         if text not in self._complaints:
             self._complaints.add(text)
             log(text)
@@ -92,17 +104,17 @@ class AgentLink:
             task.result()
 
     async def serve(self, executor: ExecutorCore) -> None:
-        """Run until `stop`."""
+        """Exchange events and calls with the agent until `stop` is called."""
         tasks = [self.spawn(self._listen(executor)), self.spawn(self._speak())]
         await self._done.wait()
         for task in tasks:
             task.cancel()
 
     async def serve_or_fail(self, executor: ExecutorCore, crashed: Callable[[str], list[Call]]) -> None:
-        """Like `serve`, for a program that owns the event loop.
+        """Like `serve`, but also handle unexpected exceptions. Only for a program that owns the event loop.
 
-        After an unexpected exception the executor's state cannot be trusted. So this passes the message to `crashed`,
-        makes the calls that it returns, and raises RuntimeError.
+        After such an exception, the executor's state cannot be trusted. The error message is passed to `crashed`, the
+        calls that it returns are sent to the agent, and RuntimeError is raised.
         """
         errors: list[Exception] = []
 
@@ -117,8 +129,10 @@ class AgentLink:
         await self.serve(executor)
         if not errors:
             return
+
         message = f"The executor failed: {type(errors[0]).__name__}: {errors[0]}"
-        connection = AgentConnection(self.endpoint)  # the other one may have been interrupted in a call
+        # Use a new connection, because the usual one may have been interrupted in the middle of a call.
+        connection = AgentConnection(self.endpoint)
         with suppress(OSError, EOFError, CallRefusedError, ValueError):
             async with asyncio.timeout(_LAST_CALLS_SECONDS):
                 for call in crashed(message):
@@ -126,7 +140,11 @@ class AgentLink:
         raise RuntimeError(message) from errors[0]
 
     async def _listen(self, executor: ExecutorCore) -> None:
-        """Stay subscribed. A lost agent ends the task at once, or after the recovery timeout of a checkpointed one."""
+        """Subscribe, pass each event to the executor, and subscribe again whenever the connection is lost.
+
+        The executor is told that it is abandoned if the agent rejects it or does not come back. If the framework uses
+        checkpointing, the agent has until the recovery timeout to come back; otherwise the first loss is final.
+        """
         loop = asyncio.get_running_loop()
         deadline = loop.time() + self._recovery_seconds
         while True:
@@ -142,6 +160,7 @@ class AgentLink:
                 break
             except (OSError, EOFError, RecordError, ValueError) as error:
                 self.complain(f"Lost the agent: {error}")
+
             executor.disconnected()
             if was_subscribed:
                 deadline = loop.time() + self._recovery_seconds
@@ -153,7 +172,7 @@ class AgentLink:
         executor.abandoned()
 
     async def _speak(self) -> None:
-        """Make the calls in order. After a failure, the next subscription repeats the call."""
+        """Send the queued calls in order. A failed call is dropped here, because the next subscription repeats it."""
         while True:
             call = await self._calls.get()
             try:
@@ -176,6 +195,8 @@ class CallRefusedError(Exception):
 
 
 class AgentConnection:
+    """A minimal HTTP client for the executor API. Calls reuse one connection, and each subscription opens its own."""
+
     def __init__(self, agent: AgentEndpoint) -> None:
         self._agent = agent
         self._calls: tuple[asyncio.StreamReader, asyncio.StreamWriter] | None = None
@@ -197,8 +218,10 @@ class AgentConnection:
             writer.close()
 
     async def call(self, body: bytes) -> None:
-        """Make a call. Raises OSError and CallRefusedError. A connection that was idle for too long is reopened
-        once."""
+        """Send a call. Raises OSError and CallRefusedError.
+
+        If a reused connection fails, it may have been idle for too long, so the call is repeated once on a new one.
+        """
         fresh = self._calls is None
         try:
             await self._call(body)
@@ -221,7 +244,10 @@ class AgentConnection:
     async def _exchange(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, body: bytes, expected: int
     ) -> dict[str, str]:
-        """Send a request and read the head of its answer, and the body too unless it is the expected stream."""
+        """Send a request and return the response's headers. The body is consumed too, unless it is a stream.
+
+        Raises ConnectionError for status 503, and CallRefusedError for any other status than `expected`.
+        """
         writer.write(self._agent.head(_PATH, body, "Accept: application/json\r\n") + body)
         status, headers = await read_head(reader)
         content = b""
@@ -257,12 +283,14 @@ async def _line(reader: asyncio.StreamReader) -> str:
 
 TOKEN = "MESOS_EXECUTOR_AUTHENTICATION_TOKEN"
 HOSTNAME = "MESOSCTL_AGENT_HOSTNAME"
-"""Variable with the name of the agent's host, set if the agent uses TLS."""
+"""The environment variable with the agent's host name. It is set if the agent uses TLS."""
 TLS_NOW = "MESOSCTL_AGENT_TLS"
-"""Variable with the path of a file in which each new agent writes the TLS variables for its executors."""
+"""The environment variable with the path of a file to which the agent writes its TLS variables at each start."""
 
 
 class AgentEndpoint(msgspec.Struct, frozen=True):
+    """The agent's address, with the TLS settings and the token for connecting to it."""
+
     host: str
     port: int
     tls: TlsChoice = msgspec.field(default_factory=lambda: TlsChoice(None))
@@ -275,8 +303,8 @@ class AgentEndpoint(msgspec.Struct, frozen=True):
         try:
             return await self._open()
         except OSError as error:
-            # asyncio's frames refer to the error. That cycle would keep 256 kB for each refused handshake until a
-            # garbage collection, and executors count against their task's memory limit.
+            # The traceback's asyncio frames refer back to the error. That cycle would hold 256 kB for each refused
+            # handshake until the next garbage collection, and an executor's memory counts against its task's limit.
             raise error.with_traceback(None) from None
 
     async def _open(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
@@ -287,7 +315,7 @@ class AgentEndpoint(msgspec.Struct, frozen=True):
         return await asyncio.open_connection(self.host, self.port, ssl=tls.context, server_hostname=name)
 
     def head(self, path: str, body: bytes, headers: str) -> bytes:
-        """Return the head of a POST of JSON. `headers`: further header lines, each with its line end."""
+        """Return the request line and headers for posting JSON. `headers` has extra lines, each ending in CRLF."""
         token = f"Authorization: Bearer {self.token}\r\n" if self.token else ""
         address = address_text(self.host, self.port)
         return (
@@ -305,7 +333,7 @@ def agent_endpoint(environment: Mapping[str, str]) -> AgentEndpoint:
 
 
 def _tls_now(environment: Mapping[str, str]) -> Mapping[str, str]:
-    """Return the TLS variables of the newest agent, if they are known."""
+    """Return the TLS variables that the agent wrote at its latest start, or `environment` if they cannot be read."""
     try:
         with open(environment[TLS_NOW], "rb") as file:
             return msgspec.json.decode(file.read(), type=dict[str, str])

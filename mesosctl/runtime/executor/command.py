@@ -1,4 +1,8 @@
-"""The command executor's program: it connects `command_core` to the agent and to the task's process."""
+"""The command executor, which runs one task as a child process.
+
+`command_core` makes the decisions. This module supplies the I/O: the connection to the agent, the task's process, and
+the probes for its checks.
+"""
 
 from __future__ import annotations
 
@@ -16,11 +20,11 @@ if TYPE_CHECKING:
     from mesosctl.runtime.executor.checks.machine import CheckProber
 
 _PRIVATE = frozenset((TASK_USER, TOKEN, HOSTNAME, TLS_NOW, "LIBPROCESS_SSL_KEY_FILE", "LIBPROCESS_SSL_CERT_FILE"))
-"""The variables of the executor that its task does not get."""
+"""The executor's environment variables that its task does not inherit."""
 
 
 class CommandProgram(AgentLink):
-    """The command executor: `command_core` decides, and `task_process` runs the command."""
+    """Connects a `CommandExecutor` to the agent and to the task's process, by implementing `CommandEffects`."""
 
     def __init__(self, environment: Mapping[str, str], agent: AgentEndpoint | None = None) -> None:
         super().__init__(environment, agent)
@@ -36,7 +40,8 @@ class CommandProgram(AgentLink):
         self._process.signal(number)
 
     def prober(self) -> CheckProber:
-        from mesosctl.runtime.executor.checks.probes import LoopProber  # most tasks have no checks
+        # Imported only here, because most tasks have no checks.
+        from mesosctl.runtime.executor.checks.probes import LoopProber
 
         return LoopProber(self._process.run, lambda problem: log(f"A check had no result: {problem}"))
 

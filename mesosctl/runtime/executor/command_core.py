@@ -1,5 +1,8 @@
-"""The command executor's decisions about its one task: which calls to the agent and signals to the command follow
-from the agent's events and the end of the command. Synchronous and without I/O.
+"""The logic of the command executor, which runs exactly one task.
+
+`CommandExecutor` is told about the agent's events and about the start and exit of the task's command. It responds with
+status updates and signals. It is synchronous and does no I/O itself, but acts through `CommandEffects`, which `command`
+implements for a process and `docker` for a container. The task's states are tracked by `TaskLife`.
 """
 
 from __future__ import annotations
@@ -24,21 +27,23 @@ from mesosctl.runtime.protocol.tasks import TaskInfo, TaskStatus
 
 
 class CommandEffects(TaskCommand, Protocol):
-    """The effects through which the executor acts."""
+    """The I/O that the executor needs from the program around it."""
 
     def send(self, call: Call) -> None: ...
 
     def start(self, task: TaskInfo) -> None:
-        """Start the command: `started` or `failed` follows, at once or later.
+        """Start the task's command, and then call the executor's `on_started` or `on_failed`, at once or later.
 
-        Raises OSError, ValueError or LookupError if it cannot start.
+        Raises OSError, ValueError or LookupError if the command cannot be started.
         """
 
     def stop(self) -> None:
-        """Exit: everything is done."""
+        """Make the executor exit."""
 
 
 class CommandExecutor:
+    """The state machine of the command executor."""
+
     def __init__(
         self, identity: Identity, shutdown_grace_seconds: float, clock: Clock, effects: CommandEffects
     ) -> None:
@@ -52,7 +57,7 @@ class CommandExecutor:
         """The agent is gone: stop without waiting for acknowledgements."""
 
     def subscription(self) -> Call:
-        """Return the call to subscribe with, for the first time or again."""
+        """Return the SUBSCRIBE call, for the first subscription or a later one."""
         return self._reports.subscription([self._life.info] if self._life else [])
 
     def event(self, event: Event) -> None:
@@ -78,17 +83,17 @@ class CommandExecutor:
                 pass
 
     def disconnected(self) -> None:
-        """The connection to the agent was lost, for a while or for good."""
+        """Handle the loss of the connection to the agent, which may be temporary."""
         if self._life:
             self._life.agent_lost()
 
     def abandoned(self) -> None:
-        """The agent is gone for good, or does not know this executor: end the task and stop."""
+        """Kill the task and exit, because the agent is gone for good or does not know this executor."""
         self._orphaned = True
         self._shut_down()
 
     def crashed(self, message: str) -> list[Call]:
-        """Fail the task after an unexpected exception. Returns the calls to make before exiting."""
+        """Fail the task after an unexpected exception, and return the calls to send before exiting."""
         if self._life:
             self._life.crashed(message)
         return self._reports.unacknowledged()
@@ -96,12 +101,16 @@ class CommandExecutor:
     def started(
         self, container_status: ContainerStatus | None = None, data: bytes | None = None, labels: Labels | None = None
     ) -> None:
-        """See TaskLife."""
+        """Report that the command is running. The arguments go into the status update."""
         assert self._life is not None
         self._life.started(container_status, data, labels)
 
     def failed(self, problem: str, *, may_have_started: bool = False) -> None:
-        """See TaskLife. Marathon concludes from the reason whether a volume is untouched."""
+        """Fail the task because its command could not be started.
+
+        `may_have_started` selects another reason for the status update. Marathon uses the reason to tell whether the
+        task can have touched its volume.
+        """
         assert self._life is not None
         if may_have_started:
             self._life.failed(problem, TaskStatus.Reason.REASON_EXECUTOR_TERMINATED)
@@ -110,17 +119,20 @@ class CommandExecutor:
         self._stop_if_orphaned()
 
     def stop_signal_pending(self) -> None:
-        """See TaskLife."""
+        """Suspend the task's grace period, because the stop signal has not reached the command yet."""
         assert self._life is not None
         self._life.stop_signal_pending()
 
     def stop_signal_delivered(self) -> None:
-        """See TaskLife."""
+        """Start the task's grace period, now that the stop signal has reached the command."""
         assert self._life is not None
         self._life.stop_signal_delivered()
 
     def exited(self, status: int, message: str | None = None, limitation: TaskStatus.Reason | None = None) -> None:
-        """See TaskLife."""
+        """Report that the command has exited. `status` is encoded as by waitpid(2).
+
+        `limitation` is given if the command was killed for exceeding a resource limit.
+        """
         assert self._life is not None
         self._life.exited(status, message, limitation)
         self._stop_if_orphaned()
@@ -134,6 +146,7 @@ class CommandExecutor:
             self.failed(str(error))
 
     def _shut_down(self) -> None:
+        """Kill the task within the executor's shutdown grace period, or exit if nothing is left to do."""
         if self._life and self._life.is_alive:
             latest = max(0.0, self._shutdown_grace_seconds - SHUTDOWN_MARGIN_SECONDS)
             self._life.kill(min(self._life.grace_seconds, latest))

@@ -1,4 +1,8 @@
-"""The default executor's program: `default_core` decides, and the agent's API starts and ends the tasks' containers."""
+"""The default executor, which runs task groups (Marathon's pods) with each task in a nested container.
+
+`default_core` makes the decisions, and this module supplies the I/O. The executor starts no processes itself. It asks
+the agent's operator API to launch, wait for and signal the containers, and to run checks inside them.
+"""
 
 from __future__ import annotations
 
@@ -33,21 +37,28 @@ class AgentCallError(Exception):
 
 
 class AgentApi:
-    """Calls the agent's API. Every call has its own connection, because some are answered after days."""
+    """A client for the agent's operator API.
+
+    Each call has its own connection, because a wait for a container may be answered only after days.
+    """
 
     def __init__(self, agent: AgentEndpoint) -> None:
         self._agent = agent
 
     async def call(self, call: Call) -> Response | None:
-        """Return the answer, or None if it is empty. Raises OSError, EOFError, ValueError and AgentCallError."""
+        """Send a call, and return the response, or None if it is empty.
+
+        Raises OSError, EOFError, ValueError and AgentCallError.
+        """
         async with self._asked(call, "Accept: application/json\r\n") as (reader, headers):
             body = await reader.readexactly(int(headers.get("content-length", "0")))
             return decode(Response, body) if body else None
 
     async def session(self, call: Call, running: asyncio.Event) -> None:
-        """Read the streamed answer of a call to its end. Closing it early ends the session in the container.
+        """Send a call that launches a session (a command inside a container), and discard its output until it exits.
 
-        `running` is set from the start of the command to its end. Raises as `call`.
+        Cancelling this closes the connection, which kills the command. `running` is set while the command runs. Raises
+        the same errors as `call`.
         """
         accept = "Accept: application/recordio\r\nMessage-Accept: application/json\r\n"
         async with self._asked(call, accept) as (reader, _), aclosing(chunks(reader)) as records:
@@ -58,6 +69,7 @@ class AgentApi:
 
     @asynccontextmanager
     async def _asked(self, call: Call, accept: str) -> AsyncIterator[tuple[asyncio.StreamReader, dict[str, str]]]:
+        """Send a call on a new connection, and yield a reader for the response's body and the response's headers."""
         reader, writer = await self._agent.open()
         try:
             body = encode(call)
@@ -76,13 +88,15 @@ class AgentApi:
 CONTAINERS = "containers"
 """The folder of the sandboxes of nested containers."""
 TASKS = "tasks"
-"""The folder with a link for every task to the sandbox of its container."""
+"""The folder that has, for each task, a link to the sandbox of its container."""
 _RETRY_SECONDS = 1.0
 _FAILURES = (OSError, EOFError, ValueError, AgentCallError)
 _SandboxPath = Volume.Source.SandboxPath
 
 
 class DefaultProgram(AgentLink):
+    """Connects a `DefaultExecutor` to the agent, by implementing `DefaultEffects`."""
+
     def __init__(self, environment: Mapping[str, str]) -> None:
         super().__init__(environment)
         self._sandbox = Path(environment["MESOS_SANDBOX"])
@@ -111,7 +125,8 @@ class DefaultProgram(AgentLink):
         except _FAILURES as error:
             self._executor.launch_failed(container_id, str(error))
             return
-        # for people who look for the sandbox of a task
+
+        # This link only helps people to find a task's sandbox, so a failure is ignored.
         with suppress(OSError), directory_in_sandbox(str(self._sandbox), TASKS, create=True) as tasks:
             (tasks / task.task_id.value).symlink_to(self._sandbox / CONTAINERS / container_id.value)
         self._executor.launched(container_id)
@@ -128,7 +143,10 @@ class DefaultProgram(AgentLink):
             self._executor.exited(container_id, status)
 
     async def _end_of(self, container_id: ContainerID) -> int | None:
-        """Wait for the end of a container; repeated while the agent is away. Raises ValueError and AgentCallError."""
+        """Wait until a container exits, and return its wait status, or None if the agent does not know it.
+
+        Retries while the agent is unreachable. Raises ValueError and AgentCallError.
+        """
         wait = Call.WaitNestedContainer(container_id)
         while True:
             try:
@@ -140,10 +158,15 @@ class DefaultProgram(AgentLink):
             return (ended or Response.WaitNestedContainer()).exit_status
 
     async def _run_within(self, parent: ContainerID, command: CommandInfo, running: asyncio.Event) -> int | NotTried:
-        """Run a command in a container, and return its exit code. Raises ValueError."""
+        """Run a check's command inside the container `parent`, and return its exit code, as a shell would report it.
+
+        The result is `NotTried.NO_AGENT` if the agent is unreachable. Raises ValueError if the agent refuses the
+        command or does not know its status.
+        """
         container_id = ContainerID(str(uuid.uuid4()), parent)
         launch = Call.LaunchNestedContainerSession(container_id, command)
         remove = Call.RemoveNestedContainer(container_id)
+
         try:
             await self._api.session(
                 Call(type=Call.Type.LAUNCH_NESTED_CONTAINER_SESSION, launch_nested_container_session=launch), running
@@ -154,6 +177,7 @@ class DefaultProgram(AgentLink):
             return NotTried.NO_AGENT
         except AgentCallError as error:
             raise ValueError(str(error)) from None
+
         await self._try(Call(type=Call.Type.REMOVE_NESTED_CONTAINER, remove_nested_container=remove))
         if status is None:
             raise ValueError("The command's status is unknown")
@@ -161,7 +185,7 @@ class DefaultProgram(AgentLink):
         return code if code >= 0 else 128 - code
 
     async def _signal(self, container_id: ContainerID, number: int) -> None:
-        """Send a signal; repeated while the agent is away."""
+        """Have the agent send a signal to a container. Retries while the agent is unreachable."""
         kill = Call.KillNestedContainer(container_id, number)
         call = Call(type=Call.Type.KILL_NESTED_CONTAINER, kill_nested_container=kill)
         if number == SIGTERM:
@@ -172,7 +196,7 @@ class DefaultProgram(AgentLink):
             self._executor.stop_signal_delivered(container_id)
 
     async def _try(self, call: Call) -> bool:
-        """Make a call. Returns False if the agent did not answer."""
+        """Send a call, and log any failure. Return False if the agent did not answer, and True even if it refused."""
         try:
             await self._api.call(call)
         except (OSError, EOFError) as error:
@@ -184,7 +208,10 @@ class DefaultProgram(AgentLink):
 
 
 def launch_call(container_id: ContainerID, task: TaskInfo) -> Call:
-    """Return the call that launches a task's container. Only LAUNCH_CONTAINER gives it limits of its own."""
+    """Return the call that launches a task's container.
+
+    A task that does not share the executor's control groups needs LAUNCH_CONTAINER, the only call that sets limits.
+    """
     command, container = task_command(task), task_container(task)
     if container and container.linux_info and not container.linux_info.share_cgroups:
         limited = Call.LaunchContainer(container_id, command, task.resources, container, task.limits)
@@ -202,8 +229,7 @@ def task_command(task: TaskInfo) -> CommandInfo:
 
 
 def task_container(task: TaskInfo) -> ContainerInfo | None:
-    """Return the container of a task. Its persistent volumes are in the executor's sandbox, and their paths relative
-    to it."""
+    """Return a task's ContainerInfo, with a volume added for each of its persistent volumes."""
     volumes = tuple(_seen_from(resource) for resource in task.resources if resource.disk and resource.disk.volume)
     if not volumes:
         return task.container
@@ -212,6 +238,7 @@ def task_container(task: TaskInfo) -> ContainerInfo | None:
 
 
 def _seen_from(resource: Resource) -> Volume:
+    """Return a volume that gives a nested container a persistent volume, which lies in the executor's sandbox."""
     assert resource.disk is not None
     assert resource.disk.volume is not None
     volume = resource.disk.volume

@@ -1,8 +1,9 @@
-"""The default executor's decisions: it runs task groups, each task in its own nested container.
+"""The logic of the default executor, which runs task groups (Marathon's pods) with each task in a nested container.
 
-As in Apache Mesos (src/launcher/default_executor.cpp), a group is launched completely or not at all. A task that fails
-or is killed ends the rest of its group; other groups continue. When nothing runs any more, the executor exits.
-Synchronous and without I/O.
+As in Apache Mesos (src/launcher/default_executor.cpp), a group is launched completely or not at all. When a task fails
+or is killed, the rest of its group is killed, while other groups continue. The executor exits when no task is left.
+
+This module is synchronous and does no I/O. It acts through `DefaultEffects`, which `default` implements.
 """
 
 from __future__ import annotations
@@ -33,15 +34,15 @@ _FAILURES = (TaskState.TASK_FAILED, TaskState.TASK_KILLED)
 
 
 class DefaultEffects(Protocol):
-    """The effects through which the executor acts."""
+    """The I/O that the executor needs from the program around it."""
 
     def send(self, call: Call) -> None: ...
 
     def launch(self, container_id: ContainerID, task: TaskInfo) -> None:
-        """Launch a nested container: `launched` or `launch_failed` follows."""
+        """Launch a nested container, and later call the executor's `on_launched` or `on_launch_failed`."""
 
     def wait(self, container_id: ContainerID) -> None:
-        """Wait for its end: `exited` or `lost` follows."""
+        """Wait for a container to exit, and then call the executor's `on_exited` or `on_lost`."""
 
     def signal(self, container_id: ContainerID, number: int) -> None: ...
 
@@ -49,19 +50,19 @@ class DefaultEffects(Protocol):
         """Return the prober for checks. It runs commands within that container."""
 
     def stop(self) -> None:
-        """Exit: everything is done."""
+        """Make the executor exit."""
 
 
 @dataclass(eq=False)
 class _Group:
     members: list[_Member] = field(default_factory=list)
     is_ending: bool = False
-    """One of its tasks failed: the others are killed."""
+    """Whether the group's remaining tasks are already being killed."""
 
 
 @dataclass
 class _Member:
-    """The command of a task, in its container."""
+    """One task of a group, and its nested container."""
 
     container_id: ContainerID
     group: _Group
@@ -69,10 +70,11 @@ class _Member:
     life: TaskLife = field(init=False)
     is_launched: bool = False
     problem: str | None = None
-    """Why it was not launched."""
+    """Why the launch failed, if it did."""
 
     @property
     def is_settled(self) -> bool:
+        """Whether the launch has finished, successfully or not."""
         return self.is_launched or self.problem is not None
 
     def signal(self, number: int) -> None:
@@ -83,6 +85,8 @@ class _Member:
 
 
 class DefaultExecutor:
+    """The state machine of the default executor."""
+
     def __init__(
         self, identity: Identity, shutdown_grace_seconds: float, clock: Clock, effects: DefaultEffects
     ) -> None:
@@ -99,7 +103,7 @@ class DefaultExecutor:
         self._shutting_down = False
 
     def subscription(self) -> Call:
-        """Return the call to subscribe with, for the first time or again."""
+        """Return the SUBSCRIBE call, for the first subscription or a later one."""
         return self._reports.subscription(member.life.info for member in self._members.values())
 
     def event(self, event: Event) -> None:
@@ -118,22 +122,26 @@ class DefaultExecutor:
             case Event.Type.ACKNOWLEDGED if event.acknowledged:
                 self._reports.acknowledged(event.acknowledged.task_id.value, event.acknowledged.uuid)
                 self._stop_if_done()
-            case Event.Type.SHUTDOWN | Event.Type.ERROR | Event.Type.LAUNCH:  # a single task is not for this executor
+            # LAUNCH is treated as an error, because this executor only runs task groups.
+            case Event.Type.SHUTDOWN | Event.Type.ERROR | Event.Type.LAUNCH:
                 self._shut_down()
             case _:
                 pass
 
     def disconnected(self) -> None:
-        """The connection to the agent was lost, for a while or for good."""
+        """Handle the loss of the connection to the agent, which may be temporary."""
         for member in self._members.values():
             member.life.agent_lost()
 
     def abandoned(self) -> None:
-        """The agent is gone for good, or does not know this executor: only it can end the containers."""
+        """Exit, because the agent is gone for good or does not know this executor.
+
+        The tasks are not killed first, since only the agent can signal their containers.
+        """
         self._effects.stop()
 
     def crashed(self, message: str) -> list[Call]:
-        """Fail all tasks after an unexpected exception. Returns the calls to make before exiting."""
+        """Fail all tasks after an unexpected exception, and return the calls to send before exiting."""
         for member in self._members.values():
             member.life.crashed(message)
         return self._reports.unacknowledged()
@@ -149,26 +157,27 @@ class DefaultExecutor:
         self._settle(member.group)
 
     def stop_signal_pending(self, container_id: ContainerID) -> None:
-        """See TaskLife."""
+        """Suspend a task's grace period, because the stop signal has not reached its container yet."""
         self._by_container[container_id.value].life.stop_signal_pending()
 
     def stop_signal_delivered(self, container_id: ContainerID) -> None:
-        """See TaskLife."""
+        """Start a task's grace period, now that the stop signal has reached its container."""
         self._by_container[container_id.value].life.stop_signal_delivered()
 
     def exited(self, container_id: ContainerID, status: int) -> None:
-        """The container ended. `status` is that of waitpid(2)."""
+        """Report that a task's container has exited. `status` is encoded as by waitpid(2)."""
         member = self._by_container[container_id.value]
         member.life.exited(status)
         self._ended(member)
 
     def lost(self, container_id: ContainerID) -> None:
-        """The exit status is unknown, because another agent started the container."""
+        """Report that a task's container has exited with an unknown status, as can happen after an agent restart."""
         member = self._by_container[container_id.value]
         member.life.lost("Command terminated with unknown status")
         self._ended(member)
 
     def _launch(self, tasks: Iterable[TaskInfo]) -> None:
+        """Launch a container for each task of a new group."""
         group = _Group()
         knows_killing = has_killing_state(self._framework)
         for task in tasks:
@@ -177,13 +186,17 @@ class DefaultExecutor:
             member.life = TaskLife(task, self._clock, member, self._reports.report, has_killing_state=knows_killing)
             group.members.append(member)
             self._members[task.task_id.value] = self._by_container[container_id.value] = member
+
         for member in group.members:
             self._effects.launch(member.container_id, member.life.info)
 
     def _settle(self, group: _Group) -> None:
-        """Begin once all tasks of a group run, or end them if one was not launched."""
+        """Once every launch in a group has finished, report the tasks as started. If any launch failed, kill the
+        rest.
+        """
         if not all(member.is_settled for member in group.members):
             return
+
         failed = [member for member in group.members if member.problem is not None]
         group.is_ending = bool(failed)
         for member in group.members:
@@ -197,6 +210,7 @@ class DefaultExecutor:
         self._stop_if_done()
 
     def _ended(self, member: _Member) -> None:
+        """Kill the rest of a task's group if the task failed or was killed, and exit if nothing is left."""
         group = member.group
         if member.life.state in _FAILURES and not group.is_ending:
             group.is_ending = True
@@ -217,7 +231,9 @@ class DefaultExecutor:
         self._stop_if_done()
 
     def _stop_if_done(self) -> None:
+        """Exit if all tasks have ended and their updates are acknowledged."""
         if any(member.life.is_alive for member in self._members.values()) or self._reports.waiting:
             return
+        # An executor that has not had any task yet keeps waiting, unless it was told to shut down.
         if self._members or self._shutting_down:
             self._effects.stop()

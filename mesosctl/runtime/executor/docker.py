@@ -1,7 +1,8 @@
-"""mesos-docker-executor: runs the one task of a docker command task in a container of a Docker engine.
+"""mesos-docker-executor: runs one task in a Docker container.
 
-The task's life is that of any command task (`command_core`), with a container as its process. The same program runs a
-custom executor in a container: it starts the container, waits for its end and exits with its status.
+It is the command executor (`command_core`), with a container in place of the task's process. The same program also runs
+a framework's own executor in a container. In that case it only starts the container, waits for it, and exits with its
+status.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ _ENGINES_GRACE_SECONDS = 10
 
 
 class DockerProcess:
-    """The container of a command task."""
+    """Runs a task's container in the background, and reports its start and exit to the `CommandExecutor`."""
 
     def __init__(
         self, place: ContainerPlace, executor: CommandExecutor, spawn: Callable[[Coroutine[Any, Any, None]], object]
@@ -48,8 +49,10 @@ class DockerProcess:
         self.container = DockerContainer(Engine(place.socket), place)
 
     def start(self, task: TaskInfo) -> None:
-        """Start the container. Raises ValueError if it is not possible as requested. The executor is called with the
-        result."""
+        """Begin to start the container. The executor is told the result later.
+
+        Raises ValueError if the task asks for a container that cannot be created.
+        """
         variables = task.command.environment.variables if task.command and task.command.environment else ()
         self._spawn(
             self._run(task_request(self._place, task), {variable.name for variable in variables if variable.secret})
@@ -64,7 +67,7 @@ class DockerProcess:
                 request, lambda about: self._executor.started(about.container_status, about.data, about.labels), secrets
             )
         except EngineError as error:
-            # An engine that stops answering, instead of refusing, may have started the container.
+            # If the engine stopped answering instead of refusing the call, it may have started the container.
             self._executor.failed(str(error), may_have_started=not error.status)
         else:
             self._executor.exited(ended.status, ended.message, ended.reason)
@@ -75,7 +78,8 @@ class DockerProcess:
             await self.container.stop(self._executor.stop_signal_delivered)
         except EngineError as error:
             log(str(error))
-            self._executor.stop_signal_delivered()  # the engine has refused it, so only SIGKILL is left
+            # The engine has refused the stop signal, so only SIGKILL is left.
+            self._executor.stop_signal_delivered()
 
     async def _kill(self) -> None:
         try:
@@ -85,14 +89,14 @@ class DockerProcess:
 
 
 def task_request(place: ContainerPlace, task: TaskInfo) -> Json:
-    """Return the body of the create call for a command task. Raises ValueError if the container is not possible as
-    requested."""
+    """Return the body of the call that creates a task's container. Raises ValueError if the task is invalid."""
     if task.container is None:
         raise ValueError("The task has no container")
     limits = (limit_of(task.limits, "cpus"), limit_of(task.limits, "mem"))
     request = create_request(place, task.container, task.command or CommandInfo(shell=False), task.resources, limits)
 
-    # For the times when the engine stops the container by itself, as in a restart without live-restore.
+    # The engine may stop the container by itself, as in a restart without live-restore. It should then allow the task's
+    # grace period too.
     if (grace := grace_seconds(task.kill_policy)) > _ENGINES_GRACE_SECONDS:
         request.setdefault("StopTimeout", math.ceil(grace))
     return request
@@ -118,6 +122,7 @@ class DockerProgram(CommandProgram):
         )
 
     async def _run_within(self, command: CommandInfo, running: asyncio.Event) -> int | NotTried:
+        """Run a check's command in the container, and return its exit code, or `NO_ENGINE` if the engine is down."""
         try:
             return await self._docker.container.execute(command, running)
         except EngineAway as error:
@@ -140,11 +145,15 @@ async def _run_custom_executor(environment: Mapping[str, str]) -> int:
 
 
 def _place(environment: Mapping[str, str]) -> ContainerPlace:
+    """Decode the container settings that the agent has put into the environment."""
     return msgspec.json.decode(environment[DOCKER_PLACE], type=ContainerPlace)
 
 
 def main() -> None:
-    """Run what the environment describes. Exits with the status of a custom executor, otherwise with 0."""
+    """Run the task or the custom executor that the environment describes.
+
+    The exit status is that of the custom executor, or 0 after a task.
+    """
     environment = dict(os.environ)
     if CUSTOM_EXECUTOR not in environment:
         asyncio.run(_run_command_task(environment))

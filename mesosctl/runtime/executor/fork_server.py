@@ -1,9 +1,10 @@
-"""The fork server: has imported everything that executors need, and forks one for every request of the agent.
+"""The fork server: a helper process of the agent that imports the executor code once, and forks each new executor.
 
-Importing Python and our modules takes ten times longer than the rest of a short task. The agent talks to this program
-over a socket of datagrams (SOCK_SEQPACKET) on standard input. It sends a `SpawnRequest`, and gets `Spawned` and
-`Exited`. When the agent is gone, its executors keep running, and this program stays until the last has ended: it is the
-subreaper that inherits and kills the processes that an executor leaves behind.
+Starting Python and importing the modules would take ten times longer than the rest of a short task. The agent sends
+each `SpawnRequest` over a SOCK_SEQPACKET socket on standard input, and gets `Spawned` and later `Exited` in return.
+
+The fork server is also the executors' subreaper: it inherits and kills the processes that they leave behind. When the
+agent exits, the executors keep running, so the fork server stays until the last of them has exited.
 """
 
 from __future__ import annotations
@@ -48,48 +49,65 @@ from mesosctl.runtime.protocol.executor import Event
 from mesosctl.runtime.sandbox_files import directory_in_sandbox, open_in_sandbox
 
 COLLECT_AFTER = 10_000
-"""New objects before Python collects garbage. An executor creates fewer until its task runs, and a collection would
-write to shared memory."""
+"""The number of new objects after which Python collects garbage.
+
+An executor creates fewer than this before its task runs. A collection would write to memory pages that the forked
+processes share.
+"""
 _LIVES = (0, 0)
 """The result of `waitpid` for a child that is still running."""
 _PASSES = 20
-"""A process may fork while others of its session are being killed."""
+"""How often leftover processes are listed and killed. One may fork while the others are being killed."""
 WARM_UP_BEFORE = 4
-"""The number of the executor before which a warm-up pays off. Many agents, in tests and on small hosts, only run a
-few."""
+"""The warm-up runs before the executor with this number is forked.
+
+It only pays off from then on, and many agents, in tests and on small hosts, run just a few executors.
+"""
 _LOOKED_AT_BY = (PLAN, KIND, DOCKER_PLACE)
-"""Variables that modules read from the environment of the process. A command executor gets its environment as an
-argument instead."""
+"""If a request has one of these variables, the child needs its environment in `os.environ`.
+
+The command executor does not, because it gets its environment as an argument.
+"""
 
 
 class _Child(msgspec.Struct, frozen=True, gc=False):
+    """An executor that this process has forked."""
+
     container_id: str
     directory: str
     is_foreign: bool
-    """Whether it is a framework's own executor. Its orphans become children of this process while it runs, whereas
-    the command executor adopts those of its task."""
+    """Whether it is a framework's own executor.
+
+    The orphans of such an executor become children of the fork server even while it runs. The command executor, by
+    contrast, adopts its task's orphans itself.
+    """
 
 
 def main() -> None:
-    """Serve until the socket is closed. The arguments name additional modules to import."""
+    """Serve the agent until it closes the socket. The command-line arguments are additional modules to import."""
     agent = socket.socket(fileno=os.dup(0))
     null = os.open(os.devnull, os.O_RDONLY)
     os.dup2(null, 0)
     os.close(null)
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the agent handles Ctrl-C
+
     decode(Event, encode(Event()))  # creates the decoder
     with read_when_needed():
         for name in sys.argv[1:]:
             importlib.import_module(name)
     gc.set_threshold(COLLECT_AFTER)
     gc.freeze()
+
     children: dict[int, _Child] = {}
     _serve(agent, children)
     _outlive(agent, children)
 
 
 def _outlive(agent: socket.socket, children: dict[int, _Child]) -> None:
-    """Clean up after the remaining executors, without keeping the agent's output open."""
+    """After the agent has exited, wait for the remaining executors and clean up after each.
+
+    stdout and stderr are redirected first, so that this process does not keep the agent's output open.
+    """
     agent.close()
     signal.set_wakeup_fd(-1)
     for number in (1, 2):
@@ -100,11 +118,15 @@ def _outlive(agent: socket.socket, children: dict[int, _Child]) -> None:
 
 
 def _serve(agent: socket.socket, children: dict[int, _Child]) -> None:
+    """Fork an executor for each request, and reap those that exit. Return when the agent closes the socket."""
     adopt_orphans()
+
+    # SIGCHLD writes to this socket pair, so that one poll waits for both requests and exits.
     wakeup, writer = socket.socketpair()
     writer.setblocking(False)
     signal.set_wakeup_fd(writer.fileno(), warn_on_full_buffer=False)
     signal.signal(signal.SIGCHLD, lambda *_: None)
+
     decoder = msgspec.json.Decoder(SpawnRequest)
     inputs = select.poll()
     inputs.register(agent, select.POLLIN)
@@ -115,6 +137,7 @@ def _serve(agent: socket.socket, children: dict[int, _Child]) -> None:
         if wakeup.fileno() in ready:
             wakeup.recv(4096)
             _reap(agent, children)
+
         if agent.fileno() in ready:
             try:
                 message = agent.recv(MAX_MESSAGE_BYTES)
@@ -122,11 +145,13 @@ def _serve(agent: socket.socket, children: dict[int, _Child]) -> None:
                 return
             if not message:
                 return
+
             request = decoder.decode(message)
             count += 1
             if count == WARM_UP_BEFORE:
                 warm_up()
                 gc.freeze()
+
             pid = os.fork()
             if pid == 0:
                 _become_executor(request, [agent, wakeup, writer])
@@ -135,8 +160,11 @@ def _serve(agent: socket.socket, children: dict[int, _Child]) -> None:
 
 
 def _reap(agent: socket.socket, children: dict[int, _Child]) -> None:
-    """Report the executors that have ended. The rest of their sessions is killed while the session ids are still
-    taken."""
+    """Reap all children that have exited, and report the executors among them to the agent.
+
+    An executor's leftover processes are killed before it is reaped. Until then its pid, which is also the id of its
+    session, cannot be reused.
+    """
     while children_of_self():
         ended = os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)
         if ended is None:
@@ -149,17 +177,19 @@ def _reap(agent: socket.socket, children: dict[int, _Child]) -> None:
 
 
 def _kill_rest(executor: int, children: dict[int, _Child]) -> None:
-    """Kill the processes that an executor has left behind.
+    """Kill the processes that the exited executor with the pid `executor` has left behind.
 
-    They all descend from processes that have become children of this one. Reading all processes of the host for each of
-    hundreds of executors that end together would take minutes.
+    They are this process's adopted children and their descendants, so only those are searched. Reading all of the
+    host's processes for each of hundreds of executors that exit together would take minutes.
     """
     for _ in range(_PASSES):
         orphans = [pid for pid in children_of_self().difference(children) if os.waitpid(pid, os.WNOHANG) == _LIVES]
         left = {*orphans, *descendants(*orphans)}
+        # If another framework's executor is running, some of the orphans may be its own, and must be spared.
         if left and any(child.is_foreign for pid, child in children.items() if pid != executor):
             left = {pid for pid in left if _belongs_to(pid, executor, children[executor].directory)}
             left |= descendants(*left)
+
         alive = list(filter(is_alive, left))
         if not alive:
             return
@@ -167,6 +197,7 @@ def _kill_rest(executor: int, children: dict[int, _Child]) -> None:
 
 
 def _belongs_to(pid: int, executor: int, directory: str) -> bool:
+    """Return whether a process is in an executor's session, or has its sandbox `directory`."""
     try:
         return os.getsid(pid) == executor or sandbox_of(pid) == directory
     except OSError:
@@ -179,7 +210,11 @@ def _tell(agent: socket.socket, message: Spawned | Exited) -> None:
 
 
 def _become_executor(request: SpawnRequest, inherited: list[socket.socket]) -> NoReturn:
-    """Do everything that a forked child does."""
+    """In the forked child: set up the process for a request, run it, and exit.
+
+    The child gets its own session, works in the sandbox, and writes its output there. It then executes the request's
+    command, which is a framework's own executor, or runs the fetcher or a built-in executor in this interpreter.
+    """
     status = 1
     try:
         os.setsid()
@@ -188,6 +223,7 @@ def _become_executor(request: SpawnRequest, inherited: list[socket.socket]) -> N
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         for inherited_socket in inherited:
             inherited_socket.close()
+
         with directory_in_sandbox(request.directory) as sandbox:
             os.chdir(sandbox)
         for number, name in ((1, "stdout"), (2, "stderr")):
@@ -195,14 +231,18 @@ def _become_executor(request: SpawnRequest, inherited: list[socket.socket]) -> N
             os.dup2(file, number)
             os.close(file)
         enter(request.preparation)
+
         if request.command:
             become(request.user)
             os.execve(*request.command, request.environment)
-        if not request.environment.keys().isdisjoint(_LOOKED_AT_BY):  # costs a tenth of what a command executor does
+
+        # Replace `os.environ` only if necessary: that would add a tenth to the cost of a command executor.
+        if not request.environment.keys().isdisjoint(_LOOKED_AT_BY):
             os.environ.clear()
             os.environ.update(request.environment)
         if PLAN in request.environment:
-            from mesosctl.runtime.fetcher import program as fetcher  # what it needs is loaded where it is needed
+            # Imported only here, so that its dependencies are loaded only when there is something to fetch.
+            from mesosctl.runtime.fetcher import program as fetcher
 
             fetcher.main(request.environment)
         else:

@@ -1,6 +1,7 @@
-"""The main function of mesos-executor, which chooses the executor.
+"""The main function of mesos-executor, the process that an agent starts to run a task.
 
-All its settings are in its environment.
+The agent passes all settings in environment variables, which also select the executor: the Docker executor, the default
+executor for task groups, or the command executor.
 """
 
 from __future__ import annotations
@@ -17,16 +18,22 @@ from mesosctl.runtime.process.spawn import DOCKER_PLACE, KIND
 
 async def _run(environment: Mapping[str, str]) -> None:
     program = CommandProgram(environment)
-    program.adopt_orphans()  # not in a warm-up, where the other children are executors
+    # This is not part of the constructor, because the fork server's warm-up creates a CommandProgram too, and the
+    # children of that process are executors.
+    program.adopt_orphans()
     await program.run()
 
 
 def main(environment: Mapping[str, str] = os.environ) -> None:
-    """Run the command of one task, then exit with status 0. `environment` is this process's own, unless it contains
-    `KIND` or `DOCKER_PLACE`."""
+    """Run the executor that `environment` selects, until its tasks have ended.
+
+    The command executor uses `environment` as its own. If it contains `KIND` or `DOCKER_PLACE`, `os.environ` must have
+    the same content, because the other executors read that.
+    """
     try:
         if DOCKER_PLACE in environment:
-            from mesosctl.runtime.executor import docker  # imports the client of the engine
+            # Imported only here, because it loads the client of the Docker engine.
+            from mesosctl.runtime.executor import docker
 
             docker.main()
         elif environment.get(KIND) == "default":
