@@ -61,8 +61,9 @@ class Engine:
         connector = aiohttp.UnixConnector(path=self._socket, limit=0)
         self._session = aiohttp.ClientSession(connector=connector, timeout=aiohttp.ClientTimeout(total=None))
         self._version: tuple[int, int] | None = None
-        """The version of the API; None before the first call."""
+        """The negotiated API version. None before the first call."""
         self._limits_files = False
+        """Whether this engine gives containers a low limit of open files (see `open_files`)."""
 
     async def close(self) -> None:
         await self._session.close()
@@ -111,8 +112,8 @@ class Engine:
 
     async def working_directory(self, image: str) -> str | None:
         """Return the working directory that an image sets, if any."""
-        about = await self._maybe("GET", f"/images/{quote(image)}/json")
-        return ((about or {}).get("Config") or {}).get("WorkingDir") or None
+        details = await self._maybe("GET", f"/images/{quote(image)}/json")
+        return ((details or {}).get("Config") or {}).get("WorkingDir") or None
 
     async def pull(self, image: str, login: Mapping[str, str] | None) -> None:
         """Pull an image. `login` has the credentials for the registry, as the API's AuthConfig object."""
@@ -123,8 +124,8 @@ class Engine:
         async with self._request("POST", "/images/create", {"fromImage": name, "tag": tag}, None, headers) as answer:
             # The engine streams its progress, and reports errors in that stream.
             async for line in answer.content:
-                said = json.loads(line)
-                if problem := (said.get("errorDetail") or {}).get("message") or said.get("error"):
+                progress = json.loads(line)
+                if problem := (progress.get("errorDetail") or {}).get("message") or progress.get("error"):
                     raise EngineError(problem)
 
     # Containers
@@ -139,12 +140,12 @@ class Engine:
             body = open_files.with_own_limit(body)
         await self._call("POST", "/containers/create", {"name": name}, body)
 
-    async def archive(self, name: str, path: str, most: int) -> bytes:
+    async def archive(self, name: str, path: str, max_bytes: int) -> bytes:
         """Return a container's file as a tar archive, cut off after `max_bytes`. Empty if there is no such file."""
         content = b""
         with _allowing(_NOT_FOUND):
             async with self._request("GET", f"/containers/{name}/archive", {"path": path}, None) as answer:
-                while len(content) < most and (chunk := await answer.content.read(most - len(content))):
+                while len(content) < max_bytes and (chunk := await answer.content.read(max_bytes - len(content))):
                     content += chunk
         return content
 
@@ -158,10 +159,10 @@ class Engine:
 
     async def wait(self, name: str) -> int:
         """Wait until a container has exited, and return its exit code."""
-        ended = await self._call("POST", f"/containers/{name}/wait")
-        if ended is None:
+        result = await self._call("POST", f"/containers/{name}/wait")
+        if result is None:
             raise EngineAway(f"Docker engine at {self._socket}: it has stopped waiting for {name}")
-        return int(ended["StatusCode"])
+        return int(result["StatusCode"])
 
     async def kill(self, name: str, signal: str) -> None:
         """Send a signal. Does nothing if the container is not running."""
@@ -181,9 +182,9 @@ class Engine:
         if (details := await self.inspect(name)) is None:
             return
 
-        memory, both = details["HostConfig"].get("Memory") or 0, details["HostConfig"].get("MemorySwap") or 0
-        if "Memory" in resources and both >= 0:
-            factor = both / memory if memory and both else _SWAP_FACTOR
+        memory, memory_and_swap = details["HostConfig"].get("Memory") or 0, details["HostConfig"].get("MemorySwap") or 0
+        if "Memory" in resources and memory_and_swap >= 0:
+            factor = memory_and_swap / memory if memory and memory_and_swap else _SWAP_FACTOR
             resources = {**resources, "MemorySwap": int(resources["Memory"] * factor)}
 
         with _allowing(_NOT_FOUND):
@@ -228,18 +229,18 @@ class Engine:
         running = running or asyncio.Event()
         body = {"Cmd": arguments, "Env": environment, "AttachStdout": True, "AttachStderr": True}
         created = await self._call("POST", f"/containers/{name}/exec", body=body)
-        started = {"Detach": False, "Tty": False}
-        async with self._request("POST", f"/exec/{created['Id']}/start", None, started) as answer:
+        start_options = {"Detach": False, "Tty": False}
+        async with self._request("POST", f"/exec/{created['Id']}/start", None, start_options) as answer:
             running.set()
             async for _ in answer.content.iter_any():
                 pass
         running.clear()
 
-        ended = await self.inspect_exec(created["Id"])
+        exec_state = await self.inspect_exec(created["Id"])
         # This happens if the engine was restarted, or is about to exit.
-        if ended is None or ended["ExitCode"] is None:
+        if exec_state is None or exec_state["ExitCode"] is None:
             raise EngineAway(f"Docker engine at {self._socket}: it has lost track of the command")
-        return int(ended["ExitCode"])
+        return int(exec_state["ExitCode"])
 
     # Commands with input and output
 
@@ -266,14 +267,14 @@ class Engine:
         )
 
         try:
-            with contextlib.ExitStack() as failure:
+            with contextlib.ExitStack() as close_on_failure:
                 reader, writer = await asyncio.open_unix_connection(self._socket)
-                failure.callback(writer.close)
+                close_on_failure.callback(writer.close)
                 writer.write(request.encode())
                 status = int((await reader.readuntil(b"\r\n\r\n")).split()[1])
                 if status >= _BAD_REQUEST:
                     raise EngineError(_message(await reader.readline()), status)
-                failure.pop_all()
+                close_on_failure.pop_all()
         except (OSError, EOFError, ValueError) as error:
             raise EngineError(f"Docker engine at {self._socket}: {error or type(error).__name__}") from None
         return reader, writer
@@ -331,8 +332,8 @@ class Engine:
         If the engine rejects a version that was negotiated earlier, it has been replaced by another release. The
         version is then negotiated again, and the request repeated once.
         """
-        for is_known in (self._version is not None, False):
-            if not is_known:
+        for uses_cached_version in (self._version is not None, False):
+            if not uses_cached_version:
                 await self.ping()
             assert self._version is not None
             prefix = "/v{}.{}".format(*self._version)
@@ -342,8 +343,8 @@ class Engine:
                     yield answer
                 return
             except EngineError as error:
-                is_other = error.status == _BAD_REQUEST and "client version" in str(error)
-                if not (is_known and is_other):  # otherwise the engine was replaced meanwhile
+                is_version_rejected = error.status == _BAD_REQUEST and "client version" in str(error)
+                if not (uses_cached_version and is_version_rejected):
                     raise
 
     @contextlib.asynccontextmanager

@@ -17,7 +17,7 @@ class FirstProcess:
         self.pid = pid
         self.container_id = container_id
         self._is_visible = self._is_in_container()
-        """It is not if the engine runs in a virtual machine, where pids are others than here."""
+        """Whether the process can be seen on this host. It cannot if the engine runs in a virtual machine."""
 
     @property
     def has_ended(self) -> bool:

@@ -182,17 +182,17 @@ def _apply(body: Json, name: str, value: str) -> None:
     if name in _REFUSED:
         raise ValueError("it is not allowed for a task's container")
     if name in _APPENDED:
-        path, read = _APPENDED[name]
-        place, key = _at(body, path)
-        place.setdefault(key, []).append(read(value))
+        path, parse = _APPENDED[name]
+        parent, key = _at(body, path)
+        parent.setdefault(key, []).append(parse(value))
     elif name in _MAPPED:
-        place, key = _at(body, _MAPPED[name])
-        left, _, right = value.partition("=")
-        place.setdefault(key, {})[left] = right
+        parent, key = _at(body, _MAPPED[name])
+        entry_name, _, entry_value = value.partition("=")
+        parent.setdefault(key, {})[entry_name] = entry_value
     elif name in _SET:
-        path, read = _SET[name]
-        place, key = _at(body, path)
-        place[key] = read(value)
+        path, parse = _SET[name]
+        parent, key = _at(body, path)
+        parent[key] = parse(value)
     elif name in _FILES:
         _apply_file(body, name, value)
     elif name == "tmpfs":
@@ -213,14 +213,14 @@ def _apply_file(body: Json, name: str, path: str) -> None:
 
     The engine expects variables as a list of such lines, and labels as a map.
     """
-    place, key = _at(body, _FILES[name])
+    parent, key = _at(body, _FILES[name])
     stripped = (line.strip() for line in _read(path).splitlines())
     lines = [line for line in stripped if line and not line.startswith("#")]
     if name == "env-file":
-        place.setdefault(key, []).extend(lines)
+        parent.setdefault(key, []).extend(lines)
     else:
         pairs = (line.partition("=") for line in lines)
-        place.setdefault(key, {}).update((label, value) for label, _, value in pairs)
+        parent.setdefault(key, {}).update((label, value) for label, _, value in pairs)
 
 
 def _at(body: Json, path: str) -> tuple[Json, str]:

@@ -55,7 +55,7 @@ def freeze_shell(pid: int, container_id: str, stop_signal: int, *, has_init: boo
         if command is None or not command.is_shell or _has_trap(command, stop_signal):
             return False
         os.kill(pid, Signals.SIGSTOP)
-    except OSError:  # it has ended, or this agent is not root
+    except OSError:  # the process has exited, or this agent is not root
         return False
     return True
 
@@ -67,10 +67,10 @@ async def stop_programs(frozen: int, stop_signal: int) -> None:
     listed: set[int] | None = None
     while True:
         # Keep following the processes that are already known. In the host's PID namespace, orphans leave the tree.
-        before, listed = listed, {*living, *descendants(frozen, *living)}
+        previously_listed, listed = listed, {*living, *descendants(frozen, *living)}
         living = {pid: process for pid in listed if (process := _read(pid))}
         # Require two equal listings, because a single one can miss the children of a process that is just exiting.
-        if not living and listed == before:
+        if not living and listed == previously_listed:
             return
 
         for pid, process in living.items():

@@ -68,8 +68,8 @@ class AgentLink:
         self._connection = AgentConnection(self.endpoint)
         self._checkpoint = environment["MESOS_CHECKPOINT"] == "1"
         self._recovery_seconds = parse_duration(environment.get("MESOS_RECOVERY_TIMEOUT", "15mins"))
-        longest = parse_duration(environment.get("MESOS_SUBSCRIPTION_BACKOFF_MAX", "1secs"))
-        self._backoff_seconds = min(longest / 2, _BACKOFF_SECONDS)
+        max_backoff = parse_duration(environment.get("MESOS_SUBSCRIPTION_BACKOFF_MAX", "1secs"))
+        self._backoff_seconds = min(max_backoff / 2, _BACKOFF_SECONDS)
 
         self._calls: asyncio.Queue[Call] = asyncio.Queue()
         self._done = asyncio.Event()
@@ -222,12 +222,12 @@ class AgentConnection:
 
         If a reused connection fails, it may have been idle for too long, so the call is repeated once on a new one.
         """
-        fresh = self._calls is None
+        is_new_connection = self._calls is None
         try:
             await self._call(body)
         except (OSError, asyncio.IncompleteReadError):
             self._close_calls()
-            if fresh:
+            if is_new_connection:
                 raise ConnectionError("The agent closed the connection") from None
             await self._call(body)
 

@@ -54,7 +54,7 @@ class CommandExecutor:
         self._framework: FrameworkInfo | None = None
         self._life: TaskLife | None = None
         self._orphaned = False
-        """The agent is gone: stop without waiting for acknowledgements."""
+        """Whether the agent is gone for good. The executor then exits without waiting for acknowledgements."""
 
     def subscription(self) -> Call:
         """Return the SUBSCRIBE call, for the first subscription or a later one."""
@@ -138,8 +138,8 @@ class CommandExecutor:
         self._stop_if_orphaned()
 
     def _launch(self, task: TaskInfo) -> None:
-        report, knows_killing = self._reports.report, has_killing_state(self._framework)
-        self._life = TaskLife(task, self._clock, self._effects, report, has_killing_state=knows_killing)
+        report, supports_killing_state = self._reports.report, has_killing_state(self._framework)
+        self._life = TaskLife(task, self._clock, self._effects, report, has_killing_state=supports_killing_state)
         try:
             self._effects.start(task)
         except (OSError, ValueError, LookupError) as error:
@@ -148,8 +148,8 @@ class CommandExecutor:
     def _shut_down(self) -> None:
         """Kill the task within the executor's shutdown grace period, or exit if nothing is left to do."""
         if self._life and self._life.is_alive:
-            latest = max(0.0, self._shutdown_grace_seconds - SHUTDOWN_MARGIN_SECONDS)
-            self._life.kill(min(self._life.grace_seconds, latest))
+            max_grace_seconds = max(0.0, self._shutdown_grace_seconds - SHUTDOWN_MARGIN_SECONDS)
+            self._life.kill(min(self._life.grace_seconds, max_grace_seconds))
         elif self._orphaned or not self._reports.waiting:
             self._effects.stop()
 

@@ -154,8 +154,8 @@ class DefaultProgram(AgentLink):
             except (OSError, EOFError):
                 await asyncio.sleep(_RETRY_SECONDS)
                 continue
-            ended = answer.wait_nested_container if answer else None
-            return (ended or Response.WaitNestedContainer()).exit_status
+            result = answer.wait_nested_container if answer else None
+            return (result or Response.WaitNestedContainer()).exit_status
 
     async def _run_within(self, parent: ContainerID, command: CommandInfo, running: asyncio.Event) -> int | NotTried:
         """Run a check's command inside the container `parent`, and return its exit code, as a shell would report it.
@@ -223,9 +223,11 @@ def launch_call(container_id: ContainerID, task: TaskInfo) -> Call:
 def task_command(task: TaskInfo) -> CommandInfo:
     """Return the command of a task's container, with the role of its resources in the environment."""
     command = task.command or CommandInfo()
-    given = command.environment.variables if command.environment else ()
-    own = tuple(Environment.Variable(name=name, value=value) for name, value in role_environment(task).items())
-    return replace(command, environment=Environment((*own, *given)))
+    task_variables = command.environment.variables if command.environment else ()
+    role_variables = tuple(
+        Environment.Variable(name=name, value=value) for name, value in role_environment(task).items()
+    )
+    return replace(command, environment=Environment((*role_variables, *task_variables)))
 
 
 def task_container(task: TaskInfo) -> ContainerInfo | None:

@@ -98,7 +98,7 @@ class DefaultExecutor:
         self._container_id: ContainerID | None = None
         """The executor's own container, the parent of all others."""
         self._members: dict[str, _Member] = {}
-        """By the id of the task."""
+        """The tasks of all groups, by task id."""
         self._by_container: dict[str, _Member] = {}
         self._shutting_down = False
 
@@ -179,11 +179,13 @@ class DefaultExecutor:
     def _launch(self, tasks: Iterable[TaskInfo]) -> None:
         """Launch a container for each task of a new group."""
         group = _Group()
-        knows_killing = has_killing_state(self._framework)
+        supports_killing_state = has_killing_state(self._framework)
         for task in tasks:
             container_id = ContainerID(str(uuid.uuid4()), self._container_id)
             member = _Member(container_id, group, self._effects)
-            member.life = TaskLife(task, self._clock, member, self._reports.report, has_killing_state=knows_killing)
+            member.life = TaskLife(
+                task, self._clock, member, self._reports.report, has_killing_state=supports_killing_state
+            )
             group.members.append(member)
             self._members[task.task_id.value] = self._by_container[container_id.value] = member
 
@@ -224,10 +226,10 @@ class DefaultExecutor:
 
     def _shut_down(self) -> None:
         self._shutting_down = True
-        latest = max(0.0, self._shutdown_grace_seconds - SHUTDOWN_MARGIN_SECONDS)
+        max_grace_seconds = max(0.0, self._shutdown_grace_seconds - SHUTDOWN_MARGIN_SECONDS)
         for member in self._members.values():
             member.group.is_ending = True
-            member.life.kill(min(member.life.grace_seconds, latest))
+            member.life.kill(min(member.life.grace_seconds, max_grace_seconds))
         self._stop_if_done()
 
     def _stop_if_done(self) -> None:

@@ -54,9 +54,9 @@ class DockerProcess:
         Raises ValueError if the task asks for a container that cannot be created.
         """
         variables = task.command.environment.variables if task.command and task.command.environment else ()
-        self._spawn(
-            self._run(task_request(self._place, task), {variable.name for variable in variables if variable.secret})
-        )
+        request = task_request(self._place, task)
+        secret_names = {variable.name for variable in variables if variable.secret}
+        self._spawn(self._run(request, secret_names))
 
     def signal(self, number: int) -> None:
         self._spawn(self._stop() if number == SIGTERM else self._kill())
@@ -64,7 +64,9 @@ class DockerProcess:
     async def _run(self, request: Json, secrets: set[str]) -> None:
         try:
             ended = await self.container.run(
-                request, lambda about: self._executor.started(about.container_status, about.data, about.labels), secrets
+                request,
+                lambda report: self._executor.started(report.container_status, report.data, report.labels),
+                secrets,
             )
         except EngineError as error:
             # If the engine stopped answering instead of refusing the call, it may have started the container.

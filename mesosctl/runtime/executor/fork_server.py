@@ -91,7 +91,7 @@ def main() -> None:
     os.close(null)
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the agent handles Ctrl-C
 
-    decode(Event, encode(Event()))  # creates the decoder
+    decode(Event, encode(Event()))  # builds the decoder once, for all executors
     with read_when_needed():
         for name in sys.argv[1:]:
             importlib.import_module(name)
@@ -131,7 +131,7 @@ def _serve(agent: socket.socket, children: dict[int, _Child]) -> None:
     inputs = select.poll()
     inputs.register(agent, select.POLLIN)
     inputs.register(wakeup, select.POLLIN)
-    count = 0
+    request_count = 0
     while True:
         ready = {descriptor for descriptor, _ in inputs.poll()}
         if wakeup.fileno() in ready:
@@ -147,8 +147,8 @@ def _serve(agent: socket.socket, children: dict[int, _Child]) -> None:
                 return
 
             request = decoder.decode(message)
-            count += 1
-            if count == WARM_UP_BEFORE:
+            request_count += 1
+            if request_count == WARM_UP_BEFORE:
                 warm_up()
                 gc.freeze()
 
@@ -184,13 +184,13 @@ def _kill_rest(executor: int, children: dict[int, _Child]) -> None:
     """
     for _ in range(_PASSES):
         orphans = [pid for pid in children_of_self().difference(children) if os.waitpid(pid, os.WNOHANG) == _LIVES]
-        left = {*orphans, *descendants(*orphans)}
+        leftovers = {*orphans, *descendants(*orphans)}
         # If another framework's executor is running, some of the orphans may be its own, and must be spared.
-        if left and any(child.is_foreign for pid, child in children.items() if pid != executor):
-            left = {pid for pid in left if _belongs_to(pid, executor, children[executor].directory)}
-            left |= descendants(*left)
+        if leftovers and any(child.is_foreign for pid, child in children.items() if pid != executor):
+            leftovers = {pid for pid in leftovers if _belongs_to(pid, executor, children[executor].directory)}
+            leftovers |= descendants(*leftovers)
 
-        alive = list(filter(is_alive, left))
+        alive = list(filter(is_alive, leftovers))
         if not alive:
             return
         signal_all(None, alive, signal.SIGKILL)
