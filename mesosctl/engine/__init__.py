@@ -1,17 +1,12 @@
-"""Takes hosts to the state that the inventory declares, all of them in parallel, and reports what came of it.
+"""Applies resources to many hosts in parallel, and reports the results. The engine knows no component.
 
-The way of `mesosctl bootstrap`, from the command to the shell of a host and back:
+`operations/workflow.py` calls it with each host's resources for each stage. From there to a host's shell and back:
 
-1. `cli/setup/bootstrap.py` reads the inventory (`cli/session.py`) and passes the operation to `operations/runner.py`,
-   which has it make a dry run, asks, and has it make the changes. The two runs differ only in their `Mode`.
-2. `operations/gate.py` lets `tasks/safety_checks` refuse what would lose data, and `operations/workflow.py` begins
-   one stage at a time. For each host, the stage's components in `tasks` say what resources it must have.
-3. `look` checks the resources of all stages with one program a host. That is the whole dry run. Where something
-   differs, `stage` has the hosts take the stage together, in batches, or one at a time (`rolling`).
-4. `run` keeps the hosts' connections and the report. `host_program` turns a host's resources into one sh program
-   (`resources/program.py`; its functions begin in `resources/prelude.sh`), which the host runs as root (`transport`).
+1. `drift_check` compares the resources of all stages with each host, with one program a host. That is a whole dry run.
+2. Where something differs, `stage` decides the order of the hosts: together, in batches, or one at a time (`rolling`).
+3. `run` keeps the hosts' connections, their locks (`lock`) and the report. Begin reading there.
+4. `host_program` turns one host's resources into a sh program (`resources/program.py`; its functions begin in
+   `resources/prelude.sh`), which the host runs as root (`transport`).
 5. `resources/reader.py` turns the lines that the program prints into results. `cli/output/display.py` shows them as
-   they come, `cli/output/summary.py` at the end.
-
-The engine names no component.
+   they come, and `cli/output/summary.py` at the end.
 """

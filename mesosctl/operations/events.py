@@ -11,16 +11,19 @@ from mesosctl.tasks import Stage
 
 
 class Events:
-    """Shows nothing and confirms nothing. The command line overrides every method."""
+    """Receives an operation's progress, warnings and questions.
+
+    This class shows nothing and confirms nothing. The command line's `Session` overrides every method.
+    """
 
     def watch(
         self, title: str, hosts: Sequence[str], stages: Sequence[Stage], *, quiet: bool
     ) -> AbstractContextManager[ReportListener]:
-        """A listener for one run. `quiet` is for a run whose result matters more than its progress."""
+        """Open a listener for the progress of one run. `quiet` is for a run whose result matters more than that."""
         return nullcontext(Silent())
 
     def ran(self, report: Report, *, writes: bool) -> None:
-        """A run of steps has ended."""
+        """Receive the report of a run of steps that has ended."""
 
     def say(self, text: str) -> None:
         """Report progress."""

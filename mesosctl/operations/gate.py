@@ -1,4 +1,7 @@
-"""The gate that every run of steps passes: it gathers the facts that their checks need, and judges them."""
+"""Runs the safety checks before a run of steps: selects those that protect its stages, and gathers what they need.
+
+The checks themselves are in `tasks/safety_checks`. `workflow.check_and_prepare` calls this module for every run.
+"""
 
 from __future__ import annotations
 
@@ -27,24 +30,30 @@ if TYPE_CHECKING:
 
 @frozen(kw_only=True)
 class GateVerdict:
-    """What the checks have found. An operation's check, its dry run and its first run usually ask the same."""
+    """What the safety checks have found.
+
+    It is kept because the check of a plan, its dry run and its first real run usually ask the same question.
+    """
 
     inputs: Sequence[object]
-    """The immutable objects that it follows from."""
+    """The immutable objects that the verdict was computed from."""
     survey: SurveyedRun
+    """What the checks have seen."""
     problems: Sequence[Problem]
 
     def follows_from(self, inputs: Sequence[object]) -> bool:
+        """Return whether these are the very objects that the verdict was computed from."""
         return len(inputs) == len(self.inputs) and all(map(operator.is_, inputs, self.inputs))
 
 
 def checks_of(steps: Sequence[Step], *, revert: bool) -> list[SafetyCheck]:
+    """Return the safety checks that protect the components of these steps against what the steps do to them."""
     return safety_checks.protecting(
         {(name, Effect.REMOVE if revert else step.effect) for step in steps for name in step.stage.components}
     )
 
 
-def admit(
+def check_run(
     run: Run,
     steps: Sequence[Step],
     *,
@@ -54,35 +63,43 @@ def admit(
     source: BundleSource | None,
     earlier: GateVerdict | None,
 ) -> GateVerdict:
-    """Raise RefusedError unless the run's hosts may take these steps.
+    """Return the verdict of the safety checks. Raises RefusedError for its problems, unless they are `accepted`.
 
-    `servers` are those outside the run. No host is asked for anything that the operation's survey still has, and
-    the checks do not run again on the very facts of an `earlier` verdict.
+    `servers` are the cluster's servers outside the run, and `source` is the offline bundle, if there is one. No host is
+    asked for anything that the operation's survey still has. An `earlier` verdict is reused if nothing has changed.
     """
     checks = checks_of(steps, revert=revert)
-    needs = {extra for check in checks for extra in check.needs}
     run.gather()
     if source and not revert:
         source.gather_packages(run, steps)
-    if Extra.PACKAGES in needs:
-        run.gather_extra(Extra.PACKAGES, package_removals.with_packages)
-    if Extra.OCCUPANTS in needs:
-        run.gather_extra(Extra.OCCUPANTS, with_occupants)
-    outside = run.facts_of(servers)
+    _gather_extra_facts(run, checks)
+
+    server_facts = run.facts_of(servers)
     facts = {host.name: run.facts[host.name] for host in run.alive}
     changes_members = hooks.changes_members(run, steps)
-    inputs = (run.cluster, *checks, *run.hosts, *facts.values(), changes_members, *outside.values())
+
+    inputs = (run.cluster, *checks, *run.hosts, *facts.values(), changes_members, *server_facts.values())
     if earlier and earlier.follows_from(inputs):
         verdict = earlier
     else:
         survey = SurveyedRun(
             # An earlier run of the same operation may have changed the record, or given hosts their certificates.
-            cluster=resolve_cluster(run.cluster, outside | run.facts, refresh_only=True),
+            cluster=resolve_cluster(run.cluster, server_facts | run.facts, refresh_only=True),
             hosts=run.hosts,
             facts=facts,
-            servers=outside,
+            servers=server_facts,
             changes_members=changes_members,
         )
         verdict = GateVerdict(inputs=inputs, survey=survey, problems=safety_checks.judge(checks, survey))
+
     refuse(verdict.problems, accepted)
     return verdict
+
+
+def _gather_extra_facts(run: Run, checks: Sequence[SafetyCheck]) -> None:
+    """Gather the facts that cost a further round trip, if any of the checks needs them."""
+    needs = {extra for check in checks for extra in check.needs}
+    if Extra.PACKAGES in needs:
+        run.gather_extra(Extra.PACKAGES, package_removals.with_packages)
+    if Extra.OCCUPANTS in needs:
+        run.gather_extra(Extra.OCCUPANTS, with_occupants)

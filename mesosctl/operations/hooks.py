@@ -1,4 +1,4 @@
-"""What components do between the stages of a run: changes that need several restarts, in an order of their own."""
+"""Hooks make the changes that need several restarts in an order of their own, between the stages of a run."""
 
 from __future__ import annotations
 
@@ -20,23 +20,24 @@ CONFIGURE = "configure"
 
 @dataclass
 class Hook:
-    """One run's hook. It is created before the first change."""
+    """The base class of hooks. `workflow.run_stages` creates one of each for a run, before the first change."""
 
     run: ApplyingRun
     steps: Sequence[Step]
     mode: Mode
     has_work_after: bool = False
+    """A hook sets this to have `after` called. The hosts then stay locked beyond the last stage."""
 
     def before(self, stage: Stage, cluster: Cluster) -> Cluster | None:
-        """Called before each stage. Returns the cluster that the stage is to set up, or None to end the run."""
+        """Do the hook's work before a stage. Returns the cluster that the stage sets up, or None to end the run."""
         return cluster
 
     def after(self, cluster: Cluster) -> None:
-        """Called after the last stage, if `has_work_after` is set and no host has failed."""
+        """Do the hook's work after the last stage. This is not called if a host has failed."""
 
 
 class ZooKeeperMembers(Hook):
-    """Servers join and leave one at a time, before any client is configured."""
+    """Lets ZooKeeper's servers join and leave one at a time, before any client is configured."""
 
     def __init__(self, run: ApplyingRun, steps: Sequence[Step], mode: Mode) -> None:
         super().__init__(run, steps, mode)
@@ -51,23 +52,36 @@ class ZooKeeperMembers(Hook):
 
 
 class ZooKeeperTls(Hook):
-    """The servers go through the phases of TLS before their clients use it, and after they have stopped using it."""
+    """Takes ZooKeeper's servers through the phases of turning TLS on or off.
+
+    The servers must offer TLS before their clients use it, and until those have stopped using it.
+    """
 
     def before(self, stage: Stage, cluster: Cluster) -> Cluster | None:
-        phases = self._phases(cluster) if stage.name == CONFIGURE else []
-        if phases and any(self.run.facts[host.name].zookeeper.serves for host in cluster.with_role(Role.ZOOKEEPER)):
+        phases = self._list_phases(cluster) if stage.name == CONFIGURE else []
+        if not phases:
+            return cluster
+
+        is_serving = any(self.run.facts[host.name].zookeeper.serves for host in cluster.with_role(Role.ZOOKEEPER))
+        if is_serving:
+            # The last phase of turning TLS off has to wait until the stages have reconfigured all clients.
             self.has_work_after = self.mode.write and phases[-1] is TlsPhase.OFF
-            phases = phases[:-1] if self.has_work_after else phases
+            if self.has_work_after:
+                phases = phases[:-1]
             if not ensemble.change_tls(self.run, cluster, phases, self.mode):
                 return None
+
         return tls.in_phase(cluster, phases[-1]) if phases else cluster
 
     def after(self, cluster: Cluster) -> None:
         ensemble.change_tls(self.run, cluster, [TlsPhase.OFF], self.mode)
 
-    def _phases(self, cluster: Cluster) -> list[TlsPhase]:
-        """Only a whole bootstrap that reaches all servers has any: a server that missed two could not rejoin, and a
-        rollback could not undo those of an upgrade."""
+    def _list_phases(self, cluster: Cluster) -> list[TlsPhase]:
+        """Return the phases that the servers have to go through in this run.
+
+        Only a whole bootstrap that reaches all servers has any: a server that missed two phases could not rejoin, and
+        a rollback could not undo those of an upgrade.
+        """
         run = self.run
         is_whole = set(tasks.STAGES) <= {step.stage for step in self.steps} and len(run.hosts) == len(cluster.hosts)
         if is_whole and all(run.is_alive(host.name) for host in cluster.with_role(Role.ZOOKEEPER)):
@@ -76,23 +90,28 @@ class ZooKeeperTls(Hook):
 
 
 class MarathonPrincipal(Hook):
-    """Apache's masters would refuse a Marathon that restarts with another principal."""
+    """Changes Marathon's principal on Apache's masters, which would refuse a Marathon that restarts with a new one."""
 
     def before(self, stage: Stage, cluster: Cluster) -> Cluster:
-        if (
-            stage.name == principal.STAGE
-            and not cluster.can(Capability.CHANGE_PRINCIPAL)
-            and principal.is_due(self.run, cluster)
-        ):
-            (principal.change if self.mode.write else principal.announce)(self.run, cluster)
+        if stage.name != principal.STAGE or cluster.can(Capability.CHANGE_PRINCIPAL):
+            return cluster
+
+        if principal.is_due(self.run, cluster):
+            if self.mode.write:
+                principal.change(self.run, cluster)
+            else:
+                principal.announce(self.run, cluster)
         return cluster
 
 
 HOOKS = (ZooKeeperMembers, ZooKeeperTls, MarathonPrincipal)
-"""In the order in which they are called."""
+"""All hooks, in the order in which they are called."""
 
 
 def changes_members(run: Run, steps: Sequence[Step]) -> bool:
-    """Whether the run can change ZooKeeper's members one at a time: it must include all of them, former ones too."""
+    """Return whether the run can change ZooKeeper's members one at a time.
+
+    It must include all hosts for that, because former members take part too.
+    """
     stages = {step.stage.name for step in steps}
     return {CONFIGURE, ensemble.STAGE} <= stages and len(run.hosts) == len(run.cluster.hosts)

@@ -1,4 +1,4 @@
-"""Asks the servers for the cluster's users, for commands that make no survey."""
+"""Asks the servers for the cluster's users, for commands that gather no facts otherwise."""
 
 from __future__ import annotations
 
@@ -9,10 +9,14 @@ from mesosctl.tasks.record import recall
 
 
 def current_users(context: ClusterReader) -> Users:
-    """The users that this machine and the servers know. Only this machine's if no server answers, with a warning."""
+    """Return the users that this machine and the servers know.
+
+    If no server answers, this warns, and returns only this machine's.
+    """
     cluster = context.cluster
     if not logins.are_used(cluster):
         return ()
+
     with context.on(*(host for host in cluster.hosts if host.is_server)).open_run() as run:
         run.gather()
     if not run.facts:

@@ -1,4 +1,4 @@
-"""The interface of an operation that writes only to the control machine, and so needs no survey and no gate."""
+"""The interface of an operation that writes only to the control machine, and so needs no facts and no safety checks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Holds an operation's inventory against the recorded members, and asks the hosts that it lacks."""
+"""Compares an operation's inventory with the members in the cluster record, and asks the members that it lacks.
+
+Deleting a host from the inventory must not cut off running tasks, and one machine must not be listed as two hosts.
+"""
 
 from __future__ import annotations
 
@@ -21,27 +24,34 @@ from mesosctl.tasks.record import members
 from mesosctl.tasks.safety_checks import machines, membership
 
 
-def refusals(context: ClusterReader, leaving: Collection[str], *, configures: bool) -> list[Problem]:
-    """`leaving` are the hosts that the operation itself gives up. `configures`: it gives hosts their roles."""
+def find_refusals(context: ClusterReader, leaving: Collection[str], *, configures: bool) -> list[Problem]:
+    """Return a refusal for each member that the inventory must not drop, or each machine that it mistakes for another.
+
+    `leaving` are the hosts that the operation itself gives up. `configures` is whether it gives hosts their roles.
+    """
     cluster = context.cluster
-    if configures and (mistaken := _mistaken_machines(context)):
+    if configures and (mistaken := _find_mistaken_machines(context)):
         return mistaken  # the advice for a missing member would be wrong
 
     unlisted = members.find_unlisted(cluster, context.facts)
     leaving = {*leaving, *(member.name for member in unlisted if _is_half_removed(cluster, member))}
     unlisted = [member for member in unlisted if member.name not in leaving]
-    facts = _facts_of(context, [members.build_host(cluster, member) for member in unlisted])
+
+    facts = _gather_facts(context, [members.build_host(cluster, member) for member in unlisted])
     problems = list(membership.refusals(cluster, context.facts, facts, leaving))
+
+    # About an agent that SSH does not reach, only the masters can tell more.
     judged = {*facts, *(host for problem in problems for host in problem.hosts)}
     silent = [member for member in unlisted if Role.AGENT in member.roles and member.name not in judged]
-    problems += _with_tasks(context, silent)
+    problems += _find_agents_with_tasks(context, silent)
+
     if configures:
         problems += membership.unreached_servers(cluster, context.unreachable)
     return problems
 
 
-def announce(context: ClusterReader, leaving: Collection[str]) -> None:
-    """Say which members a run drops, and which addresses it has found."""
+def announce_changes(context: ClusterReader, leaving: Collection[str]) -> None:
+    """Print which members a run drops, and which addresses it has found."""
     _announce_addresses(context)
     unlisted = members.find_unlisted(context.cluster, context.facts)
     if dropped := [member.name for member in unlisted if member.name not in leaving]:
@@ -50,6 +60,7 @@ def announce(context: ClusterReader, leaving: Collection[str]) -> None:
 
 
 def _announce_addresses(context: ClusterReader) -> None:
+    """Print the addresses that hosts are about to get, and warn of entries that will cause trouble."""
     cluster, facts = context.cluster, context.facts
     surveyed = [host for host in cluster.hosts if host.name in facts]
     found = [host for host in surveyed if host.place and host.address not in own_addresses(facts[host.name])]
@@ -72,13 +83,17 @@ def _announce_addresses(context: ClusterReader) -> None:
             )
 
 
-def relisted(cluster: Cluster, record: Record, name: str) -> tuple[bytes, list[Member]] | None:
-    """The text of the inventory with the members that were deleted from it, and those members; None unless this host
-    is one of them. All of them come back, because hosts leave one at a time. Raises RefusedError."""
+def relist_members(cluster: Cluster, record: Record, name: str) -> tuple[bytes, list[Member]] | None:
+    """Return the inventory's text with the members that were deleted from it, and those members.
+
+    Returns None unless the host `name` is one of them. All of them come back, because hosts leave one at a time.
+    Raises RefusedError.
+    """
     cluster = replace(cluster, record=record)
     unlisted = [member for member in members.find_unlisted(cluster, {}) if not _is_half_removed(cluster, member)]
     if all(member.name != name for member in unlisted):
         return None
+
     text = edit.read(cluster.path)
     if any(Role.ZOOKEEPER in member.roles for member in unlisted):
         edit.require_zookeeper_ids(cluster, text, record.members)
@@ -87,10 +102,13 @@ def relisted(cluster: Cluster, record: Record, name: str) -> tuple[bytes, list[M
     return text, unlisted
 
 
-def _mistaken_machines(context: ClusterReader) -> list[Problem]:
-    """Hosts outside the survey are asked only if they may be the same machine as another."""
+def _find_mistaken_machines(context: ClusterReader) -> list[Problem]:
+    """Return a refusal for each machine that is listed twice, or that the record knows under another entry.
+
+    Hosts outside the survey are asked only if they may be the same machine as another.
+    """
     cluster, facts = context.cluster, dict(context.facts)
-    facts |= _facts_of(context, _possible_doubles(context))
+    facts |= _gather_facts(context, _list_possible_doubles(context))
     if twice := list(machines.listed_twice(cluster, facts)):
         return twice
 
@@ -99,7 +117,7 @@ def _mistaken_machines(context: ClusterReader) -> list[Problem]:
         for member, host in members.find_successors(cluster, facts)
         if host.name in facts
     ]
-    answers = _facts_of(context, former)
+    answers = _gather_facts(context, former)
     at_former = {host.entry: answers[host.name] for host in former if host.name in answers}
     return [
         problem
@@ -108,8 +126,11 @@ def _mistaken_machines(context: ClusterReader) -> list[Problem]:
     ]
 
 
-def _possible_doubles(context: ClusterReader) -> list[Host]:
-    """Members whose mark a new host has, and new hosts while a member is missing."""
+def _list_possible_doubles(context: ClusterReader) -> list[Host]:
+    """Return the hosts outside the survey that may be the same machine as another.
+
+    These are the members whose address a new host has stored as its own, and new hosts while a member is missing.
+    """
     cluster, facts = context.cluster, context.facts
     recorded = cluster.record.roles if cluster.record else {}
     new = [host for host in cluster.hosts if host.entry not in recorded]
@@ -122,20 +143,26 @@ def _possible_doubles(context: ClusterReader) -> list[Host]:
 
 
 def _is_half_removed(cluster: Cluster, member: Member) -> bool:
+    """Return whether an interrupted `remove` or `replace` has already deleted this member from the inventory."""
     return ClusterState(cluster.state_dir).departure_marker(member.name).exists()
 
 
-def _facts_of(context: ClusterReader, hosts: Sequence[Host]) -> dict[str, Facts]:
+def _gather_facts(context: ClusterReader, hosts: Sequence[Host]) -> dict[str, Facts]:
+    """Return the facts of those hosts that answer, without adding them to the survey."""
     if not hosts:
         return {}
+
     # A transport of its own: another machine may have taken the name of one of these hosts.
     with context.on(*hosts).open_run(transport=context.connect(context.cluster)) as run:
         run.gather()
     return run.facts
 
 
-def _with_tasks(context: ClusterReader, silent: Sequence[Member]) -> Iterator[Problem]:
-    """An agent that SSH does not reach may still be connected to the masters. A dead one has nothing to lose."""
+def _find_agents_with_tasks(context: ClusterReader, silent: Sequence[Member]) -> Iterator[Problem]:
+    """Yield a refusal for each of these unreachable agents that has tasks, according to the masters.
+
+    An agent that SSH does not reach may still be connected to the masters. A dead one has nothing to lose.
+    """
     if not silent:
         return
     from mesosctl.clients.master import agent_of  # most runs ask no API
@@ -145,6 +172,7 @@ def _with_tasks(context: ClusterReader, silent: Sequence[Member]) -> Iterator[Pr
             agents, tasks = apis.master().agents(), apis.master().tasks()
     except MesosctlError:
         return  # this run may be what repairs the masters
+
     for member in silent:
         agent = agent_of(members.build_host(context.cluster, member), agents)
         if not agent or not (agent.connected or agent.deactivated):  # a draining agent is reported as inactive

@@ -1,4 +1,8 @@
-"""What operations require of a cluster before they begin. Each precondition judges the runner's survey."""
+"""What operations require of a cluster before they begin.
+
+A precondition examines the survey, and raises MesosctlError if the cluster does not satisfy it. A function here either
+is one, or returns one for its arguments.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,9 @@ from mesosctl.tasks.status import majority
 LOST = "If a host is permanently lost: mesosctl replace HOST NEW=ADDRESS --force, or mesosctl remove HOST --force"
 
 
-def all_hosts_selected(why: str) -> Precondition:
+def require_all_hosts_selected(why: str) -> Precondition:
+    """Return a precondition that refuses `--limit`, with `why` as its message."""
+
     def check(context: ClusterReader) -> None:
         if not context.is_whole:
             raise RefusedError(why, fix="leave out --limit")
@@ -28,12 +34,12 @@ def all_hosts_selected(why: str) -> Precondition:
     return check
 
 
-def reachable(*roles: Role) -> Precondition:
-    """All hosts with one of these roles must answer; without roles, all hosts."""
+def require_reachable(*roles: Role) -> Precondition:
+    """Return the precondition that all hosts with one of these roles answer. Without roles, all hosts must."""
 
     def check(context: ClusterReader) -> None:
         hosts = [host for host in context.cluster.hosts if not roles or host.roles & set(roles)]
-        if silent := _silent(context, hosts):
+        if silent := _list_unreachable(context, hosts):
             failure = context.unreachable[silent[0]]
             raise MesosctlError(
                 f"{host_list(silent, 60)} cannot be reached; nothing was changed\n"
@@ -44,27 +50,30 @@ def reachable(*roles: Role) -> Precondition:
     return check
 
 
-def spare_voter(context: ClusterReader) -> None:
-    """Every running service that votes must keep its quorum while one of its members restarts."""
+def require_spare_voter(context: ClusterReader) -> None:
+    """Raise RefusedError if a running service that votes would lose its quorum while one of its members restarts."""
     voting = {stage.quorum_role for stage in STAGES}
     refusals = []
     for component in (candidate for candidate in COMPONENTS if candidate.role in voting):
         voters = context.cluster.with_role(component.role)
-        silent = _silent(context, voters)
+        silent = _list_unreachable(context, voters)
         is_running = any(component.service in facts.running for facts in context.facts.values())
-        if is_running and len(voters) >= 3 and len(voters) - len(silent) <= majority(len(voters)):
+
+        # Fewer than three voters lose their quorum in every restart, so there is nothing to wait for.
+        lacks_spare = len(voters) >= 3 and len(voters) - len(silent) <= majority(len(voters))
+        if is_running and lacks_spare:
             what = f"cannot be reached, so a restart of {component.service} on another host would cost the quorum"
             fix = f"bring it back first. {LOST}"
             refusals.append(Problem(id="no-spare-voter", hosts=tuple(silent), text=what, fix=fix))
     refuse(refusals)
 
 
-def quorum_without(leaving: str) -> Precondition:
-    """A majority of the ZooKeeper servers that stay must answer: otherwise they cannot agree on any change."""
+def require_quorum_without(leaving: str) -> Precondition:
+    """Return the precondition that most of ZooKeeper's other servers answer. Otherwise they can agree on no change."""
 
     def check(context: ClusterReader) -> None:
         staying = [host for host in context.cluster.with_role(Role.ZOOKEEPER) if host.name != leaving]
-        silent = _silent(context, staying)
+        silent = _list_unreachable(context, staying)
         if silent and 0 < len(staying) - len(silent) < majority(len(staying)):
             what = f"cannot be reached, so ZooKeeper would have no quorum without {leaving}"
             fix = "bring it back first. If most ZooKeeper servers are permanently lost: mesosctl recover quorum HOST…"
@@ -73,17 +82,17 @@ def quorum_without(leaving: str) -> Precondition:
     return check
 
 
-def data_intact(context: ClusterReader) -> None:
-    """ZooKeeper must have the state of the Marathon whose tasks run. `bootstrap --accept` overrides that."""
+def require_intact_data(context: ClusterReader) -> None:
+    """Raise RefusedError if ZooKeeper has lost the state of the Marathon whose tasks run, unless that is accepted."""
     if loss := disasters.lost_data(context.cluster, context.facts):
         refuse([replace(loss, may_be_accepted=True)], context.accepted)
 
 
-def no_disaster(context: ClusterReader) -> None:
-    """Services that are started without ZooKeeper's data or quorum would only be waited for in vain."""
+def require_no_disaster(context: ClusterReader) -> None:
+    """Raise RefusedError if ZooKeeper has lost its data or its quorum: services would be waited for in vain."""
     diagnosed = disasters.diagnose(context.cluster, context.facts, context.unreachable)
     refuse(diagnosed)
 
 
-def _silent(context: ClusterReader, hosts: Sequence[Host]) -> list[str]:
+def _list_unreachable(context: ClusterReader, hosts: Sequence[Host]) -> list[str]:
     return [host.name for host in hosts if host.name in context.unreachable]

@@ -1,4 +1,4 @@
-"""Tries the proxy before an operation writes its settings: a wrong password would cut every tool off."""
+"""Tests the proxy before an operation writes its settings, because a wrong password would cut every tool off."""
 
 from __future__ import annotations
 
@@ -20,14 +20,15 @@ Finding = TypeVar("Finding", ProxyTrial, ProxyOverride)
 
 
 def try_changed_settings(context: ClusterReader, *, command: str = "", always: bool = False) -> None:
-    """Try the declared proxy if any selected host has other settings, or `always`. Raises RefusedError.
+    """Test the declared proxy if any selected host has other settings, or `always`. Raises RefusedError if it fails.
 
     The runner does this for every operation that writes the settings. A refusal names the `--accept` of `command`.
     """
     if not context.cluster.proxy.configured:
         return
-    reached = reached_hosts(context)
-    previous = previous_proxies(context)
+
+    reached = list_reached_hosts(context)
+    previous = find_previous_proxies(context)
     settings = {context.facts[host.name].proxy_files.settings for host in reached}
     changes_exceptions = any(proxy_present.has_other_exceptions(context.cluster, text) for text in settings)
     if not (always or previous or changes_exceptions):
@@ -38,9 +39,9 @@ def try_changed_settings(context: ClusterReader, *, command: str = "", always: b
 
     # New exceptions alone cut no host off, and an expired password must not keep a host from leaving.
     if always or previous:
-        problems = list(_unusable(trials))
+        problems = list(_find_unusable(trials))
         is_dead = any(problem.id == UNREACHABLE for problem in problems)
-        if is_dead and not any(_works(context.on(*hosts), proxy) for proxy, hosts in previous.items()):
+        if is_dead and not any(_is_usable(context.on(*hosts), proxy) for proxy, hosts in previous.items()):
             problems = [problem for problem in problems if problem.id != UNREACHABLE]  # nothing would get worse
         refuse(problems, context.accepted, command=command)
 
@@ -49,28 +50,29 @@ def try_changed_settings(context: ClusterReader, *, command: str = "", always: b
             warn(context, hosts, trial)
 
 
-def reached_hosts(context: ClusterReader) -> list[Host]:
+def list_reached_hosts(context: ClusterReader) -> list[Host]:
+    """Return the selected hosts that have answered the survey."""
     return [host for host in context.limit.hosts if host.name in context.facts]
 
 
-def previous_proxies(context: ClusterReader) -> dict[Proxy, list[Host]]:
-    """The proxies and logins that the run would replace, with their hosts. A new host has an empty one."""
-    declared = _access(context.cluster.proxy)
+def find_previous_proxies(context: ClusterReader) -> dict[Proxy, list[Host]]:
+    """Return the proxies and credentials that the run would replace, with their hosts. A new host's proxy is empty."""
+    declared = _extract_access(context.cluster.proxy)
     previous: dict[Proxy, list[Host]] = {}
-    for host in reached_hosts(context):
+    for host in list_reached_hosts(context):
         present = proxy_present.read(context.facts[host.name].proxy_files.settings)
-        if _access(present) != declared:
+        if _extract_access(present) != declared:
             previous.setdefault(present, []).append(host)
     return previous
 
 
-def _access(proxy: Proxy) -> tuple[str, ...]:
-    """The addresses and the login, for a comparison. Docker's file has no address for ftp."""
+def _extract_access(proxy: Proxy) -> tuple[str, ...]:
+    """Return the addresses and credentials to compare. That for ftp is left out, because Docker's file has none."""
     return str(proxy.http).lower(), str(proxy.https).lower(), login(proxy)
 
 
-def _unusable(trials: Mapping[str, Sequence[ProxyTrial]]) -> Iterator[Problem]:
-    """The proxies that refuse the login, or that no host reaches."""
+def _find_unusable(trials: Mapping[str, Sequence[ProxyTrial]]) -> Iterator[Problem]:
+    """Yield a problem for each proxy that refuses the credentials, or that no host reaches."""
     silent = (TrialResult.UNREACHABLE, TrialResult.UNTRIED)
     answering = {trial.proxy for of_host in trials.values() for trial in of_host if trial.result not in silent}
     for hosts, trial in grouped(trials):
@@ -81,8 +83,8 @@ def _unusable(trials: Mapping[str, Sequence[ProxyTrial]]) -> Iterator[Problem]:
             yield Problem(UNREACHABLE, hosts, text, trial.fix, may_be_accepted=True)
 
 
-def _works(context: ClusterReader, proxy: Proxy) -> bool:
-    """Whether any host can use any of the addresses."""
+def _is_usable(context: ClusterReader, proxy: Proxy) -> bool:
+    """Return whether any selected host can use any of the proxy's addresses."""
     if not proxy.configured:
         return False
     with context.open_run() as run:
@@ -91,7 +93,7 @@ def _works(context: ClusterReader, proxy: Proxy) -> bool:
 
 
 def grouped(by_host: Mapping[str, Sequence[Finding]]) -> Iterator[tuple[tuple[str, ...], Finding]]:
-    """Each distinct finding after the list of its hosts."""
+    """Yield each distinct finding once, together with the hosts that have it."""
     hosts: dict[Finding, list[str]] = {}
     for name, findings in by_host.items():
         for finding in findings:

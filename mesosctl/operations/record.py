@@ -1,4 +1,7 @@
-"""Stores the next revision of the cluster's record on the servers, before a run changes anything else."""
+"""Stores the next revision of the cluster record on the servers, before a run changes anything else.
+
+The record is what the servers remember about their cluster, such as its members. `tasks/record` decides its content.
+"""
 
 from __future__ import annotations
 
@@ -24,38 +27,44 @@ from mesosctl.tasks.record import cache, revision
 STAGE = Stage("record", "The cluster's record on its servers", ())
 _IDENTITY = replace(STAGE, components=("identity",))
 STEP = Step(_IDENTITY, partial(resources_of, _IDENTITY))
-"""For a run that only brings the record up to date."""
+"""The step of a run that only brings the record up to date."""
 
 
 def next_revision(
     cluster: Cluster, facts: Mapping[str, Facts], components: Collection[str], *, write: bool
 ) -> Record | None:
-    """The record for a run that applies these components; None if they do not concern it."""
-    if not cluster.record or not (configures(components) or ("ssh_keys" in components and cluster.record.revision)):
+    """Return the record after a run that applies these components, or None if they do not concern it."""
+    if not cluster.record:
         return None
+
+    # SSH keys are added to a record that exists, but do not begin one.
+    updates_keys = "ssh_keys" in components and cluster.record.revision
+    if not (configures(components) or updates_keys):
+        return None
+
     now = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime())
     author = Author(user=lock.owner(), machine=cache.machine(cluster, create=write), time=now)
     return revision.plan_next_revision(cluster, facts, author, configures=configures(components))
 
 
 def configures(components: Collection[str]) -> bool:
-    """Whether they make hosts members of the cluster."""
+    """Return whether these components make hosts members of the cluster."""
     return "identity" in components
 
 
-def store(
+def store_next_revision(
     run: ApplyingRun, cluster: Cluster, facts: Mapping[str, Facts], components: Collection[str], mode: Mode
 ) -> Cluster:
-    """Give the next revision to all servers that have `facts`, also outside the run. Returns the cluster with it.
+    """Store the next revision on all servers that have `facts`, also outside the run. Returns the cluster with it.
 
-    Raises MesosctlError if servers answer and none takes it: other control machines would undo the run's changes.
+    Raises MesosctlError if servers answer and none stores it: other control machines would undo the run's changes.
     """
     servers = [host for host in identity.servers(cluster) if host.name in facts]
     record = next_revision(cluster, facts, components, write=mode.write) if servers else None
     if not record:
         return cluster
 
-    def needs(hosts: Sequence[Host]) -> dict[str, list[Resource]]:
+    def compute_resources(hosts: Sequence[Host]) -> dict[str, list[Resource]]:
         return {
             host.name: revision.resources(cluster, record, host, facts[host.name], configures=configures(components))
             for host in hosts
@@ -65,8 +74,9 @@ def store(
     outside = [host for host in servers if host.name not in run.report.hosts]
     if mode.write and outside:
         with run.for_other_hosts(outside) as other_run:
-            failures |= _take(other_run, needs(outside), mode)
-    failures |= _take(run, needs([cluster.host(host.name) for host in run.alive]), mode)
+            failures |= _apply_record(other_run, compute_resources(outside), mode)
+    failures |= _apply_record(run, compute_resources([cluster.host(host.name) for host in run.alive]), mode)
+
     if mode.write:
         if all(host.name in failures for host in servers):
             name, failure = servers[0].name, failures[servers[0].name]
@@ -76,7 +86,8 @@ def store(
     return replace(cluster, record=record)
 
 
-def _take(run: ApplyingRun, resources: Mapping[str, list[Resource]], mode: Mode) -> Mapping[str, HostFailure]:
+def _apply_record(run: ApplyingRun, resources: Mapping[str, list[Resource]], mode: Mode) -> Mapping[str, HostFailure]:
+    """Apply the record's resources as a stage of their own, and return the failures of the run's hosts."""
     if any(resources.values()):
         StageRun(run=run, name=STAGE.name, resources=resources, mode=mode, is_last=False).apply()
     return run.report.failures

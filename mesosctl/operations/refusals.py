@@ -10,7 +10,7 @@ from mesosctl.problems.accepted import Accepted
 
 
 class SafetyRefusal(RefusedError):
-    """Safety checks have failed. `command` is the one whose `--accept` overrides them."""
+    """The error for failed safety checks. `command` is the one whose `--accept` overrides them."""
 
     def __init__(
         self, refusals: Sequence[Problem], command: str, result: str = "nothing was changed", notes: Iterable[str] = ()
@@ -21,10 +21,11 @@ class SafetyRefusal(RefusedError):
         super().__init__(self.text(f"refused, {result}"))
 
     def text(self, headline: str) -> str:
+        """Return the message, with each refusal and its remedy below the headline."""
         heading = f"{headline} (`mesosctl explain ID` has the details):"
-        return "\n".join([heading, *map(self._lines, self.refusals), *(f"  {note}" for note in self.notes)])
+        return "\n".join([heading, *map(self._describe, self.refusals), *(f"  {note}" for note in self.notes)])
 
-    def _lines(self, refusal: Problem) -> str:
+    def _describe(self, refusal: Problem) -> str:
         lines = [f"  - {refusal} [{refusal.id}]", f"    {refusal.fix}"]
         if refusal.may_be_accepted and self._command:
             lines.append(f"    to do it anyway, {self.how_to_accept(refusal)}")
@@ -36,7 +37,10 @@ class SafetyRefusal(RefusedError):
 
 
 def refuse(refusals: Iterable[Problem], accepted: Accepted | None = None, *, command: str = "") -> None:
-    """Raise SafetyRefusal for all refusals that are not `accepted`. Its advice may name another `command`."""
+    """Raise SafetyRefusal for the refusals that are not `accepted`, and do nothing if there is none.
+
+    The error recommends the `--accept` of `command`, or else that of the operation's command.
+    """
     accepted = accepted or Accepted()
-    if left := [refusal for refusal in refusals if not accepted.covers(refusal)]:
-        raise SafetyRefusal(left, command or accepted.command, notes=accepted.why_ineffective(left))
+    if remaining := [refusal for refusal in refusals if not accepted.covers(refusal)]:
+        raise SafetyRefusal(remaining, command or accepted.command, notes=accepted.why_ineffective(remaining))

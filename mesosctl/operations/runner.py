@@ -247,7 +247,7 @@ def _check_plan(operation: Operation[P, R], plan: P, context: ClusterReader) -> 
 
     # Does the inventory agree with the members in the cluster's record?
     if any(change.installs for change in plan.changes):
-        refuse(membership.refusals(context, operation.lost(), configures=plan.configures), context.accepted)
+        refuse(membership.find_refusals(context, operation.lost(), configures=plan.configures), context.accepted)
 
     # The dangers that only this operation has.
     operation.check(plan, context)
@@ -384,7 +384,7 @@ def _unlock_hosts(context: ClusterReader, lock: ClusterLock) -> None:
 
 def _announce_members(operation: Operation[P, R], plan: Plan, context: ClusterReader) -> None:
     if plan.configures:
-        membership.announce(context, operation.lost())
+        membership.announce_changes(context, operation.lost())
 
 
 def _warn_of_losses(context: ClusterReader, dependents: Dependents) -> None:

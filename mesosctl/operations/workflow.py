@@ -77,7 +77,7 @@ def run_steps(run: ApplyingRun, steps: Sequence[Step], mode: Mode, inputs: Input
 
         # The servers keep a record of the cluster's members and settings. Its next revision is stored before any other
         # change, so that a colleague's control machine cannot undo this run with an older inventory.
-        cluster = record.store(run, cluster, facts, _list_installed_components(steps, mode), mode)
+        cluster = record.store_next_revision(run, cluster, facts, _list_installed_components(steps, mode), mode)
 
         if inputs.bundle and not mode.revert:
             steps = inputs.bundle.steps(steps)
@@ -112,7 +112,7 @@ def check_and_prepare(
     # The gate gathers new facts if the survey has expired, and otherwise may reuse its earlier verdict. That verdict
     # is of no use if it has not seen the tarballs that were downloaded just now.
     has_new_tarballs = mode.write and inputs.defers_downloads
-    survey.verdict = gate.admit(
+    survey.verdict = gate.check_run(
         run,
         steps,
         revert=mode.revert,

@@ -3,14 +3,7 @@
 The program is what it needs of the prelude (`prelude.sh` and the other `*.sh` here) and one call for each resource
 inside `main() { … }; main </dev/null; exit`, so that a transfer that is cut off runs nothing. All files and
 directories are checked with one `sha256sum` and one `stat`, and all packages with one query; only differences cost
-further processes. Result lines begin with a random nonce, because login shells print what they like:
-
-    NONCE INDEX ok|changed|pending|failed|skipped MESSAGE
-    NONCE INDEX begin [WHAT IT WAITS FOR] | old BASE64 | out LINE | note LINE | member MODE | does ACTIONS | unfinished
-    NONCE held_by|awaited LOCK
-    NONCE end
-
-INDEX counts the resources from 0, or is `lock` where the host is locked.
+further processes. The tables at the top of `reader.py` list the lines that a program prints.
 """
 
 from __future__ import annotations

@@ -1,4 +1,42 @@
-"""Turns the lines that a program of `mesosctl.resources.program` prints into results."""
+"""Reads the lines that a host's sh program prints, and turns them into a `Result` for each resource.
+
+`program.py` generates the program, and `say` in `prelude.sh` prints most of its lines. Every line begins with the
+program's NONCE, a random word. Lines without it are ignored, because a login shell may print anything. INDEX counts
+the program's resources from 0.
+
+Each resource ends with one line that has its status:
+
+| line after NONCE        | meaning                                                                                   |
+| ----------------------- | ----------------------------------------------------------------------------------------- |
+| `INDEX ok MESSAGE`      | The resource was already as declared. MESSAGE is for people, and may be empty.            |
+| `INDEX changed MESSAGE` | The program has changed it.                                                               |
+| `INDEX pending MESSAGE` | It differs, but this is a dry run.                                                        |
+| `INDEX skipped MESSAGE` | It does not apply to this host, such as the restart of a service that is not installed.   |
+| `INDEX failed MESSAGE`  | It could not be checked or changed. The program ends, and later resources get no line.    |
+
+Other lines tell more about a resource. `old`, `out` and `does` come before its status, and become part of its result.
+
+| line after NONCE        | meaning                                                                                   |
+| ----------------------- | ----------------------------------------------------------------------------------------- |
+| `INDEX begin [WAIT]`    | Work that may take long has begun. WAIT says what it waits for, or what goes with it.     |
+| `INDEX old BASE64`      | The previous content of a file or block, for its diff. Never sent for a secret.           |
+| `INDEX out LINE`        | One line of a failed command's output. These lines are added to the MESSAGE.              |
+| `INDEX does ACTION…`    | What is done, where the engine must know: start, restart, enable, permissions or remove.  |
+| `INDEX note TEXT`       | A remark for the operator, which the report lists under the host.                         |
+| `INDEX member [STATE]`  | In a dry run, a voting service's state, such as `leader`. Empty if it does not serve.     |
+| `INDEX unfinished`      | In a dry run: nothing differs, but a real run has work, such as deleting a leftover file. |
+
+The remaining lines are about the whole program:
+
+| line after NONCE        | meaning                                                                                   |
+| ----------------------- | ----------------------------------------------------------------------------------------- |
+| `awaited HOLDER`        | The program waits for one that an earlier run has left. See `engine/lock_holder.py`.      |
+| `held_by HOLDER`        | Another run has the host's lock. `lock failed` follows.                                   |
+| `cause ID`              | The id of the failure that follows, if the program knows it (`engine/failure_causes.py`). |
+| `lock out LINE`         | Output that explains the next line. It is not used.                                       |
+| `lock failed MESSAGE`   | The host cannot be locked, or has the state of a later release. No resource was tried.    |
+| `end`                   | The program has run to its end. Without this line or a failure, its output was cut off.   |
+"""
 
 from __future__ import annotations
 
@@ -14,24 +52,25 @@ from mesosctl.resources.types import Block, File, Link, Resource, Service
 from mesosctl.settings.mask import hide_keys
 
 SECRET = "content differs; it is secret and not shown"
-"""Stands for the diff of a secret file."""
+"""Is shown instead of the diff of a secret file."""
 
 Started = Callable[[int, str], None]
+"""Gets the index of a resource whose work may take long, and what it waits for, or "" while it works."""
 Finished = Callable[[int, Result], None]
+"""Gets the index and the result of a resource."""
 Awaited = Callable[[str], None]
+"""Gets the holder of the host's lock, when the program begins to wait for it."""
 
 
 def unheard(*_: object) -> None:
-    """Ignores the progress, for callers who need only the results."""
+    """Ignore progress, for callers who need only the results."""
 
 
 class ResultReader:
-    """Processes the output of a program, line by line, and keeps the results.
+    """Collects the results of one program. Pass it each line of the program's output as it arrives.
 
-    `diff`: the program sends old content (`Mode.diff`), so that diffs can be made. `started` is called with the index
-    of a step that begins and may take long, and with what it waits for ("" while it works), `finished` with index and
-    result, `awaited` with the holder of the lock if its program is waited for. `mask` hides secrets in all text from
-    the host.
+    `resources`, `nonce`, `revert` and `diff` must be those that the program was compiled with. `mask` hides secrets in
+    all text from the host. `started`, `finished` and `awaited` are told of the progress.
     """
 
     def __init__(
@@ -49,134 +88,159 @@ class ResultReader:
         self.resources = resources
         self._prefix = f"{nonce} "
         self._revert = revert
-        self._diffs = diff
+        self._makes_diffs = diff
         self._mask = mask
         self._started = started
         self._finished = finished
         self._awaited = awaited
-        self._old: dict[int, str] = {}
-        self._out: dict[str, list[str]] = {}
+
+        # What earlier lines have said about a resource whose status is still to come.
+        self._old_content: dict[int, str] = {}
+        self._output: dict[int, list[str]] = {}
         self._actions: dict[int, frozenset[Action]] = {}
+
         self.results: dict[int, Result] = {}
-        """By index."""
-        self.complete = False
-        """The program ran to its end."""
-        self.cause = ""
-        """Id of the cause for which the program ended early, if known."""
-        self.locked = ""
-        """Why the host could not be locked, "" if it was."""
-        self.holder = ""
-        """Who has the lock instead; see `engine.lock_holder`."""
+        """The results so far, by the index of their resource."""
         self.failed: Result | None = None
+        """The result of the resource that has failed, if one has."""
         self.indexed_notes: list[tuple[int, str]] = []
+        """Remarks for the operator, each with the index of its resource."""
         self.unfinished: set[int] = set()
         """The indices of resources that need no change, but leave work for a program that writes."""
         self.members: dict[int, str] = {}
         """The states of the voting services, by index."""
+
+        self.complete = False
+        """Whether the program has run to its end."""
+        self.cause = ""
+        """The id of the cause for which the program has ended early, if it is known."""
+        self.locked = ""
+        """Why the host could not be locked, or "" if it was."""
+        self.holder = ""
+        """Who has the lock instead; see `engine.lock_holder`."""
 
     @property
     def notes(self) -> list[str]:
         return [note for _, note in self.indexed_notes]
 
     def line(self, line: str) -> None:
-        """Takes one line of the program's output; lines without the nonce are noise of the login."""
+        """Process one line of the program's output, by the tables at the top of this module."""
         if not line.startswith(self._prefix):
             return
-        index, _, rest = line[len(self._prefix) :].partition(" ")
+
+        subject, _, rest = line.removeprefix(self._prefix).partition(" ")
         kind, _, text = rest.partition(" ")
-        if index == "end":
-            self.complete = True
-        elif index == "cause":
-            self.cause = kind
-        elif index == "held_by":
-            self.holder = rest
-        elif index == "awaited":
-            self._awaited(rest)
-        elif kind == "out":
-            self._out.setdefault(index, []).append(text)
-        elif index == "lock":
-            self.locked = self._mask(text)
-        elif kind == "begin":
-            self._started(int(index), self._mask(text.strip()))
-        elif kind == "old":
-            self._old[int(index)] = base64.b64decode(text).decode(errors="replace")
-        elif kind == "does":
-            self._actions[int(index)] = frozenset(map(Action, text.split()))
-        elif kind == "note":
-            self.indexed_notes.append((int(index), self._mask(text)))
-        elif kind == "unfinished":
-            self.unfinished.add(int(index))
-        elif kind == "member":
-            self.members[int(index)] = text.strip()
-        else:
-            self._result(int(index), Status(kind), text.strip())
+        match subject:
+            case "end":
+                self.complete = True
+            case "cause":
+                self.cause = kind
+            case "held_by":
+                self.holder = rest
+            case "awaited":
+                self._awaited(rest)
+            case "lock":
+                if kind != "out":
+                    self.locked = self._mask(text)
+            case _:
+                self._read_resource_line(int(subject), kind, text)
 
     def skipped(self) -> list[Result]:
-        """Results for resources that were not tried."""
+        """Return a result for each resource that the program has not reached."""
         return [
             Result(resource=resource.id, status=Status.SKIPPED)
             for index, resource in enumerate(self.resources)
             if index not in self.results
         ]
 
-    def _result(self, index: int, status: Status, message: str) -> None:
-        output = "\n".join(self._out.pop(str(index), []))
-        if output:
-            message = f"{message}: {output}" if "\n" not in output else f"{message}:\n{output}"
+    def _read_resource_line(self, index: int, kind: str, text: str) -> None:
+        match kind:
+            case "begin":
+                self._started(index, self._mask(text.strip()))
+            case "old":
+                self._old_content[index] = base64.b64decode(text).decode(errors="replace")
+            case "out":
+                self._output.setdefault(index, []).append(text)
+            case "does":
+                self._actions[index] = frozenset(map(Action, text.split()))
+            case "note":
+                self.indexed_notes.append((index, self._mask(text)))
+            case "member":
+                self.members[index] = text.strip()
+            case "unfinished":
+                self.unfinished.add(index)
+            case _:
+                self._add_result(index, Status(kind), text.strip())
+
+    def _add_result(self, index: int, status: Status, message: str) -> None:
+        """Combine a resource's status with what earlier lines have said about it."""
+        if output := "\n".join(self._output.pop(index, [])):
+            message = f"{message}:\n{output}" if "\n" in output else f"{message}: {output}"
+        message = self._mask(message)
+
         resource = self.resources[index]
         actions = self._actions.get(index, frozenset())
-        changing = status in (Status.PENDING, Status.CHANGED)
-        diff = self._mask(self._diff(index, resource, actions)) if changing and self._diffs else ""
-        cause = self.cause if status is Status.FAILED else ""
+        differs = status in (Status.PENDING, Status.CHANGED)
         result = Result(
             resource=resource.id,
             status=status,
-            message=self._mask(message),
-            diff=diff,
-            cause=cause,
+            message=message,
+            diff=self._mask(self._describe_difference(index, actions)) if differs and self._makes_diffs else "",
+            cause=self.cause if status is Status.FAILED else "",
             actions=actions,
-            subject=_subject(resource),
-            effects=effects(resource, self._mask(message)) if changing else (),
+            subject=_find_subject(resource),
+            effects=effects(resource, message) if differs else (),
         )
+
         self.results[index] = result
         if status is Status.FAILED:
             self.failed = result
         self._finished(index, result)
 
-    def _diff(self, index: int, resource: Resource, actions: frozenset[Action]) -> str:
+    def _describe_difference(self, index: int, actions: frozenset[Action]) -> str:
+        """Return the diff of a file or a block of lines, or "" if there is none to show."""
+        resource = self.resources[index]
         if isinstance(resource, File):
-            path, new = resource.path, resource.content
+            declared = resource.content
         elif isinstance(resource, Block):
-            path, new = resource.path, block_text(resource)
+            declared = block_text(resource)
         else:
             return ""
+
         if Action.PERMISSIONS in actions:
             return ""  # the content stays
         if resource.secret:
             return SECRET
-        if self._revert and (index not in self._old or Action.REMOVE not in actions):
-            return ""  # only the host knows the original that it restores
-        before = self._old.get(index, "")
+
+        # Undoing may restore an original, and only the host knows its content.
+        removes_known_content = Action.REMOVE in actions and index in self._old_content
+        if self._revert and not removes_known_content:
+            return ""
+
+        before = self._old_content.get(index, "")
         if isinstance(resource, Block):
             before = before.strip("\n")
-        return _unified(path, before, "" if self._revert else new)
+        return _make_unified_diff(resource.path, before, "" if self._revert else declared)
 
 
 @functools.lru_cache(maxsize=256)  # a file that lists all hosts changes in the same way on each
-def _unified(path: str, before: str, after: str) -> str:
-    # keys are masked before the diff is made, because it may show only the middle of one
-    shown = hide_keys(before), hide_keys(after)
-    if shown[0] == shown[1] and before != after:
+def _make_unified_diff(path: str, before: str, after: str) -> str:
+    """Return the diff between two contents of a file, or a sentence if a diff would not show the difference."""
+    # Keys are hidden before the diff is made. It may show only the middle of a key, which could not be recognized.
+    shown_before, shown_after = hide_keys(before), hide_keys(after)
+    if before != after and shown_before == shown_after:
         return SECRET
+
     if before != after and before.splitlines() == after.splitlines():
         has_crlf = "\r\n" in before and "\r\n" not in after
         return "only the line ends differ" + (": the host's file has CRLF" if has_crlf else "")
 
-    lines = difflib.unified_diff(shown[0].splitlines(), shown[1].splitlines(), path, path, lineterm="")
+    lines = difflib.unified_diff(shown_before.splitlines(), shown_after.splitlines(), path, path, lineterm="")
     return "\n".join(lines)
 
 
-def _subject(resource: Resource) -> str:
+def _find_subject(resource: Resource) -> str:
+    """Return the name of a service or the target of a link, and "" for other resources."""
     if isinstance(resource, Service):
         return resource.name
     return resource.target if isinstance(resource, Link) else ""

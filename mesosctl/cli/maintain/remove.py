@@ -101,7 +101,7 @@ def _finish_departure(session: Session, name: str, action: str, *, yes: bool, dr
 def _relist(session: Session, name: str) -> bytes | None:
     """If the host's line has already been deleted, continue with an inventory that has it, and return its text."""
     record = None if session.cluster.has_host(name) else session.catch_up()
-    relisted = membership.relisted(session.cluster, record, name) if record else None
+    relisted = membership.relist_members(session.cluster, record, name) if record else None
     if not relisted:
         return None
     text, members = relisted

@@ -18,7 +18,7 @@ from mesosctl.operations.access import revocation
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition, plan_steps
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.parts import key_files
-from mesosctl.operations.preconditions import all_hosts_selected
+from mesosctl.operations.preconditions import require_all_hosts_selected
 from mesosctl.resources.types import Resource
 from mesosctl.support.text import host_list, plural
 from mesosctl.tasks.ssh import accounts
@@ -95,7 +95,7 @@ class RotateKeys(Operation[Plan, RotatedKeys]):
     action = "keys rotate"
 
     def preconditions(self) -> Sequence[Precondition]:
-        return [all_hosts_selected("keys are rotated on all hosts at once")]
+        return [require_all_hosts_selected("keys are rotated on all hosts at once")]
 
     def plan(self, context: ClusterReader) -> Plan:
         if key_files.is_borrowed(context.cluster):

@@ -23,7 +23,7 @@ from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRu
 from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
 from mesosctl.operations.dependents.before import LOST_AUTHORITY
 from mesosctl.operations.events import Events
-from mesosctl.operations.preconditions import all_hosts_selected, reachable
+from mesosctl.operations.preconditions import require_all_hosts_selected, require_reachable
 from mesosctl.operations.refusals import refuse
 from mesosctl.security import vault
 from mesosctl.tasks.common import has_made_login, zookeeper_logins
@@ -70,8 +70,8 @@ class Secure(Operation[SecurePlan, Rotated]):
         self.accepts_with = "secure --rotate" if rotate else "secure"
 
     def preconditions(self) -> Sequence[Precondition]:
-        whole = all_hosts_selected("a cluster is secured on all hosts at once")
-        return [whole] if self.change is SecureChange.BOOTSTRAP else [whole, reachable()]
+        whole = require_all_hosts_selected("a cluster is secured on all hosts at once")
+        return [whole] if self.change is SecureChange.BOOTSTRAP else [whole, require_reachable()]
 
     def plan(self, context: ClusterReader) -> SecurePlan:
         steps, cluster = workflow.steps_for(context.limit), context.cluster

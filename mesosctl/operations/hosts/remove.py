@@ -27,7 +27,7 @@ from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.apps.volume_plan import VolumePlan
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun, Precondition, plan_steps
 from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
-from mesosctl.operations.preconditions import quorum_without
+from mesosctl.operations.preconditions import require_quorum_without
 from mesosctl.operations.setup import reset
 from mesosctl.operations.storage import kept_volumes, volume_moves
 from mesosctl.operations.storage.kept_volumes import KeptVolume
@@ -105,7 +105,7 @@ class Remove(Operation[Departure, Outcome]):
         return [self.host.name] if self.force else []
 
     def preconditions(self) -> Sequence[Precondition]:
-        return [quorum_without(self.host.name)]
+        return [require_quorum_without(self.host.name)]
 
     def plan(self, context: ClusterReader) -> Departure:
         return departure(

@@ -17,7 +17,7 @@ from mesosctl.operations import workflow
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun, Precondition
 from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
 from mesosctl.operations.hosts import remove
-from mesosctl.operations.preconditions import quorum_without
+from mesosctl.operations.preconditions import require_quorum_without
 from mesosctl.operations.storage import volume_moves
 from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.transport.endpoint import destination
@@ -51,7 +51,7 @@ class Replace(Operation[Succession, Outcome]):
         return self._removal.lost()
 
     def preconditions(self) -> Sequence[Precondition]:
-        return [quorum_without(self._removal.host.name)]
+        return [require_quorum_without(self._removal.host.name)]
 
     def plan(self, context: ClusterReader) -> Succession:
         old, force = self._removal.host, self._removal.force

@@ -24,7 +24,7 @@ from mesosctl.operations.access import secure
 from mesosctl.operations.base import Impact, Operation, Plan, PlannedRun, Precondition
 from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
 from mesosctl.operations.dependents.before import LOST_AUTHORITY
-from mesosctl.operations.preconditions import LOST, all_hosts_selected
+from mesosctl.operations.preconditions import LOST, require_all_hosts_selected
 from mesosctl.security import certificates, held, vault
 from mesosctl.security.secured import secured
 from mesosctl.support.text import host_list
@@ -65,7 +65,7 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
         self.accepts = [authority.CLUSTER_SECRETS, *([LOST_AUTHORITY] if pause else [])]
 
     def preconditions(self) -> Sequence[Precondition]:
-        return [all_hosts_selected("secrets are recovered from all hosts at once")]
+        return [require_all_hosts_selected("secrets are recovered from all hosts at once")]
 
     def plan(self, context: ClusterReader) -> RecoveryPlan:
         cluster, trusted = context.cluster, {name: facts.identity.authorities for name, facts in context.facts.items()}

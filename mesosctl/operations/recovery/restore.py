@@ -30,7 +30,7 @@ from mesosctl.operations.backup.volumes import SavedData, is_selected, require_m
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.parts import services
-from mesosctl.operations.preconditions import reachable
+from mesosctl.operations.preconditions import require_reachable
 from mesosctl.operations.recovery import orphaned_workloads, outgrowing
 from mesosctl.operations.recovery.orphaned_workloads import Losses, Workloads
 from mesosctl.operations.refusals import SafetyRefusal
@@ -132,7 +132,7 @@ class Restore(Operation[RestorePlan, Restored]):
     def preconditions(self) -> Sequence[Precondition]:
         return [
             self._valid_backup,
-            reachable(*DECISIVE),
+            require_reachable(*DECISIVE),
             lambda context: check_programs(context.cluster, context.facts, self.data),
             self._can_fill,
             lambda context: secret_keys.check(context.cluster, self.data),

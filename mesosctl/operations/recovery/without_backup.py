@@ -16,7 +16,7 @@ from mesosctl.operations.backup.recovery_steps import DECISIVE, run_steps, start
 from mesosctl.operations.base import Operation, Outcome, Plan, Precondition
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.parts import services
-from mesosctl.operations.preconditions import reachable
+from mesosctl.operations.preconditions import require_reachable
 from mesosctl.operations.recovery import orphaned_workloads
 from mesosctl.operations.recovery.restore import check_login
 from mesosctl.operations.refusals import refuse
@@ -41,7 +41,7 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
     action = "recover without-backup"
 
     def preconditions(self) -> Sequence[Precondition]:
-        return [reachable(*DECISIVE), lambda context: check_login(context.cluster, context.facts)]
+        return [require_reachable(*DECISIVE), lambda context: check_login(context.cluster, context.facts)]
 
     def plan(self, context: ClusterReader) -> FreshStart:
         cluster = context.cluster

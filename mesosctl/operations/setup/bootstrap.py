@@ -21,7 +21,7 @@ from mesosctl.operations.base import Operation, Plan, add_dry_run, plan_steps
 from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
 from mesosctl.operations.parts import key_files
 from mesosctl.operations.parts.package_removals import SOFTWARE
-from mesosctl.operations.preconditions import data_intact
+from mesosctl.operations.preconditions import require_intact_data
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.setup import proxy
 from mesosctl.operations.upgrade import canary, implicit
@@ -67,7 +67,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
         A check that protects a stage, whichever command applies it, belongs in `tasks/safety_checks` instead. The
         runner makes those checks next.
         """
-        data_intact(context)
+        require_intact_data(context)
 
         if self.preflight:
             from mesosctl.operations.setup.preflight import new_hosts_are_fit  # slow to import

@@ -118,8 +118,8 @@ def review(context: ClusterReader, *, overrides: bool) -> None:
     """Warn about what concerns this run. With `overrides` the hosts are searched for settings that take precedence."""
     if not context.cluster.proxy.configured:
         return
-    reached = proxy_gate.reached_hosts(context)
-    is_new = sum(map(len, proxy_gate.previous_proxies(context).values())) == len(reached)  # no host has it yet
+    reached = proxy_gate.list_reached_hosts(context)
+    is_new = sum(map(len, proxy_gate.find_previous_proxies(context).values())) == len(reached)  # no host has it yet
     for warning in _warnings(context, reached, is_new=is_new):
         context.events.warn(f"warning: {warning}")
     if overrides:

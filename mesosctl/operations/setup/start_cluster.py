@@ -12,7 +12,7 @@ from mesosctl.model.report import HostFailure
 from mesosctl.operations.base import Operation, Outcome, Plan, plan_steps
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.parts.services import not_installed, outline, start_steps
-from mesosctl.operations.preconditions import no_disaster
+from mesosctl.operations.preconditions import require_no_disaster
 from mesosctl.resources.types import Resource
 from mesosctl.tasks.safety_checks import authority
 
@@ -29,7 +29,7 @@ class StartCluster(Operation[Plan, Outcome]):
 
     def check(self, plan: Plan, context: ClusterReader) -> None:
         if context.is_whole:
-            no_disaster(context)
+            require_no_disaster(context)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
         report = context.apply_steps(plan.steps, release_locks=True)

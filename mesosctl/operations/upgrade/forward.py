@@ -12,7 +12,7 @@ from mesosctl.model.report import Report, Status
 from mesosctl.operations.access import agent_logins
 from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun, Precondition, plan_steps
 from mesosctl.operations.context import ClusterReader, ClusterWriter
-from mesosctl.operations.preconditions import spare_voter
+from mesosctl.operations.preconditions import require_spare_voter
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.upgrade import canary, choice, package_versions
 from mesosctl.operations.upgrade import steps as upgrade
@@ -41,7 +41,7 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
     action = "upgrade"
 
     def preconditions(self) -> Sequence[Precondition]:
-        return [spare_voter]
+        return [require_spare_voter]
 
     def plan(self, context: ClusterReader) -> UpgradePlan:
         packages = self._packages(context)

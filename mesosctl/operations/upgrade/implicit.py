@@ -14,7 +14,7 @@ from mesosctl.model import Host
 from mesosctl.model.distribution import MesosTarball
 from mesosctl.model.report import Report, Status
 from mesosctl.operations.context import ClusterReader
-from mesosctl.operations.preconditions import spare_voter
+from mesosctl.operations.preconditions import require_spare_voter
 from mesosctl.operations.upgrade import canary
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.tasks.common import configuration_directory
@@ -106,7 +106,7 @@ def _why_no_canary(context: ClusterReader, other_changes: str) -> str:
     if other_changes:
         return f"the inventory also changes {other_changes}"
     try:
-        spare_voter(context)
+        require_spare_voter(context)
     except RefusedError:
         return "a server cannot be reached, so the others cannot restart"
     return ""

@@ -40,7 +40,7 @@ WITH_VOLUME = replace(assumed("debian"), mesos=MesosFacts(volume_paths=("/var/li
 
 OTHER_REFUSALS = (
     "mesosctl.tasks.safety_checks.identity.refusals",
-    "mesosctl.operations.membership.refusals",
+    "mesosctl.operations.membership.find_refusals",
     "mesosctl.operations.agents.agent_changes.refusals",
     "mesosctl.ansible.beyond_the_roles.refusals",
 )
@@ -90,7 +90,7 @@ def test_a_change_of_zookeeper_is_judged_as_one_step(playbook, monkeypatch):
 
 def test_a_refusal_names_the_variable_that_overrides_it(playbook, hosts, monkeypatch):
     risk = replace(DANGER, id="agent-removed", may_be_accepted=True)
-    monkeypatch.setattr("mesosctl.operations.membership.refusals", lambda *_, **__: [risk])
+    monkeypatch.setattr("mesosctl.operations.membership.find_refusals", lambda *_, **__: [risk])
     with pytest.raises(MesosctlError, match="add -e mesosctl_accept=agent-removed to `ansible-playbook`") as refusal:
         playbook(accepted=["agent-remove"]).task("m1", ["limits"])
     assert "--accept" not in str(refusal.value)
@@ -139,7 +139,7 @@ def test_a_host_that_missed_the_survey_is_checked_before_it_is_changed(playbook,
     run.task("m1", ["limits"])
 
     hosts["a1"].is_up = True
-    monkeypatch.setattr("mesosctl.operations.membership.refusals", lambda *_, **__: [DANGER])
+    monkeypatch.setattr("mesosctl.operations.membership.find_refusals", lambda *_, **__: [DANGER])
     with pytest.raises(MesosctlError, match=r"\[danger\]"):
         run.task("a1", ["limits"])
     assert hosts.written == ["m1"]

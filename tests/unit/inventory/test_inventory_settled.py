@@ -261,7 +261,7 @@ def test_proxy_set_writes_its_url_into_the_inventory(mesosctl, hosts, monkeypatc
 
 def test_a_lost_server_is_replaced_by_a_host_that_cannot_have_names(mesosctl, hosts, monkeypatch):
     monkeypatch.setattr("mesosctl.operations.hosts.replace.scan", lambda *_: [])
-    monkeypatch.setattr("mesosctl.operations.hosts.replace.quorum_without", lambda name: lambda context: None)
+    monkeypatch.setattr("mesosctl.operations.hosts.replace.require_quorum_without", lambda name: lambda context: None)
     monkeypatch.setattr("mesosctl.operations.hosts.remove.mark_gone", lambda *_: None)
     monkeypatch.setattr("mesosctl.operations.apps.drain.Drain._read", lambda _: {})
     FILE.write_text(LISTS.replace("192.0.2.21", "192.0.2.13"))

@@ -46,7 +46,7 @@ def logins_at_a2(team, text):
     record, path = team.hosts.record("s1"), team.ben.inventory
     path.write_text(text)
     cluster = replace(read_bytes(text.encode(), path).cluster, record=record)
-    relisted, [member] = membership.relisted(cluster, record, "a2")
+    relisted, [member] = membership.relist_members(cluster, record, "a2")
     return members.build_host(cluster, member).ssh, read_bytes(relisted, path).cluster.host("a2").ssh
 
 
