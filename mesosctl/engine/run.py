@@ -12,7 +12,7 @@ machine, sent over SSH, and run as root. It prints a line for each result. `Run`
 Hosts work in parallel. A host that fails drops out of the run, and the others continue. An operation makes several
 runs. The first, its survey, only gathers facts. Later ones `follow` it, and so need not connect or gather again.
 
-Ctrl-C cuts all connections, and hosts that have not begun are not contacted (`on_hosts`). Nothing is rolled back. A
+Ctrl-C cuts all connections, and cancels the hosts that wait for their turn (`on_hosts`). Nothing is rolled back. A
 program is not killed: it finishes what it is doing, such as installing a package, ends when it notices that nobody
 reads its output, and releases its host's lock. A restart that it still owes is marked on the host for the next run.
 """

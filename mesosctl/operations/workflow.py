@@ -76,7 +76,7 @@ def run_steps(run: ApplyingRun, steps: Sequence[Step], mode: Mode, inputs: Input
         cluster, facts = check_and_prepare(run, steps, mode, inputs)
 
         # The servers keep a record of the cluster's members and settings. Its next revision is stored before any other
-        # change, so that a colleague's control machine cannot undo this run with an older inventory.
+        # change, because other control machines that do not learn of this run would undo it.
         cluster = record.store_next_revision(run, cluster, facts, _list_installed_components(steps, mode), mode)
 
         if inputs.bundle and not mode.revert:
