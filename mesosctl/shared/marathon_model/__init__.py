@@ -1,11 +1,15 @@
-"""Marathon's model of apps, pods and groups: reads, validates, compares and writes definitions.
+"""Marathon's model of apps, pods and groups, with the code that reads, validates, compares and writes definitions.
 
-The toolkit and the runtime share this package, and it imports neither. It has no clock and does no I/O. `parse_…` and
-`update_…` read JSON, and raise InvalidJson if it is not a definition; `validate…` find what is wrong with a definition;
-`admit` also refuses what would have no effect (`field_table`); `…_json` write what clients read.
+Both the toolkit and the runtime's Marathon use this package, and it imports neither. It has no clock and does no I/O.
 
-A change of the tree is a list of `edits`. `review` gives the verdict on it, from `mistakes` and `consequences`.
-Marathon calls it in a dry run, and the toolkit calls it through `preview` for a Marathon that has none.
+- `parse_…` and `update_…` read JSON, and raise InvalidJson if it does not have the form of a definition.
+- `validate…` find what is wrong with a definition.
+- `admit` does both, and also refuses the fields that would have no effect (see `field_table.py`).
+- `…_json` produce the JSON that clients read.
+
+A change to the tree of groups is a list of edits (`edits.py`). `review.py` judges it without making it: it reports
+likely mistakes (`mistakes/`) and what would follow (`consequences.py`). Marathon does that for a dry run. For a
+Marathon that has no dry runs, the toolkit does it itself, in `preview.py`.
 """
 
 import importlib.util
@@ -16,7 +20,10 @@ if TYPE_CHECKING:
 else:
 
     def __getattr__(name: str) -> Any:
-        """Commands that only read Marathon's `answers` start without the rest of the model."""
+        """Import a submodule, or a name from `exports.py`, when it is first used.
+
+        This lets commands that only need the subpackage `answers` start without loading the rest of the model.
+        """
         if importlib.util.find_spec(f"{__name__}.{name}"):
             return importlib.import_module(f"{__name__}.{name}")
         globals()[name] = getattr(importlib.import_module(f"{__name__}.exports"), name)

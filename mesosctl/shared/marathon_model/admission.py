@@ -1,7 +1,11 @@
-"""Decides whether Marathon takes an app or a pod: it must be valid, and ask for nothing that would not be done.
+"""Decides whether Marathon accepts the definition of an app or a pod.
 
-What a stored definition already contains is tolerated in its changes. So an app that an earlier release accepted can
-still be scaled, restarted and rolled back.
+Start with `admit`. A definition must be valid, and must not ask for anything that would not be done: neither a field
+that `field_table.py` marks as refused, nor a value that could not work in this cluster. The module also finds unknown
+fields, so that clients can be warned of them.
+
+Such a problem is tolerated in a change if the stored definition already has it. So an app that an earlier release
+accepted can still be scaled, restarted and rolled back.
 """
 
 from __future__ import annotations
@@ -39,70 +43,80 @@ from mesosctl.shared.marathon_model.validation_pod import validate_pod
 Spec = TypeVar("Spec", App, Pod)
 
 COMMENTS = ("_", "#", "/", "$")
-"""Names that begin like this are comments, because JSON has none."""
+"""A field whose name begins with one of these counts as a comment, since JSON has no syntax for comments."""
 _CONTENTS: dict[str, Kind] = {"apps": "app", "pods": "pod", "groups": "group"}
 _ROUTES = ("restart", "tasks", "versions")
-"""The API's paths below an app."""
+"""The API's paths below an app. An app's id must not end with one of them."""
 _LONGEST_STRING = 2**17 - 1
-"""Bytes of an argument, or of `NAME=value`, that Linux passes to a program."""
+"""The most bytes that Linux passes to a program in one argument, or in one `NAME=value`."""
 _TOO_LONG = "is longer than the 128 KiB that Linux allows; fetch it as a file"
 _COMMAND_FIELDS = ("cmd", "args", "shell", "argv", "command")
 _SYSTEM_FIELDS = (
     *_COMMAND_FIELDS,
     *("user", "executor", "image", "parameters", "containerPath", "hostPath", "mountPath", "host", "uri", "destPath"),
 )
-"""The fields of apps and pods, at any depth, whose texts the agent hands to the operating system."""
+"""The fields of apps and pods, at any depth, whose strings the agent passes to the operating system."""
 _OUTPUT_FILES = ("stdout", "stderr")
 
 
 class Setup(msgspec.Struct, frozen=True):
-    """The settings of a Marathon that decide which definitions it takes."""
+    """The settings of a Marathon server that determine which definitions it accepts."""
 
     network_name: str | None = None
     """`--default_network_name`."""
     features: tuple[str, ...] = ()
+    """The Mesos role in which Marathon runs its tasks."""
     role: str = "*"
     apache_mesos: bool = False
-    """Whether the agents are Apache Mesos', whose own containerizer has images and networks."""
+    """Whether the agents are those of Apache Mesos, whose own containerizer supports images and networks."""
     reserves: bool = True
-    """Whether it has the role and the principal that persistent volumes need."""
+    """Whether Marathon has the role and the principal that it needs to reserve persistent volumes."""
     secrets: bool = False
-    """Whether it has `--secret_keys`."""
+    """Whether Marathon can store secrets, which requires `--secret_keys`."""
     limits: ServerLimits = ServerLimits()
     restores_apps: bool = False
-    """Whether it reads the label `NEVER_ROOT`, and renames instances. Releases before 0.6 do neither."""
+    """Whether Marathon reads the label `NEVER_ROOT`, and can rename instances. Releases before 0.6 do neither."""
 
 
 class StrayField(NamedTuple):
+    """A field in a definition that Marathon does not know, with what is needed to suggest a correction."""
+
     path: str
-    """`container.docker.portMappings[0].hostport`."""
+    """Its place, such as `container.docker.portMappings[0].hostport`."""
     name: str
     siblings: tuple[str, ...]
-    """The known fields in its place."""
+    """The names of the fields that are known in the same object."""
     pointer: str
-    """The same place in Marathon's notation."""
+    """Its place in the notation of Marathon's errors, such as `/container/docker/portMappings(0)/hostport`."""
     within: str
-    """The path of its object in the table of fields: `container.docker.portMappings`."""
+    """The path of the enclosing object in the field table, such as `container.docker.portMappings`."""
     value: object
 
 
 def admit(kind: Kind, raw: object, parse: Callable[[], Spec], setup: Setup, old: RunSpec | None = None) -> Spec:
-    """The app or pod that `parse` makes of `raw`, in place of `old`. Raises InvalidJson, and ValidationError with
-    everything that is wrong."""
+    """Parse and check a definition, and return the app or pod if Marathon accepts it.
+
+    `raw` is the JSON, and `parse` turns it into an app or a pod. `old` is the stored definition that it would replace,
+    if any. Raise InvalidJson if the JSON cannot be read, or ValidationError with everything that is wrong.
+    """
     refused = refusals(kind, raw, setup)
     try:
         spec = parse()
     except (InvalidJson, ValidationError) as error:
         if not refused:
             raise
+        # Report the refused fields, and leave out the parser's complaints about their content.
         places = tuple(violation.path for violation in refused)
         others = (violation for violation in error.violations if not violation.path.startswith(places))
         raise ValidationError(*refused, *others) from None
+
     if too_large := excess(spec, setup.limits, old):
         raise ValidationError(*too_large)  # the other checks take more than linear time
+
     refused += _impossible(spec, setup)
     if refused and old is not None:
         refused = _new(refused, old, setup)
+
     features = setup.features
     invalid = validate_pod(spec, features=features) if isinstance(spec, Pod) else validate(spec, features=features)
     if invalid or refused:
@@ -111,13 +125,17 @@ def admit(kind: Kind, raw: object, parse: Callable[[], Spec], setup: Setup, old:
 
 
 def _new(violations: list[Violation], old: RunSpec, setup: Setup) -> list[Violation]:
+    """Return the violations without those that the stored definition `old` already has."""
     stored = refusals("pod", pod_json(old), setup) if isinstance(old, Pod) else refusals("app", app_json(old), setup)
     tolerated = {*stored, *_impossible(old, setup)}
     return [violation for violation in violations if violation not in tolerated]
 
 
 def refusals(kind: Kind, raw: object, setup: Setup) -> list[Violation]:
-    """The fields that the table refuses. Of a group only its own, not those of its contents."""
+    """Return a violation for each field in the JSON that is set although Marathon does not support it.
+
+    For a group, only its own fields are checked, and not those of the apps, pods and groups in it.
+    """
     refused = []
     for steps, value, node in _fields(raw, _tree(kind), ()):
         match node.treatment if node else None:
@@ -130,7 +148,10 @@ def refusals(kind: Kind, raw: object, setup: Setup) -> list[Violation]:
 
 
 def unknown_fields(kind: Kind, raw: object, prefix: str = "") -> Iterator[StrayField]:
-    """The fields that no release of Marathon has, at any depth, except comments."""
+    """Yield the fields in the JSON, at any depth, that no release of Marathon has. Comments are skipped.
+
+    For a group, its apps and subgroups are searched too. `prefix` is put before each field's `path`.
+    """
     for steps, value, node in _fields(raw, _tree(kind), ()):
         name = str(steps[-1].key)
         if node is None and not name.startswith(COMMENTS):
@@ -143,6 +164,7 @@ def unknown_fields(kind: Kind, raw: object, prefix: str = "") -> Iterator[StrayF
                 within=".".join(step.key for step in steps[:-1] if isinstance(step.key, str)),
                 value=value,
             )
+
     if kind == "group" and isinstance(raw, dict) and prefix.count(".") < 200:
         for name in ("apps", "groups"):
             for index, member in enumerate(raw[name] if isinstance(raw.get(name), list) else ()):
@@ -150,42 +172,52 @@ def unknown_fields(kind: Kind, raw: object, prefix: str = "") -> Iterator[StrayF
 
 
 def ignored_fields(kind: Kind, raw: object) -> Iterator[Violation]:
-    """The known fields that the table ignores, each with the reason why that does no harm."""
+    """Yield the known fields in the JSON that have no effect, each with the reason why that does no harm."""
     for steps, _, node in _fields(raw, _tree(kind), ()):
         if node and isinstance(node.treatment, Ignored):
             yield Violation(_pointer(steps), node.treatment.reason)
 
 
 def without_ignored(kind: Kind, raw: dict[str, object]) -> dict[str, object]:
-    """A copy without the fields that Marathon accepts but does not store, to compare it with a stored definition."""
+    """Return a copy of the JSON without the fields that Marathon accepts but does not store.
+
+    That makes it comparable with a stored definition. The fields are unknown ones, the role, and unsupported ones that
+    are empty.
+    """
     body = copy.deepcopy(raw)
     for steps, value, node in list(_fields(body, _tree(kind), ())):
         treatment = node.treatment if node else None
         if node is None or isinstance(treatment, OwnRole) or (isinstance(treatment, RefusedField) and _empty(value)):
             owner = steps[-1].owner
             assert isinstance(owner, dict)
-            owner.pop(steps[-1].key, None)  # with YAML's aliases, it may be in two places
+            # The field may be gone already: with YAML aliases, the same object can occur in two places.
+            owner.pop(steps[-1].key, None)
     return body
 
 
 def reservation_violation(spec: RunSpec) -> Violation:
-    """For a resident app or pod on a Marathon that cannot reserve."""
+    """Return the violation for an app or a pod with persistent volumes on a Marathon that cannot reserve them."""
     needs = "--mesos_role (other than *) and --mesos_authentication_principal"
     path = "/volumes" if isinstance(spec, Pod) else "/container/volumes"
     return Violation(path, f"{spec.id} has persistent volumes: that needs a Marathon with {needs}")
 
 
-# The tables as trees.
+# Walking through a definition's JSON alongside the field table.
 
 
 class _Node:
+    """One field in the tree form of a field table: how Marathon treats it, and the fields below it."""
+
     def __init__(self) -> None:
         self.treatment: Treatment = Implemented()
         self.children: dict[str, _Node] = {}
 
 
 class _Step(NamedTuple):
-    """A field of an object or an item of a list, with the node of that object or list."""
+    """One step of the path to a value in the JSON: a field's name, or an index in a list.
+
+    `owner` is the JSON object or list that the step is taken in, and `parent` is its node in the field table.
+    """
 
     key: str | int
     owner: object
@@ -194,6 +226,7 @@ class _Step(NamedTuple):
 
 @cache
 def _tree(kind: Kind) -> _Node:
+    """Return the field table for apps, pods or groups as a tree, by splitting its dotted paths."""
     root = _Node()
     for path, treatment in TABLES[kind].items():
         node = root
@@ -206,7 +239,11 @@ def _tree(kind: Kind) -> _Node:
 def _fields(
     value: object, node: _Node, steps: tuple[_Step, ...]
 ) -> Iterator[tuple[tuple[_Step, ...], object, _Node | None]]:
-    """The fields that are not implemented, each with its place and value. The node of an unknown one is None."""
+    """Yield each field in the JSON that is unknown, or that the field table does not mark as implemented.
+
+    Each result has the path to the field, its value, and its node in the table, which is None for an unknown field.
+    `node` and `steps` are the node of `value` and the path to it.
+    """
     if isinstance(value, list) and steps and isinstance(steps[-1].key, str):
         for index, item in enumerate(value):
             yield from _fields(item, node, (*steps, _Step(index, value, node)))
@@ -220,7 +257,7 @@ def _fields(
 
 
 def _pointer(steps: tuple[_Step, ...]) -> str:
-    """A place in Marathon's notation: `/container/volumes(0)/external`, `/env(NAME)/secret`."""
+    """Format a path in the notation of Marathon's errors: `/container/volumes(0)/external`, `/env(NAME)/secret`."""
     return "".join(f"/{step.key}" if step.key in step.parent.children else f"({step.key})" for step in steps)
 
 
@@ -231,20 +268,25 @@ def _empty(value: object, depth: int = 0) -> bool:
     return not value
 
 
-# Values of implemented fields that cannot work.
+# Checks for supported fields whose values cannot work.
 
 
 def _impossible(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
+    """Yield a violation for each value of a supported field that could not work on this Marathon or its agents."""
     if spec.secrets and not setup.secrets:
         yield Violation("/secrets", SECRETS_OFF)
-    # A move brings such apps suspended. So scaling one up is refused, and a failed release can return to it.
+
+    # When a cluster is moved to Apache Mesos, apps whose secrets cannot work there arrive with 0 instances. Only
+    # scaling such an app up is refused, so that a failed deployment can still return to the suspended version.
     if setup.secrets and setup.apache_mesos and spec.instances:
         yield from refused_secrets(spec)
+
     yield from secret_violations(spec)
     yield from _unusable_texts(spec)
     yield from _labels(spec.labels, "/labels")
     yield from _volumes_on_output(spec)
     yield from _unoffered_roles(spec, setup)
+
     if isinstance(spec, Pod):
         yield from _impossible_in_pod(spec, setup)
     else:
@@ -252,6 +294,7 @@ def _impossible(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
 
 
 def _unoffered_roles(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
+    """Yield a violation if `acceptedResourceRoles` rules out all the resources that Marathon is offered."""
     roles = spec.acceptedResourceRoles
     if roles and not any(role == "*" or f"{setup.role}/".startswith(f"{role}/") for role in roles):
         path = "/scheduling/placement/acceptedResourceRoles" if isinstance(spec, Pod) else "/acceptedResourceRoles"
@@ -269,23 +312,30 @@ def _impossible_in_pod(spec: Pod, setup: Setup) -> Iterator[Violation]:
 
 
 def _impossible_in_app(spec: App, setup: Setup) -> Iterator[Violation]:
+    """Yield the violations in an app's variables, id, health checks and container."""
     yield from _variables(spec.env, "/env")
     if spec.id.rpartition("/")[2] in _ROUTES:
         yield Violation("/id", f"must not end with any of {', '.join(_ROUTES)}, which are paths of the API")
+
     protocols = [check.protocol for check in spec.healthChecks if re.fullmatch("COMMAND|MESOS_.*", check.protocol)]
     if len(protocols) > 1 and "COMMAND" in protocols:
         yield Violation("/healthChecks", "an agent runs one check for a task; keep only one of COMMAND and MESOS_*")
+
     if not setup.apache_mesos and not (spec.container and spec.container.type == "DOCKER"):
         yield from _mesos_container(spec)
 
 
 def _mesos_container(app: App) -> Iterator[Violation]:
-    """The bundled agent runs an image in the Docker engine, and anything else as a process on the host."""
+    """Yield what mesosctl's own agent cannot do for an app whose container is missing or of the type MESOS.
+
+    That agent runs any image in the Docker engine, and everything else as a process on the host.
+    """
     docker = app.container.docker if app.container else None
     if docker is None:
         if app.network != "host":
             yield Violation("/networks", "only a container has its own network; use the mode host, or a Docker image")
         return
+
     if docker.privileged:
         yield Violation("/container/docker/privileged", "is not supported with the type MESOS; use the type DOCKER")
     if len(app.networks) > 1:
@@ -295,6 +345,7 @@ def _mesos_container(app: App) -> Iterator[Violation]:
 
 
 def _variables(variables: Mapping[str, str | EnvSecret], path: str) -> Iterator[Violation]:
+    """Yield a violation for each environment variable that could not be passed to a process."""
     for name, value in variables.items():
         if "=" in name or "\0" in name:
             yield Violation(f"{path}({name})", "the name of a variable must not contain = or NUL")
@@ -307,10 +358,11 @@ def _variables(variables: Mapping[str, str | EnvSecret], path: str) -> Iterator[
 
 
 def _unusable_texts(spec: RunSpec) -> Iterator[Violation]:
-    """Commands, names and paths that Linux would refuse at every launch."""
+    """Yield a violation for each command, name or path that Linux would refuse at every launch."""
     encoded = msgspec.json.encode(spec)
     if len(encoded) <= _LONGEST_STRING and b"\\u0000" not in encoded:
         return  # saves the walk for nearly every definition
+
     for path, field, text in _system_texts(spec, "", None):
         if "\0" in text:
             yield Violation(path, "must not contain NUL, which Linux cannot pass on; remove it")
@@ -319,7 +371,10 @@ def _unusable_texts(spec: RunSpec) -> Iterator[Violation]:
 
 
 def _system_texts(value: object, path: str, field: str | None) -> Iterator[tuple[str, str, str]]:
-    """Each text in or below one of `_SYSTEM_FIELDS`, after its place and the name of that field."""
+    """Yield the path, the field's name and the text of each string in or below one of `_SYSTEM_FIELDS`.
+
+    `field` is the nearest such field that encloses `value`, or None.
+    """
     if isinstance(value, str) and field:
         yield path, field, value
     elif isinstance(value, tuple):
@@ -337,7 +392,10 @@ def _labels(labels: Mapping[str, str], path: str) -> Iterator[Violation]:
 
 
 def _volumes_on_output(spec: RunSpec) -> Iterator[Violation]:
-    """Volumes in the place of the files that take a task's output. Secrets have their own rules for paths."""
+    """Yield a violation for each volume that would take the place of a task's file `stdout` or `stderr`.
+
+    Volumes that hold secrets are skipped, because their paths have their own rules.
+    """
     if isinstance(spec, Pod):
         secrets = {volume.name for volume in spec.volumes if volume.secret}
         places = {
@@ -352,6 +410,7 @@ def _volumes_on_output(spec: RunSpec) -> Iterator[Violation]:
             for index, volume in enumerate(spec.volumes)
             if volume.persistent or volume.hostPath
         }
+
     for path, place in places.items():
         if place in _OUTPUT_FILES:
             yield Violation(path, f"{place} is the file with the task's output; choose another name")

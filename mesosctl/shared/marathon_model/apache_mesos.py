@@ -1,7 +1,10 @@
-"""What differs for an app, a pod or a job on the agents of Apache Mesos or Clusterd.
+"""Lists how an app, a pod or a job behaves differently on Apache Mesos or Clusterd than on mesosctl's own Mesos.
 
-`DIFFERENCES` is the one list. Marathon's refusals, the warnings of `app apply`, the plan of a move from the bundled
-runtime and docs/reference/apache-differences.md all come from it.
+Clusterd is a fork of Apache Mesos. Each entry of the table `DIFFERENCES` has a function that finds the affected fields
+of a definition, and a text that says what happens. Marathon's refusals, the warnings of `app apply`, the plan for
+moving a cluster to Apache Mesos, and docs/reference/apache-differences.md are all made from this table.
+
+In this module, a "command" is an app that does not have a container of the type DOCKER.
 """
 
 from __future__ import annotations
@@ -21,19 +24,25 @@ from mesosctl.shared.marathon_model.secrets import secret_uses
 
 
 class Effect(Enum):
+    """What a difference means for the app or pod that it applies to."""
+
     REFUSED = auto()
-    """Marathon starts no instance, because it would run without its secret, or show it."""
+    """Marathon starts no instance, because it would run without its secret, or would reveal it."""
     FAILS = auto()
     """Its instances cannot be launched."""
     LOSS = auto()
-    """It runs, but without something that it has used."""
+    """It runs, but loses something that it used with mesosctl's own Mesos."""
     MORE_RIGHTS = auto()
+    """It runs, but with more rights or less isolation."""
     RISK = auto()
-    """Whether it suffers depends on the program or the image, which a definition does not show."""
+    """Whether it is harmed depends on the program or the image, which a definition does not show."""
 
 
 class Site(NamedTuple):
-    """What a cluster's inventory says. Marathon does not know it, and assumes the best."""
+    """The facts from a cluster's inventory on which some differences depend.
+
+    Marathon does not know the inventory, and uses the defaults, which assume the best case.
+    """
 
     runs_docker: bool = True
     provisions_images: bool = True
@@ -43,15 +52,18 @@ class Site(NamedTuple):
 
 
 class Difference(NamedTuple):
+    """One way in which Apache Mesos treats certain definitions differently."""
+
     concerns: str
-    """The definitions that it is about, for the manual."""
+    """A description of the affected definitions, for the manual."""
     fields: Callable[[RunSpec, Site], Iterable[str]]
-    """The places in a definition that it is about."""
+    """Returns the paths of the affected fields in a definition, or nothing if the difference does not apply."""
     effect: Effect
     what: str
+    """What happens, in the words of the message to the user."""
     fix: str = ""
     code: Code | None = None
-    """Of the finding in `app apply`. It has none for what concerns nearly every app, or depends on the `Site`."""
+    """The code of the finding in `app apply`. It is None if nearly every app is affected, or if the `Site` decides."""
 
     def __str__(self) -> str:
         return f"{self.what}; {self.fix}" if self.fix else self.what
@@ -62,19 +74,20 @@ _WHOLE = ("/",)
 
 
 def differences(spec: RunSpec, site: Site = _BEST_SITE) -> Iterator[tuple[str, Difference]]:
-    """Those that concern a definition, each with the field that it is about."""
+    """Yield each difference that applies to a definition, as a pair of the affected field's path and the difference."""
     for difference in DIFFERENCES:
         for field in difference.fields(spec, site):
             yield field, difference
 
 
 def refused_secrets(spec: RunSpec) -> Iterator[Violation]:
+    """Yield a violation for each use of a secret that would not work, or not be safe, with Apache Mesos."""
     for field, difference in differences(spec) if spec.secrets else ():
         if difference.effect is Effect.REFUSED:
             yield Violation(field, f"with Apache Mesos or Clusterd, {difference}")
 
 
-# Secrets.
+# The functions below return the paths of affected fields, for `Difference.fields`. First, those about secrets.
 
 
 def _secret_files(spec: RunSpec, site: Site) -> Iterable[str]:
@@ -95,7 +108,10 @@ def _secrets_of_executor(spec: RunSpec, site: Site) -> Iterable[str]:
 
 
 def _secrets_of_command(spec: RunSpec, site: Site) -> Iterable[str]:
-    """An agent passes a command's secrets to its executor as an argument. Pods have another executor."""
+    """Find the secrets of a command, which the agent passes to the executor as an argument that everybody can see.
+
+    Pods are not affected, because they have a different executor.
+    """
     is_command = isinstance(spec, App) and not _is_in_docker(spec)
     return ("/secrets",) if is_command and _secret_variables(spec) else ()
 
@@ -111,7 +127,10 @@ def _numeric_users(spec: RunSpec, site: Site) -> Iterable[str]:
 
 
 def _user_not_in_docker(spec: RunSpec, site: Site) -> Iterable[str]:
-    """Apache's Docker containerizer gives the sandbox to `user`, but does not pass it to Docker."""
+    """Find a Docker app that is meant not to run as root, but does not set Docker's parameter `user`.
+
+    Apache's Docker containerizer makes the app's `user` the owner of the sandbox, but does not pass it to Docker.
+    """
     if not isinstance(spec, App) or not _is_in_docker(spec) or _has_docker_user(spec):
         return ()
     avoids_root = spec.user not in (None, "root") or spec.is_never_root
@@ -130,10 +149,14 @@ def _has_docker_user(app: App) -> bool:
 # Stopping.
 
 _PASSES_SIGNALS = re.compile(r"(?:^|[;&|(){\n]|\b(?:then|else|do)\s)\s*(?:trap\s|exec\s+(?![0-9]*[<>]))")
-"""`trap`, or `exec` with a program. With only a redirection, `exec` keeps the shell."""
+"""Matches a shell command in which SIGTERM is handled: one with `trap`, or with `exec` and a program.
+
+An `exec` with only a redirection does not count, because it does not replace the shell.
+"""
 
 
 def _shell_commands(spec: RunSpec, site: Site) -> Iterable[str]:
+    """Find the shell commands that do not pass the signal to stop on to the program that they start."""
     if isinstance(spec, App):
         commands = {"/cmd": spec.cmd}
     else:
@@ -182,6 +205,7 @@ def _unprovisioned_image(spec: RunSpec, site: Site) -> Iterable[str]:
 
 
 def _names(spec: RunSpec, site: Site) -> Iterable[str]:
+    """Find the labels that define VIPs. Without any, report the whole definition if it mentions a cluster DNS name."""
     vips, _ = vip_labels(spec)
     if vips:
         return dict.fromkeys(f"{port_field(spec, vip.port_index)}/labels" for vip in vips)

@@ -1,8 +1,9 @@
-"""The definition of an app as Marathon 1.5 keeps it: in a single form, with all defaults filled in.
+"""The definition of a Marathon app, as it is stored: in one canonical form, with all defaults filled in.
 
-Fields are named as in JSON. Ids are absolute (`/group/app`), times are text (`2026-01-31T12:00:00.000Z`), memory and
-disk are in megabytes. None means that a field was not given and has no default. `app_parser` reads what clients write,
-older forms included; `output` writes it.
+`App` is the top-level struct, and the others are its parts. Fields have their JSON names from Marathon 1.5. Ids are
+absolute (`/group/app`), times are text (`2026-01-31T12:00:00.000Z`), and memory and disk are in megabytes. None means
+that a field was not given and has no default. `app_parser.py` reads what clients send, including older forms, and
+`output.py` writes the JSON that they get back.
 
 Source: Marathon's RAML, docs/rest-api/public/api/v2/types/{app,appContainer,network,healthCheck,volumes}.raml.
 """
@@ -23,7 +24,9 @@ TaskLostBehavior = Literal["WAIT_FOREVER", "RELAUNCH_AFTER_TIMEOUT"]
 
 
 class Constraint(msgspec.Struct, array_like=True, frozen=True):
-    """A rule where instances may run. Written as an array: `["hostname", "UNIQUE"]`, `["rack", "LIKE", "r[1-3]"]`."""
+    """A rule for where instances may run. In JSON it is an array: `["hostname", "UNIQUE"]`, `["rack", "LIKE",
+    "r1"]`.
+    """
 
     fieldName: str
     """`hostname`, `@region`, `@zone` or the name of an agent's attribute."""
@@ -42,7 +45,7 @@ class Fetch(msgspec.Struct, frozen=True):
 
 
 class SecretSource(msgspec.Struct, frozen=True):
-    """The source of a secret."""
+    """Refers to a stored secret, whose name is `source`."""
 
     source: str
 
@@ -57,7 +60,7 @@ class PortDefinition(msgspec.Struct, frozen=True):
     """A port on the host, for apps with host networking."""
 
     port: int = 0
-    """The host port with `requirePorts`, else the service port. 0 until a service port is assigned."""
+    """The service port, which with `requirePorts` is also the host port. It is 0 until one is assigned."""
     labels: dict[str, str] = {}
     name: str | None = None
     protocol: PortProtocol = "tcp"
@@ -67,14 +70,14 @@ class PortMapping(msgspec.Struct, frozen=True):
     """A port inside the container, and the host port that leads to it."""
 
     containerPort: int = 0
-    """0: the same as the host port."""
+    """0 means the same number as the host port."""
     hostPort: int | None = None
-    """0: any port of the offer; None: no host port (only with a network of mode container)."""
+    """0 means any free port of the agent. None means no host port, which requires the network mode `container`."""
     labels: dict[str, str] = {}
     name: str | None = None
     protocol: PortProtocol = "tcp"
     servicePort: int = 0
-    """0 until one is assigned."""
+    """The port under which load balancers offer this service. It is 0 until one is assigned."""
     networkNames: tuple[str, ...] = ()
 
 
@@ -94,13 +97,13 @@ class DockerParameter(msgspec.Struct, frozen=True):
 
 
 class PullConfig(msgspec.Struct, frozen=True):
-    """The login at the image's registry."""
+    """Refers to the secret with the credentials for the image's registry."""
 
     secret: str
 
 
 class FormerCredential(msgspec.Struct, frozen=True):
-    """A login, as older definitions have it."""
+    """Credentials for an image registry, in the form that older definitions have."""
 
     principal: str
     secret: str | None = None
@@ -173,7 +176,7 @@ class HealthCommand(msgspec.Struct, frozen=True):
 
 
 class AppHealthCheck(msgspec.Struct, frozen=True):
-    """A check whether an instance is healthy. Times are in seconds."""
+    """A check of whether an instance is healthy. Times are in seconds."""
 
     protocol: HealthProtocol = "HTTP"
     path: str | None = None
@@ -271,7 +274,7 @@ class Residency(msgspec.Struct, frozen=True):
 
 
 class ResourceLimits(msgspec.Struct, frozen=True):
-    """How much a task may use when its agent has more than the task has requested."""
+    """The most that a task may use, beyond what it has requested, if its agent has resources to spare."""
 
     cpus: float | Literal["unlimited"] | None = None
     mem: float | Literal["unlimited"] | None = None
@@ -281,21 +284,26 @@ class ResourceLimits(msgspec.Struct, frozen=True):
 
 
 class AppVersionInfo(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Times of the last change of the number of instances, and of the last change of anything else."""
+    """When the app was last scaled and last changed otherwise, and flags that this Marathon keeps about it."""
 
     lastScalingAt: str
     lastConfigChangeAt: str
     hashedName: bool = False
-    """Stored, but not shown: the id is too long for a DNS label, and the app never had the name that releases before
-    0.4 made by cutting it off."""
+    """Whether the id is too long for a DNS label, and the app never had the truncated name of releases before 0.4.
+
+    It is stored, but not shown to clients.
+    """
     neverRoot: bool = False
-    """A `deploy` login has given this Docker app a volume or a user, so agents must keep its tasks from being root."""
+    """Whether agents must keep the tasks from running as root.
+
+    It is set when a `deploy` user has given this Docker app a volume or a `user`.
+    """
     statesStrategy: bool = False
-    """Stored, but not shown: the definition asks for the default upgrade strategy, rather than leaving it out."""
+    """Whether the definition explicitly asks for the default upgrade strategy. It is stored, but not shown."""
 
 
 class App(msgspec.Struct, frozen=True):
-    """An app, in the form described at the top of this module."""
+    """A long-running service, of which Marathon keeps `instances` copies running."""
 
     id: str
     acceptedResourceRoles: tuple[str, ...] | None = None
@@ -343,14 +351,14 @@ class App(msgspec.Struct, frozen=True):
 
     @property
     def ports(self) -> tuple[PortDefinition | PortMapping, ...]:
-        """Its ports, in the order that health checks and the environment refer to."""
+        """Its port definitions or port mappings, in the order that port indexes and the `PORTn` variables refer to."""
         if self.network == "host":
             return self.portDefinitions or ()
         return (self.container.portMappings or ()) if self.container else ()
 
     @property
     def host_ports(self) -> tuple[int | None, ...]:
-        """What each of its ports needs of an agent: this port, any port (0), or none (None)."""
+        """The host port that each of its ports needs: a specific number, 0 for any port, or None for no host port."""
         return tuple(
             (port.port if self.requirePorts else 0) if isinstance(port, PortDefinition) else port.hostPort
             for port in self.ports
@@ -371,7 +379,7 @@ class App(msgspec.Struct, frozen=True):
 
     @property
     def resident(self) -> bool:
-        """Whether its instances keep their agent and their volumes."""
+        """Whether it has persistent volumes or `residency`, so that each instance stays on its agent."""
         return self.residency is not None or any(volume.persistent for volume in self.volumes)
 
     @property

@@ -1,8 +1,11 @@
-"""Reads the definition of an app, in any form that Marathon 1.5 accepts, into an `App` with all defaults filled in.
+"""Parses the JSON of an app, in any form that Marathon 1.5 accepts, into an `App` with all defaults filled in.
 
-The classes named `…Form` are what clients may write: every field may be left out, and the forms of earlier releases are
-accepted. Sources: docs/networking.md and docs/ports.md of Marathon 1.5 for what older forms mean, its RAML for
-defaults.
+The JSON is first read into the structs named `…Form`, which describe what clients may send: nearly every field is
+optional, and the notations of earlier Marathon releases are allowed. The form's fields are then translated to the
+current notation and applied to a new or an existing app.
+
+Sources: docs/networking.md and docs/ports.md of Marathon 1.5 for the meaning of the older notations, and its RAML for
+the defaults.
 """
 
 from __future__ import annotations
@@ -51,6 +54,7 @@ from mesosctl.shared.marathon_model.volume_names import volume_name_for, with_vo
 
 OPERATORS: tuple[str, ...] = get_args(Operator)
 _EMPTY_IS_NONE = ("UNIQUE", "CLUSTER", "GROUP_BY")
+"""The operators of constraints for which an empty value is the same as none."""
 _ARCHIVES = (".tgz", ".tar.gz", ".tbz2", ".tar.bz2", ".txz", ".tar.xz", ".zip")
 NOTHING: Mapping[str, App] = MappingProxyType({})
 _HOST = (Network(mode="host"),)
@@ -59,7 +63,7 @@ _OLD_BRIDGE = "mesos-bridge"
 
 
 class DockerForm(msgspec.Struct, frozen=True):
-    """A Docker image. `network` and `portMappings` were here until 1.4."""
+    """A Docker image as clients send it. `network` and `portMappings` belonged here until Marathon 1.4."""
 
     image: str
     credential: FormerCredential | None = None
@@ -116,7 +120,7 @@ class IpAddress(msgspec.Struct, frozen=True):
 
 
 class AppForm(msgspec.Struct, frozen=True):
-    """An app, or a change of one."""
+    """An app, or a change to one, as clients send it. A field that is left out is None."""
 
     id: str | None = None
     acceptedResourceRoles: tuple[str, ...] | None = None
@@ -161,22 +165,23 @@ class AppForm(msgspec.Struct, frozen=True):
 
 _TRANSLATED = {"id", "constraints", "container", "fetch", "networks", "portDefinitions", "dependencies", "version"}
 _TAKEN = tuple(name for name in App.__struct_fields__ if name in AppForm.__struct_fields__ and name not in _TRANSLATED)
-"""Fields that are taken over unchanged."""
+"""The fields that are copied from the form to the app without translation."""
 _CHANGES = tuple(name for name in AppForm.__struct_fields__ if name not in ("id", "version"))
 
 
 def parse_app(
     raw: object, *, base: str = ROOT, network_name: str | None = None, present: Mapping[str, App] = NOTHING
 ) -> App:
-    """A whole app.
+    """Parse the complete definition of an app.
 
-    `base` is the group that its ids are relative to, `network_name` the network for container networks without a name,
-    `present` the apps by id, one of which it may replace.
-    Raises InvalidJson, and ValidationError if old and new forms contradict each other.
+    Relative ids are resolved against the group `base`. `network_name` is the default for container networks without a
+    name. `present` has the existing apps by id; if the new app replaces one of them, it keeps that app's versions and
+    volume names. Raise InvalidJson, or ValidationError if older and newer notations contradict each other.
     """
     form = read(raw, AppForm)
     if form.id is None:
         raise InvalidJson(Violation("/id", "error.path.missing"))
+
     id = absolute(form.id, base)
     if id not in present:
         return _complete(App(id), form, network_name, old=None)
@@ -185,9 +190,10 @@ def parse_app(
 
 
 def update_app(old: App, raw: object, *, partial: bool = True, network_name: str | None = None) -> App:
-    """The app after a change: fields that are left out stay as they were (`partial`), or get their defaults.
+    """Return the app `old` with a change applied.
 
-    The id and the versions stay; `versioned` sets new ones. Raises as `parse_app` does.
+    With `partial`, fields that the JSON leaves out keep their values. Otherwise they get their defaults. The id and the
+    versions are kept, and are updated later (see `versions.py`). Raise the same errors as `parse_app`.
     """
     form = read(raw, AppForm)
     if form.version is not None and any(getattr(form, name) is not None for name in _CHANGES):
@@ -197,14 +203,22 @@ def update_app(old: App, raw: object, *, partial: bool = True, network_name: str
 
 
 def _replacement(old: App) -> App:
-    """An app with defaults in place of an old one. It keeps `maxLaunchDelaySeconds`, whose default was 300 in earlier
-    releases: nothing may restart because of that."""
+    """Return an app with the id and the versions of `old`, and defaults otherwise, as the base for replacing it.
+
+    It also keeps `maxLaunchDelaySeconds`. Its default was 300 in earlier releases, and the new default must not cause a
+    restart.
+    """
     info = old.versionInfo and msgspec.structs.replace(old.versionInfo, statesStrategy=False)
     return App(old.id, maxLaunchDelaySeconds=old.maxLaunchDelaySeconds, version=old.version, versionInfo=info)
 
 
 def _complete(start: App, form: AppForm, network_name: str | None, *, old: App | None) -> App:
+    """Return the app `start` with the fields that the form sets, translated to the current notation.
+
+    Defaults that depend on other fields are then filled in. `old` is the stored app that is being changed, if any.
+    """
     _refuse_contradictions(form)
+
     group = parent(start.id)
     fields: dict[str, Any] = {name: value for name in _TAKEN if (value := getattr(form, name)) is not None}
     if form.constraints is not None:
@@ -214,6 +228,7 @@ def _complete(start: App, form: AppForm, network_name: str | None, *, old: App |
     if (fetch := _fetch(form)) is not None:
         fields["fetch"] = fetch
     fields |= _cleared_fields(form)
+
     if (networks := _networks(form)) is not None:
         fields["networks"] = networks or _HOST
     container = form.container or (ContainerForm("MESOS") if form.ipAddress else None)
@@ -221,26 +236,30 @@ def _complete(start: App, form: AppForm, network_name: str | None, *, old: App |
         fields["container"] = _container(container, form)
     if (ports := _port_definitions(form)) is not None:
         fields["portDefinitions"] = ports
+
     app = _with_defaults(msgspec.structs.replace(start, **fields), form, network_name)
     return with_implied_strategy(app, old) if form.unreachableStrategy is None else app
 
 
 def _fetch(form: AppForm) -> tuple[Fetch, ...] | None:
-    """The files to fetch, given as `fetch` or as the older `uris`; None if both are left out."""
+    """Return the files to fetch, from `fetch` or the older `uris`. Return None if both are left out."""
     if form.fetch or form.uris is None:
         return form.fetch
     return tuple(Fetch(uri, extract=uri.endswith(_ARCHIVES)) for uri in form.uris)
 
 
 def _port_definitions(form: AppForm) -> tuple[PortDefinition, ...] | None:
-    """The ports, given as `portDefinitions` or as the older `ports`; None if both are left out."""
+    """Return the ports, from `portDefinitions` or the older `ports`. Return None if both are left out."""
     if form.portDefinitions is not None or form.ports is None:
         return form.portDefinitions
     return tuple(PortDefinition(port) for port in form.ports)
 
 
 def _cleared_fields(form: AppForm) -> dict[str, Any]:
-    """`cmd` and `args` replace each other, and an empty `user` or `resourceLimits` removes the present one."""
+    """Return the app's fields that the form resets, with their empty values.
+
+    Setting `cmd` clears `args`, and the other way round. An empty `user` or `resourceLimits` removes the current one.
+    """
     fields: dict[str, Any] = {}
     if form.cmd is not None and not form.args:
         fields["args"] = ()
@@ -254,7 +273,7 @@ def _cleared_fields(form: AppForm) -> dict[str, Any]:
 
 
 def _refuse_contradictions(form: AppForm) -> None:
-    """Refuse a definition whose older and newer forms disagree."""
+    """Raise ValidationError if a definition uses older and newer notations that disagree."""
     violations = list(_contradictions(form))
     if form.container:
         violations += _container_contradictions(form.container, form)
@@ -274,6 +293,7 @@ def _contradictions(form: AppForm) -> Iterator[Violation]:
 
 
 def _container_contradictions(container: ContainerForm, form: AppForm) -> Iterator[Violation]:
+    """Yield a violation for each conflict between the ways in which a container's network and ports are given."""
     if docker := container.docker:
         if docker.network and form.networks:
             yield Violation("/", "must not specify both container.docker.network and networks")
@@ -281,6 +301,7 @@ def _container_contradictions(container: ContainerForm, form: AppForm) -> Iterat
             yield Violation("/container/docker/network", "NONE is not supported")
         if docker.portMappings and container.portMappings:
             yield Violation("/container", "cannot specify both portMappings and docker.portMappings")
+
     if form.ipAddress and form.ipAddress.discovery and form.ipAddress.discovery.ports:
         if _engine(container) == "DOCKER":
             yield Violation("/ipAddress", "ipAddress/discovery is not allowed for Docker containers")
@@ -289,6 +310,10 @@ def _container_contradictions(container: ContainerForm, form: AppForm) -> Iterat
 
 
 def _constraints(rows: tuple[tuple[str | None, ...], ...]) -> tuple[Constraint, ...]:
+    """Parse constraints of the form `[field, operator]` or `[field, operator, value]`, dropping duplicates.
+
+    A null value counts as left out. Raise ValidationError with all constraints that are malformed.
+    """
     wrong, constraints = [], []
     for i, row in enumerate(rows):
         words = row[:2] if row[2:] == (None,) else row
@@ -301,13 +326,17 @@ def _constraints(rows: tuple[tuple[str | None, ...], ...]) -> tuple[Constraint, 
         else:
             valued = words[2:] if words[2:] != ("",) or operator not in _EMPTY_IS_NONE else ()
             constraints.append(msgspec.convert([words[0] or "", operator, *valued], Constraint))
+
     if wrong:
         raise ValidationError(*wrong)
     return tuple(dict.fromkeys(constraints))
 
 
 def _networks(form: AppForm) -> tuple[Network, ...] | None:
-    """The networks, in whatever form they are given; None if they are left out."""
+    """Return the networks, from the older `container.docker.network` or `ipAddress`, or else from `networks`.
+
+    Return None if all of these are left out.
+    """
     docker = form.container.docker if form.container else None
     address = form.ipAddress
     if docker and docker.network:
@@ -316,6 +345,7 @@ def _networks(form: AppForm) -> tuple[Network, ...] | None:
         mode = "container/bridge" if address.networkName == _OLD_BRIDGE else "container"
     else:
         return form.networks
+
     named = address if address and mode != "host" else None
     name = named.networkName if named and mode == "container" else None
     return (msgspec.convert({"mode": mode, "name": name, "labels": named.labels if named else {}}, Network),)
@@ -326,6 +356,10 @@ def _engine(form: ContainerForm) -> str:
 
 
 def _container(form: ContainerForm, app: AppForm) -> Container:
+    """Return the container in the current notation.
+
+    Its port mappings may also come from the older `docker.portMappings` or `ipAddress.discovery`.
+    """
     ports = form.portMappings
     if not ports and form.docker and form.docker.portMappings is not None:
         ports = form.docker.portMappings
@@ -334,6 +368,7 @@ def _container(form: ContainerForm, app: AppForm) -> Container:
             PortMapping(port.number, labels=port.labels, name=port.name, protocol=port.protocol)
             for port in app.ipAddress.discovery.ports
         )
+
     return Container(
         "DOCKER" if _engine(form) == "DOCKER" else "MESOS",
         docker=msgspec.convert(form.docker, Docker, from_attributes=True) if form.docker else None,
@@ -344,8 +379,12 @@ def _container(form: ContainerForm, app: AppForm) -> Container:
 
 
 def _volumes(form: ContainerForm) -> tuple[AppVolume, ...]:
-    """With an image, a persistent volume at an absolute path is short for Marathon's two entries: the volume in the
-    sandbox, and its mount. Only those are stored. The mounts come last, so that errors keep their indexes."""
+    """Return the container's volumes, with the short form of a persistent volume expanded.
+
+    With a Docker image, a persistent volume at an absolute path stands for the two entries that Marathon needs: the
+    volume in the sandbox, and its mount into the container. Only these two are stored. The added mounts come last, so
+    that errors still refer to the indexes that the client sent.
+    """
     volumes, mounts = [], []
     for written in form.volumes:
         volume = msgspec.convert(written, AppVolume, from_attributes=True)
@@ -358,24 +397,30 @@ def _volumes(form: ContainerForm) -> tuple[AppVolume, ...]:
 
 
 def _with_defaults(app: App, form: AppForm, network_name: str | None) -> App:
-    """Fill in defaults that depend on other fields."""
+    """Return the app with the defaults that depend on other fields: for ports, health checks and persistent volumes."""
     app = _with_ports(app, form, network_name)
     fields: dict[str, Any] = {}
     if app.healthChecks:
         fields["healthChecks"] = tuple(_check(check, bool(app.ports)) for check in app.healthChecks)
+
     if app.resident:
         fields["residency"] = app.residency or Residency()
         if app.unreachableStrategy == UnreachableStrategy() and form.unreachableStrategy is None:
             fields["unreachableStrategy"] = "disabled"
         if app.upgradeStrategy == UpgradeStrategy() and form.upgradeStrategy is None:
             fields["upgradeStrategy"] = UpgradeStrategy(maximumOverCapacity=0.0, minimumHealthCapacity=0.5)
+
     if app.acceptedResourceRoles is not None:
         fields["acceptedResourceRoles"] = tuple(dict.fromkeys(app.acceptedResourceRoles))
     return msgspec.structs.replace(app, **fields)
 
 
 def _check(check: AppHealthCheck, ports: bool) -> AppHealthCheck:
-    """Ask the first port unless another is given, and do not ignore 1xx answers; only COMMAND has a command."""
+    """Return a health check with its defaults filled in.
+
+    It uses the app's first port unless it names another, and does not ignore 1xx responses. A command is dropped unless
+    the protocol is COMMAND.
+    """
     if ports and check.protocol != "COMMAND" and check.port is None and check.portIndex is None:
         check = msgspec.structs.replace(check, portIndex=0)
     if check.protocol != "COMMAND" and check.command is not None:
@@ -386,21 +431,29 @@ def _check(check: AppHealthCheck, ports: bool) -> AppHealthCheck:
 
 
 def _with_ports(app: App, form: AppForm, network_name: str | None) -> App:
-    """Port definitions for host networking, port mappings for other networks; a single port if none is given."""
+    """Return the app with its ports in the field that its network mode uses.
+
+    With host networking that is `portDefinitions`, and otherwise the container's `portMappings`. If that field is not
+    set, the app gets a single port. A container network without a name gets `network_name`.
+    """
     replace = msgspec.structs.replace
     if app.network == "host":
         container = app.container and replace(app.container, portMappings=None)
         ports = app.portDefinitions if app.portDefinitions is not None else (PortDefinition(name="default"),)
         return replace(app, container=container, portDefinitions=ports)
+
     networks = tuple(
         replace(network, name=network_name) if network.mode == "container" and not network.name else network
         for network in app.networks
     )
+
     container = app.container or Container()
     mappings = (PortMapping(name="default"),) if container.portMappings is None else container.portMappings
+    # If the form lists more ports than there are mappings, each further port gets a default mapping.
     unmapped_ports = (form.ports or form.portDefinitions or ())[len(mappings) :]
     mappings += tuple(PortMapping() for _ in unmapped_ports)
     if app.network == "container/bridge":
         mappings = tuple(replace(mapping, hostPort=0) if mapping.hostPort is None else mapping for mapping in mappings)
+
     container = replace(container, portMappings=mappings)
     return replace(app, networks=networks, container=container, portDefinitions=None, requirePorts=False)

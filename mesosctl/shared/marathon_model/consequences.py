@@ -1,4 +1,8 @@
-"""What a change of an app or a pod does to the things that others rely on: URLs, names, volumes, instances."""
+"""Works out what a change of an app or a pod would do to the things that others rely on.
+
+These are its instances, URLs, service ports, DNS names, VIPs (virtual service addresses) and persistent volumes. The
+result is part of the report of a dry run.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,7 @@ from mesosctl.shared.marathon_model.volume_changes import defined_sizes, shown_n
 
 
 class ClusterServices(NamedTuple):
-    """What makes the apps of a cluster reachable."""
+    """What a cluster provides to make its apps reachable: an ingress (None if it has none), and DNS names with VIPs."""
 
     ingress: IngressFacts | None = None
     has_names: bool = False
@@ -26,7 +30,11 @@ class ClusterServices(NamedTuple):
 def consequences(
     before: RunSpec | None, after: RunSpec | None, services: ClusterServices, *, is_restarted: bool = False
 ) -> Consequences:
-    """`is_restarted`: its instances are replaced even if the definition stays."""
+    """Return what changing a definition from `before` to `after` does, and what the app gains and loses by it.
+
+    `before` is None for a new app or pod, and `after` is None for a removed one. `is_restarted` says that the instances
+    are replaced even if the definition stays the same.
+    """
     spec = after or before
     assert spec is not None
 
@@ -55,6 +63,7 @@ def consequences(
 
 
 def action_of(before: RunSpec | None, after: RunSpec | None, *, is_restarted: bool = False) -> Action:
+    """Return the kind of change between two definitions. None stands for an app or a pod that does not exist."""
     if before is None:
         return "create"
     if after is None:
@@ -89,6 +98,7 @@ def _vips(spec: RunSpec) -> Iterator[str]:
 
 
 def _changed_volumes(before: RunSpec, after: RunSpec) -> Iterator[VolumeChange]:
+    """Yield the persistent volumes that exist before and after the change, and that grow or get another path."""
     paths, sizes, new_paths = shown_names(before), defined_sizes(before), shown_names(after)
     for name, size in defined_sizes(after).items():
         if name in sizes and (size > sizes[name] or new_paths[name] != paths[name]):

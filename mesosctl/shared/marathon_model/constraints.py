@@ -1,6 +1,8 @@
-"""Constraints: whether an agent may run one more instance. The rules are those of Marathon's docs/constraints.md.
+"""Evaluates Marathon's placement constraints, which decide whether an agent may run one more instance of an app.
 
-Marathon places instances by them, and `mesosctl drain` predicts with them which replacements will find a place.
+A constraint has a field, such as `hostname` or an agent's attribute, an operator, and sometimes a value. The rules are
+those in the original Marathon's docs/constraints.md. Marathon places instances by them, and `mesosctl drain` uses them
+to predict which replacements will find a place.
 """
 
 from __future__ import annotations
@@ -16,13 +18,15 @@ _NUMBER = re.compile(r"-?[0-9]{1,15}(\.[0-9]+)?")
 
 
 def allows(constraint: Constraint, here: str | None, placed: Iterable[str | None]) -> bool:
-    """Whether a constraint allows one more instance on an agent.
+    """Return whether a constraint allows one more instance on an agent.
 
-    `here` is the value of the constraint's field on that agent, and `placed` has its value for each other instance of
-    the app. None stands for an agent without that field.
+    `here` is the value of the constraint's field on that agent. `placed` has the field's value on the agent of each
+    other instance of the app. None stands for an agent that does not have the field.
     """
     if here is None:
         return constraint.operator == "UNLIKE"
+
+    # These operators look only at this agent.
     value = constraint.value or ""
     match constraint.operator:
         case "LIKE":
@@ -33,6 +37,8 @@ def allows(constraint: Constraint, here: str | None, placed: Iterable[str | None
             return here == value or _same_number(here, value)
         case "CLUSTER" if value:
             return here == value
+
+    # The others depend on where the app's other instances run. The last of them is GROUP_BY.
     others = Counter(placed)
     match constraint.operator:
         case "UNIQUE":
@@ -45,21 +51,31 @@ def allows(constraint: Constraint, here: str | None, placed: Iterable[str | None
 
 
 def is_undecided(constraint: Constraint, here: str | None) -> bool:
-    """Whether the constraint's regular expression takes too long for this value, which then does not satisfy it."""
+    """Return whether the constraint's regular expression cannot be evaluated in time for this value.
+
+    The value then does not satisfy the constraint.
+    """
     if here is None or constraint.operator not in ("LIKE", "UNLIKE"):
         return False
     return match_whole(constraint.value or "", here) is MatchOutcome.UNDECIDED
 
 
 def _same_number(one: str, other: str) -> bool:
-    """Mesos reads the attribute `version:1.10` as the number 1.1, and keeps three decimals."""
+    """Return whether both strings are numbers, and are equal to three decimals.
+
+    Mesos reads an attribute such as `version:1.10` as the number 1.1, and keeps only three decimals.
+    """
     if not (_NUMBER.fullmatch(one) and _NUMBER.fullmatch(other)):
         return False
     return round(float(one), 3) == round(float(other), 3)
 
 
 def _evenly(here: str, others: Counter[str | None], groups: int) -> bool:
-    """GROUP_BY: a new group always fits; a known one if it is among the smallest and enough groups are known."""
+    """Return whether GROUP_BY allows another instance on an agent whose field has the value `here`.
+
+    `others` counts the existing instances by value. A value without instances is always allowed. Any other is allowed
+    only if no value has fewer instances, and at least `groups` values are in use.
+    """
     known = [count for group, count in others.items() if group is not None]
     if not others[here]:
         return True

@@ -1,7 +1,9 @@
-"""Apps with the same `HAPROXY_DEPLOYMENT_GROUP`: which of them share their tasks, and which serves a common name.
+"""Decides how the ingress serves apps that have the same label `HAPROXY_DEPLOYMENT_GROUP`, as in a blue-green release.
 
-A task is never reachable with less protection than its own labels ask for. So each app keeps its own route, and only
-apps whose labels give the same access share their tasks. Marathon and the ingress both decide by this module.
+Such apps may ask for the same host name or port, which is called a "claim". But a task must never be reachable with
+less protection than its own labels ask for. So each app keeps its own route, and apps pool their tasks only if their
+labels give the same "access", such as the same authentication and allowed networks. If they differ, one app gets the
+claim and the other loses it. Marathon and the ingress both use this module, so that they agree.
 """
 
 from __future__ import annotations
@@ -18,12 +20,14 @@ _replace = msgspec.structs.replace
 
 
 class GroupMember(NamedTuple):
+    """One route of a deployment group, and what has become of its claims."""
+
     route: IngressRoute
-    """With the tasks of all apps that give the same access."""
+    """The route, with the tasks of all apps in the group that give the same access."""
     shared: frozenset[IngressClaim] = frozenset()
-    """Its claims that the route of one of those apps serves."""
+    """Its claims that are served by the route of another app with the same access."""
     lost: tuple[tuple[IngressClaim, str], ...] = ()
-    """Its claims that an app with other access has, each with that app's id."""
+    """Its claims that went to an app with different access, each with that app's id."""
 
     @property
     def own_part(self) -> IngressRoute:
@@ -36,7 +40,9 @@ class GroupMember(NamedTuple):
 
 
 def access_of(route: IngressRoute) -> dict[str, object]:
-    """Who reaches a route's tasks and how, by the label that decides it."""
+    """Return the settings that decide who reaches a route's tasks and how, by the suffix of the label that sets
+    each.
+    """
     return {
         "GROUP": frozenset(route.groups or [INTERNAL]),
         "AUTH": route.auth,
@@ -52,30 +58,38 @@ def access_of(route: IngressRoute) -> dict[str, object]:
 
 
 def differing_labels(route: IngressRoute, other: IngressRoute) -> str:
-    """Those that give two routes different access, with commas."""
+    """Return the names of the labels that give two routes different access, separated by commas."""
     ours, theirs = access_of(route), access_of(other)
     return ", ".join(f"HAPROXY_{route.index}_{end}" for end in ours if ours[end] != theirs[end])
 
 
 def group_names(app: App) -> set[str]:
-    """The deployment groups of an app's ports. This is much quicker than its `exposure`."""
+    """Return the deployment groups that an app's labels name. This is much faster than computing the app's routes."""
     return {value.strip() for name, value in app.labels.items() if name.endswith("_DEPLOYMENT_GROUP")}
 
 
 def members(routes: Iterable[IngressRoute]) -> Iterator[GroupMember]:
-    """Each route's standing in its deployment group. A route outside any group is the only member of its own."""
+    """Yield a `GroupMember` for each route, with the claims within each deployment group decided.
+
+    A route outside any deployment group is yielded unchanged.
+    """
     groups: dict[object, list[IngressRoute]] = {}
     for route in routes:
         if route.deployment_group:
             groups.setdefault(route.owner, []).append(route)
         else:
             yield GroupMember(route)
+
     for group in groups.values():
         yield from _settled(group)
 
 
 def new_rivalries(old: Iterable[App], new: Iterable[App]) -> Iterator[tuple[str, str]]:
-    """The ids of running apps that a change newly leaves without a name or port of their group, with the reason."""
+    """Yield the id of each running app that would lose a claim to another app of its group, with an explanation.
+
+    `old` and `new` are the apps before and after a change. A conflict between two apps that existed before is not
+    reported.
+    """
     known = {frozenset((route.app, rival.app)) for route, _, rival in _rivalries(old)}
     for route, claim, rival in _rivalries(new):
         if frozenset((route.app, rival.app)) not in known:
@@ -85,6 +99,7 @@ def new_rivalries(old: Iterable[App], new: Iterable[App]) -> Iterator[tuple[str,
 
 
 def _rivalries(apps: Iterable[App]) -> Iterator[tuple[IngressRoute, IngressClaim, IngressRoute]]:
+    """Yield each route of a running app that loses a claim, with its first such claim and the route that gets it."""
     running = (app for app in apps if app.instances and group_names(app))
     routes = {(route.app, route.index): route for app in running for route in exposure(app).routes}
     for member in members(routes.values()):
@@ -93,12 +108,18 @@ def _rivalries(apps: Iterable[App]) -> Iterator[tuple[IngressRoute, IngressClaim
 
 
 def _settled(group: Sequence[IngressRoute]) -> Iterator[GroupMember]:
+    """Yield a `GroupMember` for each route of one deployment group.
+
+    Routes with the same access form a pool, and each gets the tasks of the whole pool. A claim goes to the first route
+    that asks for it, in the order of `_split_into_pools`.
+    """
     holders: dict[IngressClaim, str] = {}
     for pool in _pools(group):
         apps = {route.app for route in pool}
         upstreams = tuple(upstream for route in pool for upstream in route.upstreams)
         instances = sum(route.instances for route in pool)
         publishes_port = all(route.publishes_port for route in pool)
+
         for route in pool:
             held = {claim: holders.setdefault(claim, route.app) for claim in sorted(route.claims)}
             yield GroupMember(
@@ -109,7 +130,10 @@ def _settled(group: Sequence[IngressRoute]) -> Iterator[GroupMember]:
 
 
 def _pools(group: Sequence[IngressRoute]) -> list[list[IngressRoute]]:
-    """The routes that give the same access. Pools with instances come first: an idle app takes nothing from them."""
+    """Split a deployment group into pools of routes that give the same access, each sorted by app id.
+
+    Pools with instances come first, so that an app that is scaled to 0 cannot take a claim from a running one.
+    """
     pools: dict[tuple[object, ...], list[IngressRoute]] = {}
     for route in sorted(group, key=lambda route: route.app):
         pools.setdefault(tuple(access_of(route).values()), []).append(route)

@@ -1,4 +1,8 @@
-"""Turns requested changes into a new tree. Every writing route, the dry run and the toolkit's preview use this."""
+"""Applies requested changes to Marathon's tree of groups, which contains all apps and pods.
+
+An `Edit` is one such change. `TreeDraft` parses and validates edits, and produces the new tree without storing or
+deploying it. All routes of Marathon's API that change the tree use it, and so do the dry run and the toolkit's preview.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +34,7 @@ from mesosctl.shared.marathon_model.pod import Pod
 
 
 class Presence(Enum):
-    """What an edit expects of its id."""
+    """Whether the id of an edit must be new, must already exist, or may be either."""
 
     NEW = auto()
     EXISTING = auto()
@@ -38,31 +42,37 @@ class Presence(Enum):
 
 
 class Edit(NamedTuple):
-    """One definition to put, or one id to remove or restart."""
+    """One definition to create or update, or one id to remove or restart."""
 
     kind: Literal["app", "pod", "group", "removal", "restart"]
     id: str
-    """Absolute. Empty if the definition has none."""
+    """The absolute id. It is empty if the definition has none."""
     raw: Any = None
+    """The definition's JSON, as the client sent it."""
     presence: Presence = Presence.ANY
     is_partial: bool = False
     """Whether an app keeps the fields that the definition leaves out."""
 
 
 class StoredVersions(Protocol):
+    """Looks up earlier versions of apps and groups, for rolling back to them."""
+
     def app_at(self, id: str, version: str) -> App | None: ...
 
     def group_at(self, id: str, version: str) -> Group | None: ...
 
 
 def id_of(raw: object) -> str:
-    """The absolute id of a definition, or "" if it has none."""
+    """Return the absolute id in a definition's JSON, or "" if it has none."""
     id = raw.get("id") if isinstance(raw, dict) else None
     return absolute(id) if isinstance(id, str) else ""
 
 
 def requests_of(change: Change) -> Iterator[list[Edit]]:
-    """The edits of a change, except those of jobs, grouped and ordered like the requests that make it."""
+    """Yield the edits of a change, with one list for each API request that would make it, in their order.
+
+    Jobs are left out, because they are not in the tree.
+    """
     presence = Presence.NEW if change.create_only else Presence.ANY
     yield from ([Edit("group", id_of(raw), raw)] for raw in change.groups)
     if change.apps:
@@ -75,7 +85,10 @@ def requests_of(change: Change) -> Iterator[list[Edit]]:
 
 
 class TreeDraft:
-    """A tree with the edits of one request, which are all of one kind. An edit that is refused leaves it as it was."""
+    """A tree of groups to which the edits of one request are applied.
+
+    These edits must all be of the same kind. An edit that is refused leaves the draft as it was.
+    """
 
     def __init__(
         self, root: Group, setup: Setup, versions: StoredVersions | None = None, max_apps: int | None = None
@@ -85,15 +98,17 @@ class TreeDraft:
         self._versions = versions
         self._max_apps = max_apps
         self._waiting: dict[str, RunSpec] = {}
-        """Put into the tree all at once, so that a long list takes linear time."""
+        """The apps and pods that are not in `_root` yet. They are inserted together, so that many take linear time."""
         self._waiting_groups: set[str] = set()
+        """The ids of the groups that contain a pending app or pod."""
         self._removed: set[str] = set()
-        """Likewise."""
+        """The ids that are still to be removed from `_root`, which is also done for all together."""
         self.written: list[RunSpec] = []
-        """What the edits of apps and pods have made, in their order."""
+        """The apps and pods that have resulted from the edits, in their order."""
 
     @property
     def tree(self) -> Group:
+        """The tree with all edits so far."""
         if self._waiting:
             self._root = put_all(self._root, self._waiting.values())
             self._waiting, self._waiting_groups = {}, set()
@@ -103,7 +118,10 @@ class TreeDraft:
         return self._root
 
     def apply(self, edit: Edit) -> None:
-        """Raises ModelError."""
+        """Validate an edit and apply it to the draft. Raise ModelError if it is refused.
+
+        A restart changes nothing in the tree, so it is only checked that the app exists.
+        """
         match edit.kind:
             case "app":
                 self._put(self._app(edit), edit.presence)
@@ -119,6 +137,9 @@ class TreeDraft:
                 raise _missing("App", edit.id)
 
     def _app(self, edit: Edit) -> App:
+        """Return the app that an edit results in: a stored earlier version, an update of the existing app, or a new
+        app.
+        """
         raw, old, network = edit.raw, self._spec(edit.id), self._setup.network_name
         if edit.presence is not Presence.NEW:
             if set(raw) == {"id", "version"}:
@@ -126,11 +147,13 @@ class TreeDraft:
             if isinstance(old, App):
                 update = partial(update_app, old, raw, partial=edit.is_partial, network_name=network)
                 return admit("app", raw, update, self._setup, old)
+
         if edit.presence is Presence.EXISTING:
             raise _missing("App", edit.id)
         return admit("app", raw, partial(parse_app, raw, network_name=network), self._setup)
 
     def _pod(self, edit: Edit) -> Pod:
+        """Return the validated pod that an edit defines."""
         present = None if edit.presence is Presence.NEW else self._spec(edit.id)
         old = present if isinstance(present, Pod) else None
         parse = partial(parse_pod, edit.raw, network_name=self._setup.network_name, old=old)
@@ -140,17 +163,23 @@ class TreeDraft:
         return pod
 
     def _put(self, spec: RunSpec, presence: Presence) -> None:
+        """Add an app or a pod to the draft, or replace it.
+
+        Raise RefusedEdit if something else has its id, or if a new app would exceed `--max_apps`.
+        """
         old = self._spec(spec.id)
         if old is not None and (presence is Presence.NEW or type(old) is not type(spec)):
             holder = "An app" if isinstance(old, App) else "A pod"
             raise RefusedEdit(409, Code.ID_TAKEN, f"{holder} with id [{spec.id}] already exists.")
         if self._is_group(spec.id):
             raise RefusedEdit(409, Code.ID_TAKEN, f"Group [{spec.id}] already exists.")
+
         if old is None and isinstance(spec, App) and self._max_apps is not None:
             if len(self._app_ids) >= self._max_apps:
                 message = f"This Marathon allows at most {self._max_apps} apps (--max_apps)"
                 raise RefusedEdit(403, Code.OVER_LIMIT, message)
             self._app_ids.add(spec.id)
+
         self._waiting[spec.id] = spec
         self.written.append(spec)
         group = parent(spec.id)
@@ -159,6 +188,7 @@ class TreeDraft:
             group = parent(group)
 
     def _with_group(self, edit: Edit) -> Group:
+        """Return the tree with a group created, updated, or rolled back to the version that the edit names."""
         root, id = self.tree, edit.id
         if not id:
             raise InvalidJson(Violation("/id", "error.path.missing"))
@@ -166,9 +196,11 @@ class TreeDraft:
             raise RefusedEdit(409, Code.ID_TAKEN, f"Group {id} is already created. Use PUT to change this group.")
         if isinstance(self._spec(id), App):
             raise RefusedEdit(409, Code.ID_TAKEN, f"An app with the path {id} already exists.")
+
         version = earlier_version(edit.raw)
         if version is None:
             return update_group(root, id, edit.raw, setup=self._setup)
+
         group = self._versions.group_at(id, version) if self._versions else None
         if group is None:
             raise RefusedEdit(404, Code.NOT_FOUND, f"Group '{id}' does not exist in version '{version}'")

@@ -1,6 +1,7 @@
-"""Errors in definitions, and their JSON for clients.
+"""The errors with which Marathon refuses a definition or a change, and the JSON in which clients get them.
 
-Source: the examples in Marathon's RAML, docs/rest-api/public/api/v2/groups.raml.
+Each error carries one or more `Violation` objects, which say where the problem is and how to fix it. The JSON follows
+the examples in Marathon's RAML, docs/rest-api/public/api/v2/groups.raml.
 """
 
 from __future__ import annotations
@@ -14,14 +15,14 @@ class Violation(msgspec.Struct, frozen=True, order=True):
     """A rule that a definition breaks."""
 
     path: str
-    """The place, such as `/container/docker/image` or `/healthChecks(0)/path`; `/` for the whole."""
+    """The place, such as `/container/docker/image` or `/healthChecks(0)/path`. `/` is the whole definition."""
     message: str
     code: str = ""
-    """A `Code` of the verdict, if the error that carries the violation does not imply it."""
+    """The `Code` under which a dry run reports it, if that differs from the code of the error that carries it."""
     fix: str = ""
     """What to do, if the message does not say so."""
     id: str = ""
-    """The app, pod or group, where a check looks at several."""
+    """The id of the app, pod or group, if the check covered several."""
 
     @property
     def text(self) -> str:
@@ -32,17 +33,17 @@ class ModelError(Exception):
     """Base class of the errors in this module."""
 
     status: int
-    """Of the HTTP answer."""
+    """The status of the HTTP response."""
     code: Code
     violations: tuple[Violation, ...]
 
     def body(self) -> dict[str, object]:
-        """The answer in Marathon's JSON."""
+        """Return the body of the HTTP response, in Marathon's JSON format."""
         raise NotImplementedError
 
 
 class RefusedEdit(ModelError):
-    """A change is refused for another reason than the fields of a definition."""
+    """A change is refused for a reason other than the definition's fields, for example because its id is taken."""
 
     def __init__(self, status: int, code: Code, message: str, fix: str = "") -> None:
         super().__init__(message)
@@ -63,7 +64,7 @@ class ValidationError(ModelError):
         self.violations = violations
 
     def body(self) -> dict[str, object]:
-        """The answer in Marathon's JSON, with the messages grouped by path."""
+        """Return the body of the HTTP response, with the messages grouped by path."""
         return {"message": "Object is not valid", "details": _details(self.violations)}
 
 
@@ -77,7 +78,7 @@ class InvalidJson(ModelError):
         self.violations = details
 
     def body(self) -> dict[str, object]:
-        """The answer in Marathon's JSON."""
+        """Return the body of the HTTP response, with the messages grouped by path."""
         return {"message": "Invalid JSON", "details": _details(self.violations)}
 
 

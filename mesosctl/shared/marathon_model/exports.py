@@ -1,4 +1,8 @@
-"""The names that the package offers. It imports this module when the first of them is used."""
+"""The names that can be imported directly from the package `marathon_model`.
+
+They are listed here, and not in `__init__.py`, so that they can be loaded lazily: the package imports this module when
+one of them is first used.
+"""
 
 from mesosctl.shared.marathon_model.admission import (
     Setup,
