@@ -106,12 +106,12 @@ def admit(kind: Kind, raw: object, parse: Callable[[], Spec], setup: Setup, old:
         if not refused:
             raise
         # Report the refused fields, and leave out the parser's complaints about their content.
-        places = tuple(violation.path for violation in refused)
-        others = (violation for violation in error.violations if not violation.path.startswith(places))
-        raise ValidationError(*refused, *others) from None
+        refused_paths = tuple(violation.path for violation in refused)
+        other_violations = (violation for violation in error.violations if not violation.path.startswith(refused_paths))
+        raise ValidationError(*refused, *other_violations) from None
 
     if too_large := excess(spec, setup.limits, old):
-        raise ValidationError(*too_large)  # the other checks take more than linear time
+        raise ValidationError(*too_large)  # Stop here, because the other checks take more than linear time.
 
     refused += _impossible(spec, setup)
     if refused and old is not None:
@@ -139,7 +139,9 @@ def refusals(kind: Kind, raw: object, setup: Setup) -> list[Violation]:
     refused = []
     for steps, value, node in _fields(raw, _tree(kind), ()):
         match node.treatment if node else None:
-            case RefusedField(message, works) if not _empty(value) and not (works and setup.apache_mesos):
+            case RefusedField(message, works_on_apache) if not _empty(value) and not (
+                works_on_apache and setup.apache_mesos
+            ):
                 refused.append(Violation(_pointer(steps), message))
             case OwnRole() if value not in (None, "", "*", setup.role):
                 message = f"is {value}, but all apps and pods run in Marathon's role, {setup.role}; remove it"
@@ -187,7 +189,8 @@ def without_ignored(kind: Kind, raw: dict[str, object]) -> dict[str, object]:
     body = copy.deepcopy(raw)
     for steps, value, node in list(_fields(body, _tree(kind), ())):
         treatment = node.treatment if node else None
-        if node is None or isinstance(treatment, OwnRole) or (isinstance(treatment, RefusedField) and _empty(value)):
+        is_empty_refused_field = isinstance(treatment, RefusedField) and _empty(value)
+        if node is None or isinstance(treatment, OwnRole) or is_empty_refused_field:
             owner = steps[-1].owner
             assert isinstance(owner, dict)
             # The field may be gone already: with YAML aliases, the same object can occur in two places.
@@ -317,8 +320,10 @@ def _impossible_in_app(spec: App, setup: Setup) -> Iterator[Violation]:
     if spec.id.rpartition("/")[2] in _ROUTES:
         yield Violation("/id", f"must not end with any of {', '.join(_ROUTES)}, which are paths of the API")
 
-    protocols = [check.protocol for check in spec.healthChecks if re.fullmatch("COMMAND|MESOS_.*", check.protocol)]
-    if len(protocols) > 1 and "COMMAND" in protocols:
+    agent_check_protocols = [
+        check.protocol for check in spec.healthChecks if re.fullmatch("COMMAND|MESOS_.*", check.protocol)
+    ]
+    if len(agent_check_protocols) > 1 and "COMMAND" in agent_check_protocols:
         yield Violation("/healthChecks", "an agent runs one check for a task; keep only one of COMMAND and MESOS_*")
 
     if not setup.apache_mesos and not (spec.container and spec.container.type == "DOCKER"):
@@ -361,7 +366,7 @@ def _unusable_texts(spec: RunSpec) -> Iterator[Violation]:
     """Yield a violation for each command, name or path that Linux would refuse at every launch."""
     encoded = msgspec.json.encode(spec)
     if len(encoded) <= _LONGEST_STRING and b"\\u0000" not in encoded:
-        return  # saves the walk for nearly every definition
+        return  # No string can be too long or contain NUL. This saves the walk for nearly every definition.
 
     for path, field, text in _system_texts(spec, "", None):
         if "\0" in text:
@@ -397,20 +402,20 @@ def _volumes_on_output(spec: RunSpec) -> Iterator[Violation]:
     Volumes that hold secrets are skipped, because their paths have their own rules.
     """
     if isinstance(spec, Pod):
-        secrets = {volume.name for volume in spec.volumes if volume.secret}
-        places = {
+        secret_volumes = {volume.name for volume in spec.volumes if volume.secret}
+        mount_paths = {
             f"/containers({index})/volumeMounts({position})/mountPath": mount.mountPath
             for index, container in enumerate(spec.containers)
             for position, mount in enumerate(container.volumeMounts)
-            if mount.name not in secrets
+            if mount.name not in secret_volumes
         }
     else:
-        places = {
+        mount_paths = {
             f"/container/volumes({index})/containerPath": volume.containerPath
             for index, volume in enumerate(spec.volumes)
             if volume.persistent or volume.hostPath
         }
 
-    for path, place in places.items():
-        if place in _OUTPUT_FILES:
-            yield Violation(path, f"{place} is the file with the task's output; choose another name")
+    for path, mount_path in mount_paths.items():
+        if mount_path in _OUTPUT_FILES:
+            yield Violation(path, f"{mount_path} is the file with the task's output; choose another name")

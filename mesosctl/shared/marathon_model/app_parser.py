@@ -314,21 +314,23 @@ def _constraints(rows: tuple[tuple[str | None, ...], ...]) -> tuple[Constraint, 
 
     A null value counts as left out. Raise ValidationError with all constraints that are malformed.
     """
-    wrong, constraints = [], []
-    for i, row in enumerate(rows):
+    violations, constraints = [], []
+    for index, row in enumerate(rows):
         words = row[:2] if row[2:] == (None,) else row
         operator = (words[1] or "").upper() if len(words) > 1 else ""
         if not 2 <= len(words) <= 3:
-            wrong.append(Violation(f"/constraints({i})", "Each constraint must have either 2 or 3 fields"))
+            violations.append(Violation(f"/constraints({index})", "Each constraint must have either 2 or 3 fields"))
         elif operator not in OPERATORS:
             known = ", ".join(OPERATORS)
-            wrong.append(Violation(f"/constraints({i})", f"{words[1]} is not a valid operator: use one of {known}"))
+            message = f"{words[1]} is not a valid operator: use one of {known}"
+            violations.append(Violation(f"/constraints({index})", message))
         else:
-            valued = words[2:] if words[2:] != ("",) or operator not in _EMPTY_IS_NONE else ()
-            constraints.append(msgspec.convert([words[0] or "", operator, *valued], Constraint))
+            has_empty_optional_value = words[2:] == ("",) and operator in _EMPTY_IS_NONE
+            value_part = () if has_empty_optional_value else words[2:]
+            constraints.append(msgspec.convert([words[0] or "", operator, *value_part], Constraint))
 
-    if wrong:
-        raise ValidationError(*wrong)
+    if violations:
+        raise ValidationError(*violations)
     return tuple(dict.fromkeys(constraints))
 
 
@@ -346,9 +348,11 @@ def _networks(form: AppForm) -> tuple[Network, ...] | None:
     else:
         return form.networks
 
-    named = address if address and mode != "host" else None
-    name = named.networkName if named and mode == "container" else None
-    return (msgspec.convert({"mode": mode, "name": name, "labels": named.labels if named else {}}, Network),)
+    used_address = address if address and mode != "host" else None
+    name = used_address.networkName if used_address and mode == "container" else None
+    return (
+        msgspec.convert({"mode": mode, "name": name, "labels": used_address.labels if used_address else {}}, Network),
+    )
 
 
 def _engine(form: ContainerForm) -> str:
@@ -363,10 +367,11 @@ def _container(form: ContainerForm, app: AppForm) -> Container:
     ports = form.portMappings
     if not ports and form.docker and form.docker.portMappings is not None:
         ports = form.docker.portMappings
-    if ports is None and app.ipAddress and app.ipAddress.discovery and app.ipAddress.discovery.ports:
+    discovery = app.ipAddress.discovery if app.ipAddress else None
+    if ports is None and discovery and discovery.ports:
         ports = tuple(
             PortMapping(port.number, labels=port.labels, name=port.name, protocol=port.protocol)
-            for port in app.ipAddress.discovery.ports
+            for port in discovery.ports
         )
 
     return Container(
@@ -386,10 +391,11 @@ def _volumes(form: ContainerForm) -> tuple[AppVolume, ...]:
     that errors still refer to the indexes that the client sent.
     """
     volumes, mounts = [], []
-    for written in form.volumes:
-        volume = msgspec.convert(written, AppVolume, from_attributes=True)
+    for volume_form in form.volumes:
+        volume = msgspec.convert(volume_form, AppVolume, from_attributes=True)
         name = volume_name_for(volume.containerPath)
-        if form.docker and volume.persistent and volume.containerPath.startswith("/") and name:
+        is_short_form = form.docker and volume.persistent and volume.containerPath.startswith("/")
+        if is_short_form and name:
             mounts.append(AppVolume(volume.containerPath, volume.mode, hostPath=name))
             volume = msgspec.structs.replace(volume, containerPath=name)
         volumes.append(volume)
@@ -415,13 +421,14 @@ def _with_defaults(app: App, form: AppForm, network_name: str | None) -> App:
     return msgspec.structs.replace(app, **fields)
 
 
-def _check(check: AppHealthCheck, ports: bool) -> AppHealthCheck:
+def _check(check: AppHealthCheck, app_has_ports: bool) -> AppHealthCheck:
     """Return a health check with its defaults filled in.
 
     It uses the app's first port unless it names another, and does not ignore 1xx responses. A command is dropped unless
     the protocol is COMMAND.
     """
-    if ports and check.protocol != "COMMAND" and check.port is None and check.portIndex is None:
+    names_no_port = check.port is None and check.portIndex is None
+    if app_has_ports and check.protocol != "COMMAND" and names_no_port:
         check = msgspec.structs.replace(check, portIndex=0)
     if check.protocol != "COMMAND" and check.command is not None:
         check = msgspec.structs.replace(check, command=None)

@@ -38,10 +38,11 @@ def consequences(
     spec = after or before
     assert spec is not None
 
-    def compared(things: Callable[[RunSpec], Iterable[str]]) -> GainedAndLost:
-        had, has = (dict.fromkeys(things(side) if side else ()) for side in (before, after))
-        gained, lost = (thing for thing in has if thing not in had), (thing for thing in had if thing not in has)
-        return GainedAndLost(tuple(gained), tuple(lost))
+    def compared(list_items: Callable[[RunSpec], Iterable[str]]) -> GainedAndLost:
+        old_items, new_items = (dict.fromkeys(list_items(side) if side else ()) for side in (before, after))
+        gained = tuple(item for item in new_items if item not in old_items)
+        lost = tuple(item for item in old_items if item not in new_items)
+        return GainedAndLost(gained, lost)
 
     action = action_of(before, after, is_restarted=is_restarted)
     counts = (before.instances if before else 0, after.instances if after else 0)

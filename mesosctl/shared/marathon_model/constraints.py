@@ -60,14 +60,14 @@ def is_undecided(constraint: Constraint, here: str | None) -> bool:
     return match_whole(constraint.value or "", here) is MatchOutcome.UNDECIDED
 
 
-def _same_number(one: str, other: str) -> bool:
+def _same_number(first: str, second: str) -> bool:
     """Return whether both strings are numbers, and are equal to three decimals.
 
     Mesos reads an attribute such as `version:1.10` as the number 1.1, and keeps only three decimals.
     """
-    if not (_NUMBER.fullmatch(one) and _NUMBER.fullmatch(other)):
+    if not (_NUMBER.fullmatch(first) and _NUMBER.fullmatch(second)):
         return False
-    return round(float(one), 3) == round(float(other), 3)
+    return round(float(first), 3) == round(float(second), 3)
 
 
 def _evenly(here: str, others: Counter[str | None], groups: int) -> bool:
@@ -76,7 +76,7 @@ def _evenly(here: str, others: Counter[str | None], groups: int) -> bool:
     `others` counts the existing instances by value. A value without instances is always allowed. Any other is allowed
     only if no value has fewer instances, and at least `groups` values are in use.
     """
-    known = [count for group, count in others.items() if group is not None]
+    group_sizes = [count for group, count in others.items() if group is not None]
     if not others[here]:
         return True
-    return len(known) >= groups and others[here] == min(known)
+    return len(group_sizes) >= groups and others[here] == min(group_sizes)

@@ -60,7 +60,7 @@ def access_of(route: IngressRoute) -> dict[str, object]:
 def differing_labels(route: IngressRoute, other: IngressRoute) -> str:
     """Return the names of the labels that give two routes different access, separated by commas."""
     ours, theirs = access_of(route), access_of(other)
-    return ", ".join(f"HAPROXY_{route.index}_{end}" for end in ours if ours[end] != theirs[end])
+    return ", ".join(f"HAPROXY_{route.index}_{suffix}" for suffix in ours if ours[suffix] != theirs[suffix])
 
 
 def group_names(app: App) -> set[str]:
@@ -90,9 +90,9 @@ def new_rivalries(old: Iterable[App], new: Iterable[App]) -> Iterator[tuple[str,
     `old` and `new` are the apps before and after a change. A conflict between two apps that existed before is not
     reported.
     """
-    known = {frozenset((route.app, rival.app)) for route, _, rival in _rivalries(old)}
+    existing_pairs = {frozenset((route.app, rival.app)) for route, _, rival in _rivalries(old)}
     for route, claim, rival in _rivalries(new):
-        if frozenset((route.app, rival.app)) not in known:
+        if frozenset((route.app, rival.app)) not in existing_pairs:
             labels = differing_labels(route, rival)
             fix = "give both the same labels in one change, or scale one to 0"
             yield route.app, f"it shares {claim} with {rival.app}, but they differ in {labels}; {fix}"
@@ -121,11 +121,13 @@ def _settled(group: Sequence[IngressRoute]) -> Iterator[GroupMember]:
         publishes_port = all(route.publishes_port for route in pool)
 
         for route in pool:
-            held = {claim: holders.setdefault(claim, route.app) for claim in sorted(route.claims)}
+            claim_holders = {claim: holders.setdefault(claim, route.app) for claim in sorted(route.claims)}
             yield GroupMember(
                 route=_replace(route, upstreams=upstreams, instances=instances, publishes_port=publishes_port),
-                shared=frozenset(claim for claim, holder in held.items() if holder in apps and holder != route.app),
-                lost=tuple((claim, holder) for claim, holder in held.items() if holder not in apps),
+                shared=frozenset(
+                    claim for claim, holder in claim_holders.items() if holder in apps and holder != route.app
+                ),
+                lost=tuple((claim, holder) for claim, holder in claim_holders.items() if holder not in apps),
             )
 
 
