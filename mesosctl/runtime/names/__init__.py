@@ -1,7 +1,12 @@
-"""Names: runs the system's unbound and HAProxy on an agent's host, in step with Marathon's `/v2/names`.
+"""mesos-names: the service on each agent host that gives Marathon's apps DNS names and virtual IPs (VIPs).
 
-`controller` connects the parts. `feed` follows Marathon, `records` derives the DNS records, `unbound` serves them, and
-`vips` runs the balancer. Tasks ask `forwarder`, which passes other names to the host's `name_servers`. `resolv_conf`
-writes the files that tasks see as /etc/resolv.conf, `published` tells the agent of them, and `namespaces` keeps them
-mounted. The toolkit's script creates the network (`tasks/names/network.sh`), and `network_watch` keeps it working.
+It follows Marathon's `/v2/names`, and drives the system's unbound for DNS and HAProxy for the VIPs.
+
+- `controller` connects the parts. Begin there.
+- `feed` polls Marathon, `records` derives the DNS records, `unbound` serves them, and `vips` configures HAProxy.
+- Tasks send their DNS queries to `forwarder`. It passes cluster names to unbound, and all others to the host's DNS
+  servers (`name_servers`).
+- `resolv_conf` writes the files that tasks see as /etc/resolv.conf, `published` tells the agent where they are, and
+  `namespaces` keeps them mounted.
+- A script of the toolkit (`tasks/names/network.sh`) creates the network, and `network_watch` checks and repairs it.
 """

@@ -1,4 +1,4 @@
-"""`python -m mesosctl.runtime.names SETTINGS`"""
+"""The entry point of mesos-names, the service for DNS names and VIPs: `python -m mesosctl.runtime.names SETTINGS`."""
 
 from mesosctl.runtime.imports import importing
 

@@ -1,4 +1,11 @@
-"""Keeps the resolver, HAProxy and the tasks' resolv.conf in line with Marathon and the host. Writes `status.json`."""
+"""The main program of mesos-names, the service on each agent host that serves DNS names and virtual IPs (VIPs) for
+apps.
+
+The controller starts three programs: the DNS forwarder that tasks query (the "resolver"), unbound, which holds the
+cluster's records, and HAProxy, which balances the VIPs. It updates them whenever Marathon's apps, the settings or the
+host's DNS configuration change, and writes the resolv.conf files that tasks use. It reports its health in
+`status.json`, which `mesosctl status` reads.
+"""
 
 from __future__ import annotations
 
@@ -37,15 +44,18 @@ _FILE_SECONDS, _CHECK_SECONDS = 0.25, 2.0
 _TASKS_SECONDS = 6.0
 _replace = msgspec.structs.replace
 _FileIdentity = tuple[int, int]
-"""The inode, and the time of its last change."""
+"""A file's inode and the time of its last change. Together they reveal that it was modified or replaced."""
 
 
 class NamesController:
+    """Runs the forwarder, unbound and HAProxy, and keeps their configuration up to date."""
+
     def __init__(self, settings_file: Path) -> None:
         self._settings_file = settings_file
         self._settings = settings = msgspec.json.decode(settings_file.read_bytes(), type=NamesSettings)
         Path(settings.work_dir).mkdir(mode=0o700, parents=True, exist_ok=True)
         Path(settings.run_dir).mkdir(parents=True, exist_ok=True)
+
         self._changed = asyncio.Event()
         self._updating = asyncio.Lock()
         self._feed = NameFeed(lambda: self._settings, self._changed)
@@ -54,9 +64,11 @@ class NamesController:
         self._registration = DomainRegistration(settings)
         self._network = NetworkWatch(settings, settings_file.with_name("network"))
         self._dns = resolv_conf.read_host(settings)
+
         self._of_apps: dict[str, tuple[NamedApp, records.Records]] = {}
         self._records_basis: tuple[dict[str, str], NamesSettings, list[str]] | None = None
         """The hosts' addresses, the settings and the unresolved hosts for which `_of_apps` is valid."""
+
         self._is_serving = False
         self._unreachable_tasks: set[Upstream] = set()
         self._mounted: tuple[bool, _FileIdentity | None] | None = None
@@ -65,12 +77,17 @@ class NamesController:
         self._status_writer = StatusWriter()
 
     async def run(self) -> None:
-        """Serve until SIGTERM. Raises the errors of `_FAILURES`."""
+        """Start the programs, run the background loops until SIGTERM or SIGINT, and then shut down.
+
+        If a loop fails, the service shuts down too, and the error (one of `_FAILURES`) is raised.
+        """
         stopping = asyncio.Event()
         for number in (signal.SIGTERM, signal.SIGINT):
             asyncio.get_running_loop().add_signal_handler(number, stopping.set)
+
         parts: list[asyncio.Task[object]] = []
         try:
+            # Tasks use the host's own DNS servers until the resolver is up.
             self._publish()
             _retire_leftovers(self._settings.run_dir)
             await self._unbound.serve(self._records())
@@ -79,14 +96,17 @@ class NamesController:
             self._publish()
             _tell_systemd(b"READY=1")
             self._changed.set()
+
             following = (self._feed.follow(), self._feed.look_up_hosts(), self._keep_updated())
             watching = (self._watch(), self._check(), self._check_tasks(), self._registration.run())
             parts += map(asyncio.create_task, (stopping.wait(), *following, *watching))
             for part in (await asyncio.wait(parts, return_when=asyncio.FIRST_COMPLETED))[0]:
                 part.result()
         finally:
-            with contextlib.suppress(TimeoutError):  # a signal during its reload could end HAProxy and its connections
+            # Let a running update finish. A signal during a reload could end HAProxy and its connections.
+            with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self._updating.acquire(), STOP_SECONDS)
+
             for part in parts:
                 part.cancel()
             self._is_serving = False
@@ -98,6 +118,7 @@ class NamesController:
             self._balancer.retire()
 
     async def _keep_updated(self) -> None:
+        """Run `_update` each time that something has changed."""
         while True:
             await self._changed.wait()
             async with self._updating:
@@ -105,7 +126,10 @@ class NamesController:
                 await self._update()
 
     async def _update(self) -> None:
-        """HAProxy comes before unbound, so that a VIP accepts connections once its name resolves."""
+        """Apply the current apps to HAProxy and unbound, and write the status file.
+
+        HAProxy is updated first, so that a VIP accepts connections by the time its name resolves.
+        """
         current, vips = self._records(), list(self._vips())
         failure = await _failure_of(self._balancer.serve(vips))
         if self._balancer.has_vips:
@@ -120,24 +144,34 @@ class NamesController:
         )
 
     def _records(self) -> records.Records:
+        """Return all DNS records of the cluster. As a side effect, assign addresses to new VIPs.
+
+        An app's records are cached, and built again only if the app, the host addresses or the settings have changed.
+        """
         feed, known, settings = self._feed, self._feed.known, self._settings
         if (basis := (known.hosts, settings, feed.unresolved)) != self._records_basis:
             self._records_basis, self._of_apps = basis, {}
             feed.forget_hosts()
+
         cached = self._of_apps
         self._of_apps = {
             id: cached[id] if id in cached and cached[id][0] is app else (app, records.of_app(app, feed.address_of))
             for id, app in known.apps.items()
         }
+
         names = {vip.name for app in known.apps.values() for vip in app.vips}
         known.vips = assign_addresses(names, known.vips, settings.vip_network)
+
         everything = records.of_vips(known.vips)
         for _, of_app in self._of_apps.values():
             everything |= of_app
         return everything | records.of_cluster(settings, known.master, known.marathon, feed.address_of)
 
     def _vips(self) -> Iterator[tuple[str, IngressRoute]]:
-        """Apps that share a VIP have one route."""
+        """Yield the address and the HAProxy route for each port of each VIP.
+
+        Apps that share a VIP's name and port are merged into one route. Tasks on unresolved hosts are left out.
+        """
         known, address_of = self._feed.known, self._feed.address_of
         vips = (vip for app in known.apps.values() for vip in app.vips if vip.name in known.vips)
         ordered = sorted(vips, key=lambda vip: (vip.name, vip.port))
@@ -154,6 +188,7 @@ class NamesController:
             yield known.vips[name], route
 
     def _publish(self) -> None:
+        """Write the tasks' resolv.conf files, and update the mounts of running tasks if necessary."""
         settings = self._settings
         reachable = self._network.containers_reach_resolver
         resolv_conf.publish(settings, self._dns, serving=self._is_serving, reachable=reachable)
@@ -162,7 +197,9 @@ class NamesController:
             self._mounted = mounted
 
     async def _watch(self) -> None:
-        """Notices changed files, and programs that have exited."""
+        """Reload the settings and the host's DNS files when they change. Raises ChildProcessError if a program
+        exits.
+        """
         seen: list[_FileIdentity | None] = []
         programs: dict[str, ForwarderProcess | Unbound | VipBalancer]
         programs = {"the forwarder": self._forwarder, "unbound": self._unbound, "HAProxy": self._balancer}
@@ -170,6 +207,7 @@ class NamesController:
             for name, program in programs.items():
                 if program.has_exited:
                     raise ChildProcessError(f"{name} has exited")
+
             files = (str(self._settings_file), self._settings.resolv_conf, *resolv_conf.UPLINK_FILES)
             if (present := list(map(_identity, files))) != seen:
                 seen = present
@@ -177,6 +215,7 @@ class NamesController:
             await asyncio.sleep(_FILE_SECONDS)
 
     async def _read_files(self) -> None:
+        """Read the host's DNS configuration and the settings again, and apply them. An error goes into the status."""
         try:
             self._dns = resolv_conf.read_host(self._settings)
             await self._forwarder.serve(self._rules())
@@ -185,17 +224,23 @@ class NamesController:
         except _FAILURES as error:
             self._troubles[NamesTrouble.FILES] = str(error)
             return
+
         self._troubles[NamesTrouble.FILES] = ""
         if settings != self._settings:
             self._settings = settings
             self._changed.set()
 
     async def _check(self) -> None:
-        """Takes the resolver out of the files of tasks that it does not answer: they have no other."""
+        """Periodically probe the network, save the known names, retry failed updates, and write the status file.
+
+        Tasks that the resolver does not answer are switched to the host's DNS servers, because their resolv.conf has no
+        fallback.
+        """
         while True:
             await self._network.look(self._dns.bridge_networks, has_vips=self._balancer.has_vips)
             self._is_serving = self._network.resolver_answers
-            await self._read_files()  # Docker's networks are not files
+            # Reload even if no file has changed, because Docker's networks may have.
+            await self._read_files()
             await self._save()
             if self._troubles[NamesTrouble.UPDATE] or self._feed.unresolved:
                 self._changed.set()
@@ -203,7 +248,10 @@ class NamesController:
             await asyncio.sleep(_CHECK_SECONDS)
 
     async def _check_tasks(self) -> None:
-        """A task counts as unreachable at the second look, by when Marathon knows of one that has ended."""
+        """Periodically find the tasks that HAProxy cannot reach.
+
+        A task is reported only after two checks in a row. If it has simply exited, Marathon will have noticed by then.
+        """
         before: set[Upstream] = set()
         while True:
             await asyncio.sleep(_TASKS_SECONDS)
@@ -218,7 +266,7 @@ class NamesController:
             self._troubles[NamesTrouble.DISK] = f"cannot write to {self._settings.work_dir}: {error.strerror}"
 
     def _findings(self) -> Iterator[NamesFinding]:
-        """The gravest first."""
+        """Yield the current problems of the service as a whole, the most serious first."""
         yield from self._network.findings()
         if _identity(self._settings.resolv_conf) is None:
             yield NamesFinding(NamesTrouble.RESOLV_CONF, f"there is no {self._settings.resolv_conf}")
@@ -228,13 +276,15 @@ class NamesController:
             yield NamesFinding(NamesTrouble.MARATHON, self._feed.trouble)
         for host in self._feed.unresolved:
             yield NamesFinding(NamesTrouble.UNRESOLVED_HOST, f"cannot resolve the host {host}")
-        if self._unreachable_tasks and not self._feed.trouble:  # without Marathon, they may have ended
+
+        # While Marathon is unreachable, these tasks may simply have exited.
+        if self._unreachable_tasks and not self._feed.trouble:
             first, *others = sorted(self._unreachable_tasks, key=lambda upstream: upstream.task)
             message = f"VIPs cannot reach the task {first.task} at {first.host}:{first.port}"
             yield NamesFinding(NamesTrouble.TASKS, f"{message}, and {len(others)} more" if others else message)
 
     def _problems(self) -> Iterator[str]:
-        """Those of single apps."""
+        """Yield a message for each problem that affects only one app's names."""
         known, is_up_to_date = self._feed.known, not self._changed.is_set()
         for id, app in known.apps.items():
             yield from (f"{id}: {problem}" for problem in app.problems)
@@ -257,6 +307,7 @@ class NamesController:
 
 
 async def _failure_of(step: Awaitable[None]) -> str:
+    """Await `step`. If it fails, log the error and return its message; otherwise return ""."""
     try:
         await step
     except _FAILURES as error:
@@ -274,7 +325,7 @@ def _identity(path: str | Path) -> _FileIdentity | None:
 
 
 def _retire_leftovers(run_dir: str) -> None:
-    """End the unbound and the listeners of a controller that was killed."""
+    """Stop the programs that a killed controller left behind: kill its unbound, and make its HAProxy stop listening."""
     signals = {f"{run_dir}/{CONFIGURATION}": signal.SIGKILL, f"{run_dir}/haproxy.cfg": signal.SIGUSR1}
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):  # it may have ended
@@ -296,7 +347,8 @@ def main() -> NoReturn:
     settings_file = parser.parse_args().settings
     logging.basicConfig(level=logging.INFO, format="%(levelname)s %(message)s")
     os.umask(0o022)  # unbound and tasks read their files as other users
-    os.environ["MESOS_NOTIFY_SOCKET"] = os.environ.pop("NOTIFY_SOCKET", "")  # HAProxy would claim to be the service
+    # Hide systemd's notification socket from HAProxy, which would report itself as the service's main process.
+    os.environ["MESOS_NOTIFY_SOCKET"] = os.environ.pop("NOTIFY_SOCKET", "")
 
     async def serve() -> NoReturn:
         status = 0
@@ -306,6 +358,7 @@ def main() -> NoReturn:
         except _FAILURES as error:
             log.error("%s", error)
             status = 1
-        os._exit(status)  # asyncio would kill HAProxy, and wait for lookups
+        # Skip asyncio's cleanup, which would kill HAProxy and wait for pending DNS lookups.
+        os._exit(status)
 
     asyncio.run(serve())

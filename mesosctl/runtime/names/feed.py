@@ -1,4 +1,8 @@
-"""Follows Marathon's `/v2/names`, looks up the hosts that it names, and keeps all that on disk for the next start."""
+"""Keeps a local copy of the DNS names and virtual IPs (VIPs) of Marathon's apps, for the service mesos-names.
+
+`NameFeed` long-polls Marathon's `/v2/names`, and resolves the host names in the answers to IP addresses. It also saves
+all of this to disk, so that the service can answer after a restart even while Marathon is unreachable.
+"""
 
 from __future__ import annotations
 
@@ -30,18 +34,22 @@ _replace = msgspec.structs.replace
 
 
 class KnownNames(msgspec.Struct):
+    """Everything that the service knows about the cluster's names. It is stored in `names.json`."""
+
     apps: dict[str, NamedApp] = {}
-    """The upstreams of their VIPs are those to use."""
+    """The apps by id. Their VIPs list only the tasks that should get traffic."""
     master: tuple[str, PortNumber] | None = None
+    """The host and port of the leading master. `marathon` is the same for the leading Marathon."""
     marathon: tuple[str, PortNumber] | None = None
     hosts: dict[str, str] = {}
-    """The addresses of hosts that are given by name."""
+    """The IP address for each host name. It is "" if the name has never been resolved."""
     vips: dict[RelativeName, str] = {}
-    """The addresses of VIPs on this host."""
+    """The address that each VIP has on this host."""
 
 
 @functools.lru_cache(maxsize=2**14)
 def _as_address(host: str) -> str:
+    """Return `host` in canonical form if it is an IP address, and "" otherwise."""
     try:
         return str(ipaddress.ip_address(host.partition("%")[0]))
     except ValueError:
@@ -49,6 +57,8 @@ def _as_address(host: str) -> str:
 
 
 class NameFeed(MarathonFollower):
+    """Updates `known` from Marathon and from DNS lookups, and sets the event `changed` after each update."""
+
     def __init__(self, settings: Callable[[], NamesSettings], changed: asyncio.Event) -> None:
         super().__init__(settings, "names", _RETRY_SECONDS)
         self._settings = settings
@@ -62,7 +72,7 @@ class NameFeed(MarathonFollower):
         self.known = read_stored(self._file, KnownNames, "names") or KnownNames()
 
     def address_of(self, host: str) -> str:
-        """The IP address of a host; "" until `look_up_hosts` has found one."""
+        """Return the IP address of a host, or "" if it is not known yet. A new name is queued for `look_up_hosts`."""
         if address := _as_address(host):
             return address
         if host not in self._asked:
@@ -72,14 +82,18 @@ class NameFeed(MarathonFollower):
 
     @property
     def unresolved(self) -> list[str]:
+        """The needed hosts whose names could not be resolved."""
         return sorted(host for host in self._asked if self.known.hosts.get(host) == "")
 
     def forget_hosts(self) -> None:
-        """The hosts that are still needed will be asked for again."""
+        """Stop resolving all hosts. `address_of` adds back those that are still needed."""
         self._asked = set()
 
     async def look_up_hosts(self) -> None:
-        """A host keeps its last address while the lookup fails."""
+        """Resolve the needed host names forever: new ones at once, and known ones every minute.
+
+        Names that have no address yet are retried every few seconds. A host keeps its last address if a lookup fails.
+        """
         looked_up: dict[str, float] = {}
         while True:
             self._has_new_host.clear()
@@ -87,14 +101,16 @@ class NameFeed(MarathonFollower):
             due = [host for host in self._asked if not hosts.get(host) or looked_up.get(host, 0) < now]
             addresses = zip(due, await asyncio.gather(*map(_look_up, due)), strict=True)
             looked_up |= dict.fromkeys(due, now + _LOOKUP_SECONDS)
+
             self.known.hosts = hosts | {host: address or hosts.get(host, "") for host, address in addresses}
             if self.known.hosts != hosts:
                 self._changed.set()
+
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self._has_new_host.wait(), 5)
 
     async def save(self) -> None:
-        """Raises OSError."""
+        """Write `known` to disk if it has changed. Raises OSError."""
         if (content := msgspec.json.encode(self.known)) != self._saved:
             await asyncio.wrap_future(self._writer.submit(write_atomically, self._file, content))
             self._saved = content
@@ -107,11 +123,15 @@ class NameFeed(MarathonFollower):
         return answer.digest
 
     def take(self, answer: NamesAnswer) -> None:
+        """Merge an answer of Marathon, which lists either all apps or only the changed ones, into `known`."""
         known = self.known
         known.master, known.marathon = answer.master or known.master, answer.marathon or known.marathon
+
+        # A Marathon without any state may have lost its data. Keep serving the last names.
         if answer.blank and known.apps:
             self.trouble = _BLANK
             return
+
         apps = {} if answer.complete or self.trouble == _BLANK else dict(known.apps)
         for id, raw in answer.apps.items():
             try:
@@ -121,9 +141,11 @@ class NameFeed(MarathonFollower):
             if app is None:
                 apps.pop(id, None)
                 continue
+
             in_use = {upstream.task for vip in known.apps.get(id, NamedApp()).vips for upstream in vip.upstreams}
             vips = tuple(_replace(vip, upstreams=tuple(usable(vip.upstreams, in_use))) for vip in app.vips)
             apps[id] = _replace(app, vips=vips)
+
         known.apps, self.trouble = apps, ""
 
 

@@ -1,11 +1,12 @@
-"""The process at the resolver's address. It passes queries for our zones to unbound, and others to the host's servers.
+"""The DNS forwarder of mesos-names, which tasks use as their name server.
 
-It is a process of its own so that it needs no privileges, is not delayed by the controller's work, and outlasts the
-controller: during a restart, programs that have not read resolv.conf again still resolve other names. It gets its
-sockets from the controller, and its rules as lines of JSON on standard input.
+It passes queries for the cluster's zones to unbound, and all others to the host's DNS servers. It runs as a separate
+process, so that it needs no privileges and is not delayed by the controller, the service's main process. It also
+outlives the controller for a while, so that other names still resolve during a restart for programs that have not
+reread resolv.conf. The controller passes it the sockets, and sends it rules as lines of JSON on standard input.
 
-Neither of the usual programs can do this job: dnsmasq waits for a failing server or loses the answers behind it, and
-unbound asks again for each link of a chain and discards late answers.
+Neither of the usual programs can do this job. dnsmasq either waits for a failing server or loses the answers of the
+servers after it. unbound sends a new query for each link of a CNAME chain, and discards late answers.
 """
 
 from __future__ import annotations
@@ -29,25 +30,31 @@ from mesosctl.runtime.names.messages import DnsQuery, ResponseCode
 from mesosctl.runtime.names.name_servers import DnsTransport, NameServer, read_message, resolve, write_message
 
 MOST_QUERIES = 2000
-"""Open at once for one list of servers, so that silent ones cannot crowd out our own names. More are dropped."""
+"""The limit of concurrent queries to one list of servers. Further queries are dropped.
+
+Each list has its own limit, so that unresponsive servers cannot crowd out queries for the cluster's names.
+"""
 MOST_CONNECTIONS = 200
 _USER = "unbound"
 _IDLE_SECONDS = 20
 _LINGER_SECONDS = 60
+"""How long the forwarder keeps answering after the controller has exited, unless a new one replaces it."""
 
 
 class ForwardingRules(msgspec.Struct, frozen=True, kw_only=True):
+    """Which clients may query the forwarder, and where their queries go."""
+
     zones: tuple[str, ...]
     authority: str
-    """The address of the server that has those zones."""
+    """The address of the server that is authoritative for `zones`."""
     port: int
-    """Of all servers."""
+    """The port of all upstream servers."""
     clients: dict[str, tuple[str, ...]]
-    """The networks that may ask, each with the servers for its other names."""
+    """For each network that may send queries, the servers that get its queries for names outside of `zones`."""
 
 
 class ForwarderProcess:
-    """The controller's side."""
+    """The controller's handle on the forwarder process."""
 
     def __init__(self, address: str, port: int) -> None:
         self._address = (address, port)
@@ -59,17 +66,19 @@ class ForwarderProcess:
         return self._process is not None and self._process.returncode is not None
 
     async def serve(self, rules: ForwardingRules) -> None:
-        """Start it, or bring it up to date. Raises OSError."""
+        """Start the forwarder if necessary, and send it the rules if they have changed. Raises OSError."""
         self._process = self._process or await self._start()
         if rules != self._rules and self._process.stdin:
             self._process.stdin.write(msgspec.json.encode(rules) + b"\n")
             self._rules = rules
 
     async def _start(self) -> asyncio.subprocess.Process:
+        """Bind the UDP and TCP sockets, and start the forwarder process with them."""
         with socket.socket(type=socket.SOCK_DGRAM) as datagrams, socket.socket() as listener:
             try:
                 for endpoint in (listener, datagrams):
-                    # A predecessor may still have the UDP port. The kernel prefers the socket that was bound last.
+                    # The previous forwarder may still have the UDP port. The kernel prefers the socket that was bound
+                    # last.
                     endpoint.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
                     await self._bind(endpoint)
             except OSError as error:
@@ -80,7 +89,9 @@ class ForwarderProcess:
             return await asyncio.create_subprocess_exec(*command, stdin=asyncio.subprocess.PIPE, pass_fds=descriptors)
 
     async def _bind(self, endpoint: socket.socket) -> None:
-        """A predecessor needs a moment to give up the TCP port."""
+        """Bind a socket, retrying for two seconds, because the previous forwarder needs a moment to free the TCP
+        port.
+        """
         for _ in range(20):
             with contextlib.suppress(OSError):
                 return endpoint.bind(self._address)
@@ -89,7 +100,7 @@ class ForwarderProcess:
 
 
 class _ServerList:
-    """Servers, and the lookups that wait for them."""
+    """A list of upstream DNS servers, and the lookups that are in progress on them."""
 
     def __init__(self, addresses: Sequence[str], port: int) -> None:
         self.servers = [NameServer(address, port) for address in dict.fromkeys(addresses)]
@@ -97,19 +108,24 @@ class _ServerList:
 
 
 class DnsForwarder(asyncio.DatagramProtocol):
+    """Receives DNS queries over UDP and TCP, and forwards each according to the rules."""
+
     def __init__(self, rules: ForwardingRules) -> None:
         self._lists: dict[tuple[str, ...], _ServerList] = {}
         self._connections = 0
         self.follow(rules)
 
     def follow(self, rules: ForwardingRules) -> None:
-        """What is known of a list of servers stays while the list does."""
+        """Switch to new rules. Server lists that are still needed keep their state, such as which servers are
+        silent.
+        """
         needed = {(rules.authority,), *rules.clients.values()}
         for addresses in self._lists.keys() - needed:
             for server in self._lists.pop(addresses).servers:
                 server.forget()
         for addresses in needed - self._lists.keys():
             self._lists[addresses] = _ServerList(addresses, rules.port)
+
         self._zones, self._authority = rules.zones, self._lists[(rules.authority,)]
         self._clients = [(ipaddress.IPv4Network(net), self._lists[servers]) for net, servers in rules.clients.items()]
 
@@ -120,6 +136,7 @@ class DnsForwarder(asyncio.DatagramProtocol):
         self._take(data, DnsTransport.UDP, addr[0], lambda reply: self._datagrams.sendto(reply, addr))
 
     async def serve_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """Answer the queries on one TCP connection, until the client closes it or is idle for too long."""
         peer = writer.get_extra_info("peername")
         if self._connections >= MOST_CONNECTIONS or not peer or not self._servers_of(peer[0]):
             writer.close()
@@ -134,17 +151,23 @@ class DnsForwarder(asyncio.DatagramProtocol):
             with contextlib.suppress(OSError, EOFError):
                 while True:
                     async with asyncio.timeout(_IDLE_SECONDS):
-                        await writer.drain()  # a client that does not read gets no more
+                        # Accept no further queries from a client that does not read its replies.
+                        await writer.drain()
                         self._take(await read_message(reader), DnsTransport.TCP, peer[0], send)
         finally:
             self._connections -= 1
             writer.transport.abort()
 
     def _take(self, message: bytes, transport: DnsTransport, client: str, send: Callable[[bytes], None]) -> None:
+        """Start to resolve one query, and pass the reply to `send`.
+
+        A client that is not allowed gets REFUSED. Malformed queries, and those beyond the limit, are dropped.
+        """
         try:
             query = messages.read_query(message)
         except ValueError:
             return
+
         destination = self._destination(query, client)
         if destination is None:
             send(query.error(ResponseCode.REFUSED))
@@ -159,36 +182,48 @@ class DnsForwarder(asyncio.DatagramProtocol):
             lookup.add_done_callback(destination.lookups.discard)
 
     def _destination(self, query: DnsQuery, client: str) -> _ServerList | None:
+        """Return the servers to which a query goes, or None if the client is not allowed."""
         servers = self._servers_of(client)
         return self._authority if servers and any(map(query.is_in, self._zones)) else servers
 
     def _servers_of(self, client: str) -> _ServerList | None:
-        """None if the client may not ask."""
+        """Return the servers that resolve external names for a client, or None if the client is not allowed."""
         address = ipaddress.IPv4Address(client)
         return next((servers for network, servers in self._clients if address in network), None)
 
 
 async def _serve(datagrams: socket.socket, listener: socket.socket) -> None:
+    """Run the forwarder, with the rules that arrive on standard input.
+
+    The end of the input means that the controller has exited. UDP queries are then still answered for a while, until a
+    new forwarder has taken over.
+    """
     loop, controller = asyncio.get_running_loop(), asyncio.StreamReader(limit=2**20)
     await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(controller), sys.stdin)
     all_rules = (msgspec.json.decode(line, type=ForwardingRules) async for line in controller)
     if (first := await anext(all_rules, None)) is None:
         return
+
     forwarder = DnsForwarder(first)
     await loop.create_datagram_endpoint(lambda: forwarder, sock=datagrams)
     server = await asyncio.start_server(forwarder.serve_connection, sock=listener)
     async for rules in all_rules:
         forwarder.follow(rules)
-    server.close()  # the controller has ended, and its successor needs the port
+
+    # The controller has exited, and its successor will need the TCP port.
+    server.close()
     for _ in range(_LINGER_SECONDS):
         await asyncio.sleep(1)
         if not _is_free(datagrams.getsockname()):
             break
-    await asyncio.sleep(1)  # for the lookups that are under way
+    # Let the lookups in progress finish.
+    await asyncio.sleep(1)
 
 
 def _is_free(address: tuple[str, int]) -> bool:
-    """False once a successor listens there, or the host has lost the address."""
+    """Return whether the TCP port can be bound. It cannot once a successor listens, or the host has lost the
+    address.
+    """
     with socket.socket() as trial, contextlib.suppress(OSError):
         trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         trial.bind(address)

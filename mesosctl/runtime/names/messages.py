@@ -1,4 +1,7 @@
-"""The little that the forwarder and the probes must know of a DNS message (RFC 1035): its header and its question."""
+"""Parses and builds the header and the question of DNS messages (RFC 1035).
+
+That is all that the DNS forwarder and the health probes of mesos-names need. Records are passed on unparsed.
+"""
 
 from __future__ import annotations
 
@@ -27,6 +30,8 @@ class ResponseCode(IntEnum):
 
 
 class DnsHeader(NamedTuple):
+    """The header of a DNS message. The last four fields are the numbers of entries in its sections."""
+
     id: int
     flags: int
     questions: int = 1
@@ -48,19 +53,22 @@ class DnsHeader(NamedTuple):
 
     @property
     def is_referral(self) -> bool:
-        """The server neither knows the answer nor looks for it."""
+        """Whether this response has no answer because the server is neither authoritative nor recursive."""
         return self.code == ResponseCode.NOERROR and not (
             self.answers or self.flags & (_AUTHORITATIVE | _RECURSION_AVAILABLE | _TRUNCATED)
         )
 
 
 class DnsQuery(NamedTuple):
+    """A DNS query: the raw message, and the parsed parts of its one question."""
+
     message: bytes
     header: DnsHeader
     labels: tuple[bytes, ...]
-    """Of the name, in lower case."""
+    """The labels of the queried name, in lower case."""
     type: int
     question_end: int
+    """The offset in `message` at which the question ends."""
 
     def is_in(self, zone: str) -> bool:
         suffix = tuple(zone.encode().split(b"."))
@@ -73,7 +81,7 @@ class DnsQuery(NamedTuple):
         return header.is_response and header.id == self.header.id
 
     def error(self, code: ResponseCode) -> bytes:
-        """The response that has nothing but this code."""
+        """Return a response to this query that has the response code `code` and no records."""
         flags = _RESPONSE | _RECURSION_AVAILABLE | (self.header.flags & _RECURSION_DESIRED) | code
         return _HEADER.pack(*DnsHeader(self.header.id, flags)) + self.message[_HEADER.size : self.question_end]
 
@@ -83,7 +91,7 @@ def header_of(message: bytes) -> DnsHeader:
 
 
 def read_query(message: bytes) -> DnsQuery:
-    """Raises ValueError unless the message is a query with one question."""
+    """Parse a message. Raises ValueError unless it is a query with exactly one question."""
     try:
         header = header_of(message)
         labels, position = [], _HEADER.size
@@ -95,12 +103,14 @@ def read_query(message: bytes) -> DnsQuery:
         record_type, _ = _TYPE_AND_CLASS.unpack_from(message, position + 1)
     except (IndexError, struct.error):
         raise ValueError("the message is cut off") from None
+
     if header.is_response or header.questions != 1:
         raise ValueError("the message is not a query with one question")
     return DnsQuery(message, header, tuple(labels), record_type, question_end=position + 1 + _TYPE_AND_CLASS.size)
 
 
 def address_query(name: str) -> DnsQuery:
+    """Return a query for the A record of `name`, with a random id."""
     header = DnsHeader(id=secrets.randbits(16), flags=_RECURSION_DESIRED)
     labels = b"".join(bytes([len(label)]) + label.encode() for label in name.split("."))
     return read_query(_HEADER.pack(*header) + labels + b"\0" + _TYPE_AND_CLASS.pack(TYPE_A, _CLASS_INTERNET))

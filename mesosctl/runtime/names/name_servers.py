@@ -1,9 +1,12 @@
-"""Gets the answer to one query from a list of name servers. Messages pass unchanged, and nothing is cached.
+"""Resolves one DNS query through a list of upstream name servers, for the DNS forwarder of mesos-names.
 
-The C libraries differ, and a task must get what the better of them would get on the host. glibc keeps the order,
-because a later server may not know the company's names; musl asks all at once, and so never waits for one that is down.
-Here the next server is asked as soon as one has failed or is late, and a denial counts only once the servers before it
-have had their time.
+Messages are passed on unchanged, and nothing is cached. A task must do as well as it would with either C library on the
+host. glibc asks the servers in order, which matters because a later server may not know a company's internal names.
+musl asks all at once, so it never waits for a server that is down.
+
+This module combines the two. It asks the next server as soon as one has failed or is late. A positive answer is
+returned at once. A denial ("no such name or record") is returned only after the servers earlier in the list have had
+time to answer.
 """
 
 from __future__ import annotations
@@ -23,9 +26,9 @@ from mesosctl.runtime.names.messages import DnsQuery, ResponseCode
 log = logging.getLogger(__name__)
 
 LATE_SECONDS = 0.5
-"""After this time the next server is asked too."""
+"""If no reply has come after this time, the next server is asked as well."""
 DENIAL_SECONDS = 4.5
-"""How long a denial waits for earlier servers. Clients give up after five seconds."""
+"""How long a denial is held back to wait for earlier servers. Clients give up after five seconds."""
 LONGEST_SECONDS = 15.0
 _PROBE_SECONDS = 1.0
 _PROBES_UNTIL_SILENT = 2
@@ -45,6 +48,8 @@ class _ReplyKind(Enum):
 
 
 class NameServer:
+    """One upstream DNS server, and whether it is currently responding."""
+
     def __init__(self, address: str, port: int) -> None:
         self._address, self._port = address, port
         self._family = socket.AF_INET6 if ":" in address else socket.AF_INET
@@ -53,14 +58,14 @@ class NameServer:
         """It answers nothing at all, as opposed to being slow for some names."""
 
     async def ask(self, query: DnsQuery, transport: DnsTransport) -> bytes:
-        """Waits without a limit. A server that cannot be reached counts as one that answers SERVFAIL."""
+        """Send a query and return the reply, without a timeout. If the server is unreachable, return SERVFAIL."""
         try:
             return await (self._ask_by_udp(query) if transport is DnsTransport.UDP else self._ask_by_tcp(query))
         except (OSError, EOFError):
             return query.error(ResponseCode.SERVFAIL)
 
     def suspect(self) -> None:
-        """Find out whether it is silent, and if so, when it returns."""
+        """Start to probe the server in the background, because it was late with a reply."""
         if self._probing is None or self._probing.done():
             self._probing = keep_running(self._probe)
 
@@ -69,6 +74,7 @@ class NameServer:
             self._probing.cancel()
 
     async def _probe(self) -> None:
+        """Send test queries until one is answered. After several unanswered ones, the server counts as silent."""
         unanswered = 0
         while not await self._answers_probe():
             unanswered += 1
@@ -80,7 +86,10 @@ class NameServer:
         self.is_silent = False
 
     async def _answers_probe(self) -> bool:
-        """Every server can answer for `localhost`, or refuse it, without asking another."""
+        """Return whether the server replies in time to a query for `localhost`.
+
+        Every server can answer or refuse that query without asking another.
+        """
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(_PROBE_SECONDS):
                 await self.ask(messages.address_query("localhost"), DnsTransport.UDP)
@@ -88,13 +97,14 @@ class NameServer:
         return False
 
     async def _ask_by_udp(self, query: DnsQuery) -> bytes:
-        """Each query has a socket of its own, so a forged reply has to guess a random port."""
+        """Send a query over UDP. Each query gets its own socket, so that a forged reply must guess a random port."""
         loop = asyncio.get_running_loop()
         with socket.socket(self._family, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK) as connection:
             await loop.sock_connect(connection, (self._address, self._port))
             connection.send(query.message)
             while not query.is_answered_by(reply := await loop.sock_recv(connection, messages.LONGEST)):
-                await asyncio.sleep(0)  # a flood of other packets must not keep the loop to itself
+                # Yield to the event loop, so that a flood of unrelated packets cannot block it.
+                await asyncio.sleep(0)
             return reply
 
     async def _ask_by_tcp(self, query: DnsQuery) -> bytes:
@@ -106,7 +116,7 @@ class NameServer:
 
 
 async def read_message(reader: asyncio.StreamReader) -> bytes:
-    """Raises EOFError and OSError."""
+    """Read one length-prefixed DNS message from a TCP stream. Raises EOFError and OSError."""
     length = int.from_bytes(await reader.readexactly(2))
     return await reader.readexactly(length)
 
@@ -116,6 +126,7 @@ def write_message(writer: asyncio.StreamWriter, message: bytes) -> None:
 
 
 async def resolve(query: DnsQuery, transport: DnsTransport, servers: Sequence[NameServer]) -> bytes:
+    """Return the best reply of `servers` to a query, or SERVFAIL if none arrives in time."""
     lookup = _Lookup(query, transport, servers)
     try:
         async with asyncio.timeout(LONGEST_SECONDS):
@@ -127,6 +138,8 @@ async def resolve(query: DnsQuery, transport: DnsTransport, servers: Sequence[Na
 
 
 class _Lookup:
+    """The state of one query while it is sent to one server after another. Silent servers are asked last."""
+
     def __init__(self, query: DnsQuery, transport: DnsTransport, servers: Sequence[NameServer]) -> None:
         self._query, self._transport = query, transport
         self._servers = sorted(servers, key=lambda server: server.is_silent)
@@ -134,6 +147,7 @@ class _Lookup:
         self._started = time.monotonic()
 
     async def best_reply(self) -> bytes:
+        """Ask more and more servers until a reply can be returned. After a denial, no further server is asked."""
         while (reply := self._decision()) is None:
             has_denial = any(kind is _ReplyKind.DENIAL for kind, _ in self._replies())
             if len(self._attempts) < len(self._servers) and not has_denial:
@@ -147,7 +161,7 @@ class _Lookup:
             attempt.cancel()
 
     async def _wait(self) -> None:
-        """Until the next reply, or until it is late."""
+        """Wait for the next reply, at most `LATE_SECONDS`. If none comes, start probing the servers that are late."""
         pending = {attempt: server for server, attempt in self._attempts.items() if not attempt.done()}
         replied, _ = await asyncio.wait(pending, timeout=LATE_SECONDS, return_when=asyncio.FIRST_COMPLETED)
         if not replied and len(self._servers) > 1:
@@ -159,7 +173,10 @@ class _Lookup:
         return [(_kind_of(reply, self._query), reply) for reply in replies]
 
     def _decision(self) -> bytes | None:
-        """None while a better reply may come."""
+        """Return the reply for the client, or None while a better one may still come.
+
+        An answer is best, then a denial. A failure is returned only when all servers have failed.
+        """
         replies = self._replies()
         for kind, reply in replies:
             if kind is _ReplyKind.ANSWER:
@@ -171,7 +188,7 @@ class _Lookup:
         return replies[0][1] if have_all_failed else None
 
     def _awaits_earlier_server(self) -> bool:
-        """Whether a server before the first that denied may still answer in time."""
+        """Return whether a server that was asked before the first denying one may still answer in time."""
         if time.monotonic() - self._started >= DENIAL_SECONDS:
             return False
         for server, attempt in self._attempts.items():
@@ -189,7 +206,8 @@ def _kind_of(reply: bytes, query: DnsQuery) -> _ReplyKind:
         return _ReplyKind.FAILURE
     if header.code == ResponseCode.NXDOMAIN:
         return _ReplyKind.DENIAL
-    # Most names have no IPv6 address, and clients wait for that reply although they have the other.
+    # An empty reply for AAAA counts as an answer, so that it is not held back. Most names have no IPv6 address, and
+    # clients wait for that reply even when they already have the IPv4 address.
     if header.answers or header.is_truncated or query.type == messages.TYPE_AAAA:
         return _ReplyKind.ANSWER
     return _ReplyKind.DENIAL

@@ -1,4 +1,8 @@
-"""Work inside the namespaces of tasks, by system calls of a thread that ends afterwards. No program runs there."""
+"""Runs code inside the Linux namespaces of tasks, for mesos-names.
+
+The service uses this to mount its resolv.conf into running tasks, and to probe DNS from the network of a container. No
+program is executed there. A short-lived thread enters the namespace with setns(2) and makes the system calls.
+"""
 
 from __future__ import annotations
 
@@ -26,9 +30,10 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 def mount_resolv_conf(run_dir: str, *, serving: bool) -> None:
-    """Give running command tasks our resolv.conf, or the host's own.
+    """Mount the service's resolv.conf into all running non-Docker tasks if `serving`, and unmount it otherwise.
 
-    The kernel detaches ours whenever the host renames a new file over its own, as NetworkManager and dhclient do.
+    This must be repeated whenever the host renames a new file over its own resolv.conf, as NetworkManager and dhclient
+    do, because the kernel then detaches the mount.
     """
     folder = Path(run_dir, published.FOLDER).resolve()
     ours = str(folder / published.HOST_FILE)
@@ -53,7 +58,10 @@ def mount_resolv_conf(run_dir: str, *, serving: bool) -> None:
 
 
 def in_containers(work: Callable[[], T]) -> Iterator[T]:
-    """The results of `work` in the network of each Docker container that has its own, unless it raises OSError."""
+    """Call `work` in the network namespace of each Docker container that has one, and yield the results.
+
+    A container is skipped if `work` raises OSError there.
+    """
     for path in _DOCKER_NETWORKS.glob("????????????"):
         with contextlib.suppress(OSError):
             with path.open("rb") as namespace:
@@ -62,10 +70,15 @@ def in_containers(work: Callable[[], T]) -> Iterator[T]:
 
 
 def _marked_namespaces(folder: Path) -> Iterable[int]:
-    """Descriptors of the tasks' mount namespaces, without those that a task has created in its own user namespace."""
+    """Yield a file descriptor for the mount namespace of each task. It is valid until the next one is requested.
+
+    A task's namespace is recognized by having `folder` mounted. Namespaces that a task has created within a user
+    namespace of its own are skipped.
+    """
     seen, users = {os.stat("/proc/self/ns/mnt").st_ino}, os.stat("/proc/self/ns/user")
     for process in Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError), (process / "ns" / "mnt").open("rb") as namespace:  # it may have ended
+        # The process may have exited in the meantime.
+        with contextlib.suppress(OSError), (process / "ns" / "mnt").open("rb") as namespace:
             if (inode := os.fstat(namespace.fileno()).st_ino) in seen:
                 continue
             is_marked = f" {folder} ".encode() in (process / "mountinfo").read_bytes()
@@ -77,8 +90,11 @@ def _marked_namespaces(folder: Path) -> Iterable[int]:
 
 
 def _inside(namespace: int, work: Callable[[], T]) -> T:
+    """Call `work` in a new thread that has entered the namespace with this file descriptor, and return the result."""
+
     def enter() -> T:
-        _call(_libc.unshare(_CLONE_FS))  # a thread that shares its root directory cannot change its mounts
+        # A thread cannot enter a mount namespace while it shares its root directory with other threads.
+        _call(_libc.unshare(_CLONE_FS))
         _call(_libc.setns(namespace, 0))
         return work()
 

@@ -1,4 +1,8 @@
-"""Finds out whether tasks can use the resolver and the VIPs, and repairs the routes and rules that they need."""
+"""Checks that tasks can reach the DNS resolver and the virtual IPs (VIPs) of mesos-names, and repairs the network.
+
+The service's controller calls `NetworkWatch.check_and_repair` every few seconds. It runs the tests in `probes`,
+restores missing routes and firewall rules with the service's network script, and keeps the results for the status file.
+"""
 
 from __future__ import annotations
 
@@ -19,8 +23,10 @@ _REPAIR_SECONDS = 10
 
 
 class NetworkWatch:
+    """The latest results of the network probes."""
+
     def __init__(self, settings: NamesSettings, script: Path) -> None:
-        """`script`: the one with which the unit creates the network."""
+        """`script` is the shell script with which the service's systemd unit creates the network."""
         self._settings, self._script = settings, script
         self._has_routes = self._vip_answers = True
         self._containers = ContainerReach.UNKNOWN
@@ -32,7 +38,7 @@ class NetworkWatch:
         return self._containers is not ContainerReach.NOTHING
 
     def findings(self) -> Iterator[NamesFinding]:
-        """The gravest first."""
+        """Yield the problems that the last check found, the most serious first."""
         address, vips = self._settings.address, self._settings.vip_network
         if not self._has_routes:
             yield NamesFinding(NamesTrouble.ROUTE, f"the routes to {address} and {vips} cannot be restored")
@@ -48,15 +54,22 @@ class NetworkWatch:
             yield NamesFinding(NamesTrouble.CONTAINER_VIPS, f"containers cannot reach the VIPs in {vips}")
 
     async def look(self, bridge_networks: Sequence[str], *, has_vips: bool) -> None:
-        """Raises FileNotFoundError if the namespace is gone: HAProxy has to restart in another."""
+        """Restore missing routes, and probe the resolver and the VIPs from the host and from Docker containers.
+
+        Raises FileNotFoundError if the VIPs' network namespace is gone, because HAProxy must then be restarted in a new
+        one.
+        """
         namespace = self._settings.namespace
         if namespace and not os.path.exists(f"/run/netns/{namespace}"):
             raise FileNotFoundError(f"the network namespace {namespace} has been deleted")
+
         await self._keep_routes()
-        # Without its route, a probe could leave the host.
+
+        # An address is probed only if its route exists. Otherwise the probe could leave the host.
         self.resolver_answers = probes.has_address(self._settings) and await self._passes(probes.resolver_answers)
         can_try_vip = has_vips and self._has_routes
         self._vip_answers = not can_try_vip or await self._passes(probes.vip_answers)
+
         self._bridge_is_cut_off = bool(namespace) and probes.bridge_is_cut_off()
         if namespace and self.resolver_answers:
             await self._look_from_containers(bridge_networks, with_vip=can_try_vip and self._vip_answers)
@@ -75,17 +88,20 @@ class NetworkWatch:
         self._has_routes = probes.has_routes(self._settings)
 
     async def _look_from_containers(self, bridge_networks: Sequence[str], *, with_vip: bool) -> None:
+        """Find out what bridge containers can reach. If they reach nothing, repair the network and probe again."""
         reach = await asyncio.to_thread(probes.reach_of_containers, self._settings, bridge_networks, with_vip=with_vip)
         if reach is ContainerReach.NOTHING:
             await self._repair()
             reach = await asyncio.to_thread(
                 probes.reach_of_containers, self._settings, bridge_networks, with_vip=with_vip
             )
-        # Without a container nothing is learnt, and the next one must not get a resolver that it cannot reach.
+
+        # UNKNOWN means that there was no container to probe from. It must not replace NOTHING, or the next container
+        # would be given a resolver that it cannot reach.
         if reach is not ContainerReach.UNKNOWN or self._containers is not ContainerReach.NOTHING:
             self._containers = reach
 
     async def _repair(self) -> None:
-        """The next probe shows whether it has worked."""
+        """Run the network script to restore routes and firewall rules. The next probe shows whether it worked."""
         repair = await asyncio.create_subprocess_exec("timeout", str(_REPAIR_SECONDS), "sh", self._script, "repair")
         await repair.wait()

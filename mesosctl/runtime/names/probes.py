@@ -1,4 +1,9 @@
-"""Probes the resolver and a VIP as a task would, from this host and from containers. No app is contacted."""
+"""Health probes for the DNS resolver and the virtual IPs (VIPs) of mesos-names.
+
+They make the requests that a task would make, from the host and from inside Docker containers. No app is contacted: the
+VIP probe goes to a special address at which HAProxy itself answers. `network_watch` runs these blocking functions and
+acts on the results.
+"""
 
 from __future__ import annotations
 
@@ -17,14 +22,16 @@ from mesosctl.runtime.names.settings import NamesSettings
 from mesosctl.runtime.names.vips import probe_address
 
 _ATTEMPTS, _SECONDS, _PAUSE_SECONDS = 3, 1.0, 0.1
-"""A packet may be lost, or the host busy."""
+"""A probe is tried several times, because a packet may be lost or the host may be busy."""
 _CONTAINERS = 2
 _DEFAULT_BRIDGE = Path("/sys/class/net/docker0")
 _HAS_NO_NETWORK = (errno.ENETUNREACH, errno.EPERM)
-"""Errors in a container without a network, or with a firewall of its own."""
+"""The errors that occur in a container that has no network, or has a firewall of its own."""
 
 
 class ContainerReach(Enum):
+    """What the containers on Docker's bridges can reach, from worst to best."""
+
     UNKNOWN = auto()
     """No container is on one of Docker's bridges."""
     NOTHING = auto()
@@ -33,12 +40,16 @@ class ContainerReach(Enum):
 
 
 def has_address(settings: NamesSettings) -> bool:
-    """Whether the resolver's address is one of this host."""
+    """Return whether the resolver's address is assigned to this host."""
     return not settings.namespace or routing.source_for(settings.address) == settings.address
 
 
 def has_routes(settings: NamesSettings) -> bool:
-    """Whether the VIPs are reached by our link, and their traffic would stay on the host if the link went down."""
+    """Return whether the host has both routes that the VIPs need.
+
+    One sends their traffic over the service's link. The other, a wider reject route, keeps that traffic from leaving
+    the host if the link goes down.
+    """
     if not settings.namespace:
         return True
     whole_network = IPv4Network(settings.vip_network).supernet()
@@ -51,12 +62,15 @@ def resolver_answers(settings: NamesSettings) -> bool:
 
 
 def vip_answers(settings: NamesSettings) -> bool:
-    """Only to be called while the host `has_routes`."""
+    """Return whether HAProxy answers at the probe VIP. Call this only if `has_routes` is true."""
     return _succeeds(_ask_vip, settings)
 
 
 def bridge_is_cut_off() -> bool:
-    """Whether docker0 has containers but no network. `reach_of_containers` would not know them as Docker's."""
+    """Return whether docker0 has containers attached, but has lost its IP network.
+
+    This needs a separate check, because `probe_from_containers` would not recognize those containers as Docker's.
+    """
     try:
         socket.if_nametoindex(_DEFAULT_BRIDGE.name)  # /sys may show another network namespace
         has_containers = any((_DEFAULT_BRIDGE / "brif").iterdir())
@@ -67,7 +81,10 @@ def bridge_is_cut_off() -> bool:
 
 
 def reach_of_containers(settings: NamesSettings, bridge_networks: Sequence[str], *, with_vip: bool) -> ContainerReach:
-    """The best of a few on Docker's bridges, because one may be in a network that is closed on purpose."""
+    """Probe from a few containers on Docker's bridges, and return the best result.
+
+    The best one counts because a container may be in a network that is isolated on purpose.
+    """
 
     def probe() -> ContainerReach:
         source = routing.source_for(settings.address)
@@ -84,7 +101,7 @@ def reach_of_containers(settings: NamesSettings, bridge_networks: Sequence[str],
 
 
 def _succeeds(attempt: Callable[[NamesSettings], bool], settings: NamesSettings) -> bool:
-    """Raises OSError if nothing can be sent from this network."""
+    """Return whether one of several tries of `attempt` succeeds. Raises OSError if this network cannot send at all."""
     for _ in range(_ATTEMPTS):
         try:
             if attempt(settings):

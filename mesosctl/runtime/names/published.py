@@ -1,6 +1,7 @@
-"""The folder through which the names service tells the agent how tasks resolve names.
+"""The files through which mesos-names, the service for DNS names, tells the agent how tasks should resolve names.
 
-Its files are mounted into running tasks, so they are only ever changed in place.
+The service writes them (see `resolv_conf`), and the agent mounts them into tasks. Because they are mounted, they are
+only ever changed in place, never replaced.
 """
 
 from __future__ import annotations
@@ -12,23 +13,28 @@ import msgspec
 RESOLV_CONF = "/etc/resolv.conf"
 RUN_DIR = "/run/mesos-names"
 FOLDER = "tasks"
-"""In the service's `run_dir`. Mounted onto itself, it marks the mount namespace of a task."""
+"""The folder with the files, in the service's `run_dir`.
+
+In a task's mount namespace it is mounted onto itself, which lets the service recognize that namespace.
+"""
 HOST_FILE, BRIDGE_FILE = "host.conf", "bridge.conf"
-"""resolv.conf for tasks in the host's network, and for those in another."""
+"""The resolv.conf for tasks that use the host's network, and the one for tasks in a network of their own."""
 SERVING = "serving"
-"""Exists while the resolver answers."""
+"""A file that exists only while the service's resolver answers."""
 SERVERS_FILE = "servers"
-"""The resolver and its fallbacks, for containers that need Docker's own resolv.conf."""
+"""A file with the addresses of the resolver and its fallbacks, for containers whose resolv.conf Docker must write."""
 
 
 class ContainerResolver(msgspec.Struct, frozen=True):
+    """The paths of the two resolv.conf files, and the DNS servers for containers that can use neither."""
+
     host_file: str
     bridge_file: str
     servers: tuple[str, ...]
 
 
 def container_resolver() -> ContainerResolver | None:
-    """None if this host has no names."""
+    """Return the DNS settings for Docker containers, or None if this host does not run mesos-names."""
     folder = Path(RUN_DIR, FOLDER)
     try:
         servers = tuple((folder / SERVERS_FILE).read_text().split())

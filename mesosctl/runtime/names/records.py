@@ -1,4 +1,8 @@
-"""The DNS records of the cluster, as mesos-dns has them. Each part comes from a decoded struct or is an IP address."""
+"""Builds the cluster's DNS records: A, AAAA and SRV records for apps, virtual IPs (VIPs), masters and agents.
+
+The names follow the scheme of Mesos-DNS. The records end up in unbound's configuration unescaped, which is safe because
+every part comes from a validated struct or is an IP address.
+"""
 
 from __future__ import annotations
 
@@ -10,19 +14,24 @@ from mesosctl.shared.marathon_model.names_trouble import PROBE_NAME
 
 ZONES = ("mesos", "l4lb.thisdcos.directory")
 TTL = 1
-"""Seconds. Asking again is cheap, because the resolver is on the same host."""
+"""The TTL in seconds. It can be this short because the resolver runs on the same host as its clients."""
 
 Records = dict[str, frozenset[str]]
-"""By name, the type and the data of each record: `A 192.0.2.1`."""
+"""For each name, its records as type and data, such as `A 192.0.2.1`."""
 AddressOf = Callable[[str], str]
-"""Gives the IP address of a host, or "" if it is not known."""
+"""A function that returns the IP address of a host, or "" if it is not known."""
 Leader = tuple[str, int] | None
+"""The host and port of a leader, or None if none is known."""
 
 _AGENT_DOMAIN = "marathon.slave.mesos"
 
 
 def of_app(app: NamedApp, address_of: AddressOf) -> Records:
-    """A task always has its agent's address, so the `.slave` forms are the same."""
+    """Return the address and SRV records of an app and its tasks. Tasks on unresolved hosts are left out.
+
+    The records under `marathon.slave.mesos` equal those under `marathon.mesos`, because a task always has its agent's
+    address.
+    """
 
     def pairs(domain: str) -> Iterator[tuple[str, str]]:
         for task in app.tasks:
@@ -40,18 +49,21 @@ def of_app(app: NamedApp, address_of: AddressOf) -> Records:
 
 
 def of_cluster(settings: NamesSettings, master: Leader, marathon: Leader, address_of: AddressOf) -> Records:
+    """Return the records for the masters, the agents, the leading master and the leading Marathon."""
     hosts = [
         *(("master.mesos", host) for host in settings.masters),
         *((f"master{number}.mesos", host) for number, host in enumerate(settings.masters)),
         *(("slave.mesos", host) for host in settings.agents),
     ]
     services = [("_slave._tcp.mesos", _service("slave.mesos", settings.agent_port))]
+
     if master:
         hosts.append(("leader.mesos", master[0]))
         services += [(f"_leader._{protocol}.mesos", _service("leader.mesos", master[1])) for protocol in ("tcp", "udp")]
     if marathon:
         hosts.append((DOMAIN, marathon[0]))
         services.append((f"_framework._tcp.{DOMAIN}", _service(DOMAIN, marathon[1])))
+
     return _collect((*((name, _address(address_of(host))) for name, host in hosts if address_of(host)), *services))
 
 
@@ -60,6 +72,7 @@ def of_vips(addresses: Mapping[str, str]) -> Records:
 
 
 def of_probe(address: str) -> Records:
+    """Return the record for the VIP that exists only for health probes."""
     return _collect([(PROBE_NAME, _address(address))])
 
 
@@ -72,7 +85,10 @@ def _service(target: str, port: int) -> str:
 
 
 def _collect(pairs: Iterable[tuple[str, str]]) -> Records:
-    """Without names that have a label which is too long; the underscore of a service can make it so."""
+    """Group (name, data) pairs by name, and drop names with a label of more than 63 characters.
+
+    The underscore that an SRV name adds can make a valid label too long.
+    """
     records: dict[str, set[str]] = {}
     for name, data in pairs:
         records.setdefault(name, set()).add(data)

@@ -1,4 +1,9 @@
-"""Reads how the host resolves names, and writes the resolv.conf of tasks: our resolver, or else the host's servers."""
+"""Reads the DNS configuration of the host and of Docker, and writes the resolv.conf files that tasks use.
+
+This is part of mesos-names, the service for the cluster's DNS names. While its resolver works, the files point tasks to
+that resolver. Otherwise they list the servers that tasks would use without the service. There is one file for tasks in
+the host's network, and one for containers on a Docker bridge.
+"""
 
 from __future__ import annotations
 
@@ -15,18 +20,24 @@ from mesosctl.runtime.names import published, routing
 from mesosctl.runtime.names.settings import NamesSettings
 
 UPLINK_FILES = ("/run/systemd/resolve/resolv.conf", "/run/NetworkManager/no-stub-resolv.conf")
-"""They have the servers behind a resolver on loopback, which a bridge container cannot reach."""
+"""The files that list the real servers behind a local stub resolver, which bridge containers cannot reach."""
 _DEFAULT_BRIDGE = "docker0"
 _BRIDGE = re.compile(r"docker_gwbridge|br-[0-9a-f]{12}")
 
 
 class ResolvConf(NamedTuple):
+    """The content of a resolv.conf file."""
+
     servers: tuple[str, ...] = ()
     search: tuple[str, ...] = ()
     options: tuple[str, ...] = ()
 
     def through(self, resolver: str) -> ResolvConf:
-        """Without fallbacks: musl asks all servers at once, and would believe one that denies our names first."""
+        """Return a copy that has `resolver` as its only server.
+
+        There must be no fallback servers. musl asks all servers at once, and would believe one that is quicker to deny
+        the cluster's names.
+        """
         return self._replace(servers=(resolver,))
 
     def text(self) -> str:
@@ -40,25 +51,30 @@ class ResolvConf(NamedTuple):
 
 
 class HostDns(NamedTuple):
-    """How tasks would resolve names without us."""
+    """How tasks would resolve names without this service: `host` in the host's network, `bridge` on Docker's
+    bridges.
+    """
 
     host: ResolvConf
     bridge: ResolvConf
     engine_has_servers: bool
-    """Docker's `dns` setting: containers must not get the answers of the host's servers."""
+    """Whether Docker's `dns` setting lists servers. Containers must then not get the answers of the host's servers."""
     bridge_networks: tuple[str, ...]
     knows_default_bridge: bool
-    """False if the engine's command line names another one, whose containers the resolver would refuse."""
+    """Whether Docker's default bridge was found.
+
+    It is not if the engine's command line selects another bridge. The resolver would refuse the containers on that one.
+    """
 
     def servers_by_client(self, resolver: str) -> dict[str, tuple[str, ...]]:
-        """The networks that may ask the resolver, each with the servers that get its other names."""
+        """Return the networks that may query the resolver, each with the servers that resolve its external names."""
         own_network = "127.0.0.0/8" if ipaddress.ip_address(resolver).is_loopback else f"{resolver}/32"
         for_containers = self.bridge.servers if self.engine_has_servers else self.host.servers
         return {own_network: self.host.servers} | dict.fromkeys(self.bridge_networks, for_containers)
 
 
 def parse(text: str, own: str) -> ResolvConf:
-    """Without our `own` address: forwarding to it would be a loop."""
+    """Parse a resolv.conf. The resolver's `own` address is left out, because forwarding to it would be a loop."""
     servers, search, options = list[str](), list[str](), list[str]()
     for key, *values in filter(None, (re.split("[#;]", line)[0].split() for line in text.splitlines())):
         if key == "nameserver":
@@ -71,6 +87,7 @@ def parse(text: str, own: str) -> ResolvConf:
 
 
 def _addresses(texts: Iterable[str], own: str) -> Iterator[str]:
+    """Yield those of `texts` that are valid IP addresses, except `own`."""
     for text in texts:
         with contextlib.suppress(ValueError):
             if text != own:
@@ -85,13 +102,14 @@ def _read(path: str) -> str:
 
 
 def _routable(conf: ResolvConf) -> ResolvConf:
+    """Return a copy with only the servers that a bridge container can reach: IPv4, and not on loopback."""
     addresses = map(ipaddress.ip_address, conf.servers)
     routable = (address for address in addresses if address.version == 4 and not address.is_loopback)
     return conf._replace(servers=tuple(map(str, routable)))
 
 
 def _read_engine(settings: NamesSettings) -> tuple[ResolvConf, str]:
-    """What Docker's daemon.json sets for containers, and the name of its default bridge."""
+    """Return the DNS settings for containers in Docker's daemon.json, and the name of the default bridge."""
     try:
         engine = json.loads(_read(settings.docker_settings) or "{}")
         servers, search, options = (tuple(map(str, engine.get(key) or ())) for key in ("dns", "dns-search", "dns-opts"))
@@ -102,17 +120,24 @@ def _read_engine(settings: NamesSettings) -> tuple[ResolvConf, str]:
 
 
 def read_host(settings: NamesSettings) -> HostDns:
+    """Read the host's resolv.conf, Docker's settings and the routes, and return how tasks would resolve names.
+
+    Bridge containers get Docker's DNS settings where it has any, and otherwise inherit those of the host.
+    """
     host = parse(_read(settings.resolv_conf), settings.address)
     uplinks = (parse(_read(path), settings.address) for path in UPLINK_FILES)
     inherited = next((conf for conf in map(_routable, (host, *uplinks)) if conf.servers), _routable(host))
+
     engine, default_bridge = _read_engine(settings)
     bridges = [
         route
         for route in routing.read_table()
         if route.is_direct and (route.device == default_bridge or _BRIDGE.fullmatch(route.device))
     ]
+
     return HostDns(
-        host=host._replace(servers=host.servers or ("127.0.0.1",)),  # as the C libraries do
+        # Without any server, the C libraries use 127.0.0.1.
+        host=host._replace(servers=host.servers or ("127.0.0.1",)),
         bridge=ResolvConf(
             servers=engine.servers or inherited.servers,
             search=engine.search or inherited.search,
@@ -125,18 +150,24 @@ def read_host(settings: NamesSettings) -> HostDns:
 
 
 def publish(settings: NamesSettings, dns: HostDns, *, serving: bool, reachable: bool) -> None:
-    """Write the files of tasks. `reachable`: whether bridge containers can reach the resolver. Raises OSError."""
+    """Write the tasks' resolv.conf files and the other files that `published` describes. Raises OSError.
+
+    `serving` is whether the resolver answers, and `reachable` is whether bridge containers can reach it.
+    """
     folder, resolver = Path(settings.run_dir, published.FOLDER), settings.address
     for_host = dns.host.through(resolver) if serving else dns.host
     for_bridge = dns.bridge.through(resolver) if serving and reachable and dns.knows_default_bridge else dns.bridge
     with_fallbacks = (resolver, *dns.bridge.servers) if reachable else dns.bridge.servers
+
     files = {
         published.HOST_FILE: for_host.text(),
         published.BRIDGE_FILE: for_bridge.text(),
-        f"{published.HOST_FILE}.stopped": dns.host.text(),  # the unit copies these if this process is killed
+        # If this process is killed, the systemd unit copies the `.stopped` files over the others.
+        f"{published.HOST_FILE}.stopped": dns.host.text(),
         f"{published.BRIDGE_FILE}.stopped": dns.bridge.text(),
         published.SERVERS_FILE: " ".join(with_fallbacks),
     }
+
     folder.mkdir(exist_ok=True)
     for name, text in files.items():
         _overwrite(folder / name, text.encode())
@@ -147,7 +178,11 @@ def publish(settings: NamesSettings, dns: HostDns, *, serving: bool, reachable: 
 
 
 def _overwrite(path: Path, content: bytes) -> None:
-    """Replace the content of a mounted file. A reader never finds it empty, or with the end of the old content."""
+    """Replace a file's content in place, as a mounted file requires.
+
+    The new content is first padded to the old length, so a reader never sees an empty file or leftovers of the old
+    content.
+    """
     with open(os.open(path, os.O_RDWR | os.O_CREAT, 0o644), "r+b", buffering=0) as file:
         if (old := file.read()) != content:
             os.pwrite(file.fileno(), content.ljust(len(old), b"\n"), 0)

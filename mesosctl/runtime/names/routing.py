@@ -1,4 +1,4 @@
-"""Reads the host's routes. Nothing here sends a packet."""
+"""Reads the kernel's IPv4 routes, so that mesos-names can check its network. Nothing here sends a packet."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ class KernelRoute(NamedTuple):
 
     @property
     def is_direct(self) -> bool:
-        """The network is on the link."""
+        """Whether the network is directly attached to the device, without a gateway."""
         return self.network.prefixlen > 0 and not self.flags & (_RTF_GATEWAY | _RTF_REJECT)
 
 
 def read_table() -> list[KernelRoute]:
-    """The main table."""
+    """Return the routes in the kernel's main table."""
     routes = []
     for line in Path("/proc/net/route").read_text(errors="replace").splitlines()[1:]:
         device, destination, _gateway, flags, _references, _use, _metric, mask, *_ = line.split()
@@ -37,7 +37,10 @@ def read_table() -> list[KernelRoute]:
 
 
 def source_for(destination: str) -> str:
-    """The address from which this thread would send, after all rules and tables; "" if there is no route."""
+    """Return the source address that this thread would use to reach `destination`, or "" if there is no route.
+
+    The kernel decides this, so all routing rules and tables are taken into account.
+    """
     with socket.socket(type=socket.SOCK_DGRAM) as connection:
         try:
             connection.connect((destination, 1))

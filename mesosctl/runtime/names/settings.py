@@ -1,4 +1,8 @@
-"""The file of settings, which the toolkit writes. The hosts and the login are read again when it changes."""
+"""The settings of mesos-names, the service on each agent host that serves DNS names and virtual IPs (VIPs) for apps.
+
+mesosctl writes them to a JSON file. When the file changes, the service applies new hosts and credentials without a
+restart.
+"""
 
 from __future__ import annotations
 
@@ -7,25 +11,31 @@ import msgspec
 
 class NamesSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
     marathons: tuple[str, ...]
-    """URLs."""
+    """The URLs of the Marathon servers."""
     login: str = ""
-    """`name:password`."""
+    """The credentials for Marathon, as `name:password`."""
     authorities: str = ""
-    """That verify Marathon, as PEM."""
+    """The CA certificates that verify Marathon, as PEM."""
     masters: tuple[str, ...] = ()
     agents: tuple[str, ...] = ()
     agent_port: int = 5051
     work_dir: str
-    """Keeps the last names for the next start."""
+    """The directory in which the last known names are stored for the next start."""
     run_dir: str
-    """For the configurations and sockets of unbound and HAProxy, the files of tasks, and `status.json`."""
+    """The directory for the configurations and sockets of unbound and HAProxy, the tasks' resolv.conf and
+    `status.json`.
+    """
     address: str
-    """Of the resolver."""
+    """The IP address of the DNS resolver that tasks use."""
     port: int = 53
-    """Of the resolver, and of the host's name servers."""
+    """The DNS port, both of the resolver and of the host's name servers."""
     vip_network: str
+    """The IPv4 network from which VIPs get their addresses."""
     namespace: str = ""
-    """The network namespace in which VIPs listen, and the name of the host's link to it. "": the host's own."""
+    """The network namespace in which the VIPs listen, which is also the name of the host's link to it.
+
+    If empty, they listen in the host's own namespace.
+    """
     resolv_conf: str = "/etc/resolv.conf"
     docker_settings: str = "/etc/docker/daemon.json"
     unbound: str = "/usr/sbin/unbound"

@@ -1,4 +1,8 @@
-"""Routes our domains to our link in systemd-resolved: with nss-resolve, programs do not read resolv.conf."""
+"""Tells systemd-resolved to send queries for the cluster's domains to the resolver of mesos-names.
+
+This is needed because programs on a host with nss-resolve ask systemd-resolved directly, and ignore resolv.conf. The
+domains are registered on the network link that the service creates.
+"""
 
 from __future__ import annotations
 
@@ -24,13 +28,17 @@ shift 2
 resolvectl domain "$link" "$@" && resolvectl default-route "$link" no && resolvectl dnssec "$link" no &&
     resolvectl dnsovertls "$link" no && resolvectl dns "$link" "$address"
 """
-"""The server is last: before the domains are set, it would get all names, and forward them back."""
+"""The shell program that registers the domains.
+
+It sets the DNS server last. Without the domains, the resolver would get queries for all names, and would forward them
+back to systemd-resolved.
+"""
 
 
 class DomainRegistration:
-    """Tells systemd-resolved which domains are ours, whenever it lacks them.
+    """Registers the cluster's domains with systemd-resolved, and does so again whenever it has lost them.
 
-    It forgets them with our link, with its own files, and after a `resolvectl revert`.
+    That happens when the service's link or resolved's own state files are deleted, and after `resolvectl revert`.
     """
 
     def __init__(self, settings: NamesSettings) -> None:
@@ -39,6 +47,9 @@ class DomainRegistration:
         self._refusal = ""
 
     async def run(self) -> None:
+        """Check the registration every few seconds, forever. A failure is reported once it has happened twice in a
+        row.
+        """
         was_refused = False
         while True:
             complaint = await self._register() if self._is_needed() else ""
@@ -56,6 +67,7 @@ class DomainRegistration:
             yield NamesFinding(NamesTrouble.SYSTEMD_RESOLVED, message)
 
     def _is_needed(self) -> bool:
+        """Return whether systemd-resolved is present, and lacks the domains or the server for the service's link."""
         if not self._link or not _RUN_DIR.exists():
             return False
 
@@ -67,7 +79,7 @@ class DomainRegistration:
         return not {self._address, *_DOMAINS} <= set(state_of_link.replace("=", " ").split())
 
     async def _register(self) -> str:
-        """Returns the error message, or "" on success. It does nothing while systemd-resolved is inactive."""
+        """Register the domains, and return an error message, or "" on success. Does nothing if resolved is inactive."""
         command = ("timeout", "10", "sh", "-c", _REGISTER, "sh", self._link, self._address, *_DOMAINS)
         process = await asyncio.create_subprocess_exec(*command, stderr=asyncio.subprocess.PIPE)
         _, complaint = await process.communicate()

@@ -1,4 +1,8 @@
-"""The unbound process. It answers our names from local data, on loopback, where the forwarder asks it."""
+"""Runs unbound as the DNS server for the cluster's own names, and keeps its records up to date.
+
+unbound listens on a loopback address, where only the forwarder of mesos-names queries it, and answers from local data.
+Small updates are sent over its control socket. Large ones rewrite its configuration and reload it.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ ADDRESS = "127.0.53.53"
 CONFIGURATION = "unbound.conf"
 _BATCH = 500
 _MOST_CHANGES = 5000
-"""For more names, a reload is quicker."""
+"""If more names than this are added or removed, a reload is quicker than individual commands."""
 _END_OF_LIST = "\x04"
 _POLL_SECONDS = 0.02
 
@@ -28,7 +32,7 @@ class UnboundError(Exception):
 
 
 def _server(settings: NamesSettings) -> str:
-    """`refuse_non_local` keeps it from asking any other server."""
+    """Return unbound's configuration without the records. `refuse_non_local` keeps it from asking other servers."""
     zones = "".join(
         f'  local-zone: "{zone}." static\n  local-data: "{zone}. {TTL} SOA mesos. root.mesos. 1 60 60 60 {TTL}"\n'
         for zone in ZONES
@@ -64,6 +68,8 @@ def _lines(records: Records) -> Iterator[str]:
 
 
 class Unbound:
+    """The unbound process, and the records that it was last given."""
+
     def __init__(self, settings: NamesSettings) -> None:
         self._settings = settings
         self._folder = Path(settings.run_dir)
@@ -77,7 +83,7 @@ class Unbound:
         return self._process is not None and self._process.returncode is not None
 
     async def serve(self, records: Records) -> None:
-        """Start unbound, or bring it up to date. Raises UnboundError and OSError."""
+        """Make unbound serve exactly these records, starting it if necessary. Raises UnboundError and OSError."""
         can_change = self._has_records and len(records.keys() ^ self._records.keys()) <= _MOST_CHANGES
         self._has_records = False
         if can_change:
@@ -89,17 +95,21 @@ class Unbound:
     def stop(self) -> None:
         if self._process:
             with contextlib.suppress(ProcessLookupError):
-                self._process.send_signal(signal.SIGKILL)  # it has no state, and may hang
+                # unbound has no state to save, and it might hang on a gentler signal.
+                self._process.send_signal(signal.SIGKILL)
 
     async def _load(self, records: Records) -> None:
+        """Write the configuration with all records, start or reload unbound, and wait until it answers."""
         data = "".join(f'  local-data: "{line}"\n' for line in _lines(records))
         write_atomically(self._folder / CONFIGURATION, (_server(self._settings) + data).encode())
+
         if self._process:
             await self._tell("reload")
         else:
             command = (self._settings.unbound, "-d", "-c", self._folder / CONFIGURATION)
             (self._folder / "unbound.sock").unlink(missing_ok=True)
             self._process = await asyncio.create_subprocess_exec(*command)
+
         for _ in range(round(START_SECONDS / _POLL_SECONDS)):
             with contextlib.suppress(FileNotFoundError, ConnectionError):
                 return await self._tell("status")
@@ -109,34 +119,45 @@ class Unbound:
         raise UnboundError("unbound did not start; its messages are in the log")
 
     async def _change(self, records: Records) -> None:
-        """unbound can only remove all records of a name. Meanwhile a view has those that stay, so that no client is
-        told that the name does not exist."""
+        """Send unbound only the differences between its current records and `records`.
+
+        unbound cannot remove one record of a name, only all of them. A name that loses a record is therefore removed
+        and added again. In between, the view "changing" serves its new records, so that no client is told that the name
+        does not exist.
+        """
         old = self._records
         changed = {name: data for name, data in records.items() if data is not old.get(name)}
         shrunk = {name: data for name, data in changed.items() if not old.get(name, data) <= data}
         added = {name: data - old.get(name, frozenset()) for name, data in changed.items()}
+
         if shrunk:
             for zone in ZONES:
                 await self._tell(f"view_local_zone changing {zone} transparent")
             await self._tell_each("view_local_datas changing", _lines(shrunk))
+
         await self._tell_each("local_datas_remove", [*shrunk, *old.keys() - records.keys()])
         await self._tell_each("local_datas", _lines(added | shrunk))
+
         if shrunk:
             for zone in ZONES:
                 await self._tell(f"view_local_zone_remove changing {zone}")
 
     async def _tell_each(self, command: str, lines: Iterable[str]) -> None:
-        """In batches, because unbound answers no query during a command."""
+        """Send a command's lines in batches, because unbound answers no queries while it executes a command."""
         remaining = iter(lines)
         while batch := list(itertools.islice(remaining, _BATCH)):
             await self._tell(command, batch)
 
     async def _tell(self, command: str, lines: Iterable[str] | None = None) -> None:
-        """The protocol of unbound-control(8), which ends a list with the character EOT."""
+        """Send a command to unbound's control socket, as unbound-control(8) does. Raises UnboundError and OSError.
+
+        `lines` are the input of a command that takes a list. The character EOT ends the list.
+        """
         request = [f"UBCT1 {command}"]
         if lines is not None:
             request += [*lines, _END_OF_LIST]
         text = "\n".join(request) + "\n"
+
         try:
             async with asyncio.timeout(30):
                 reader, writer = await asyncio.open_unix_connection(self._folder / "unbound.sock")
@@ -145,6 +166,7 @@ class Unbound:
                     reply = (await reader.read()).decode(errors="replace")
         except TimeoutError:
             raise UnboundError("unbound does not answer") from None
+
         if not reply or reply.startswith("error"):
             reason = reply.partition("\n")[0] or "no answer"
             raise UnboundError(f"unbound refuses {command}: {reason}")

@@ -1,7 +1,8 @@
-"""VIPs: each name has an address of its own, at which HAProxy listens.
+"""Serves virtual IPs (VIPs) with HAProxy, for mesos-names.
 
-The addresses are in a network namespace, so their ports are independent of the host's. HAProxy connects to tasks from
-the host's network.
+A VIP is a stable name and address for an app. Each VIP name gets its own address on this host, where HAProxy listens
+and balances the connections over the app's tasks. The addresses are in a separate network namespace, so that their
+ports cannot conflict with the host's. HAProxy connects to the tasks from the host's network.
 """
 
 from __future__ import annotations
@@ -22,9 +23,11 @@ from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
 
 
 class VipListener(NamedTuple):
+    """One port of a VIP: the address at which HAProxy listens, and the tasks behind it."""
+
     address: str
     backend: ProxyBackend
-    """The `index` of its route is the port."""
+    """The tasks. For a VIP, the `index` of the backend's route holds the port number."""
 
     @property
     def layout(self) -> VipLayout:
@@ -33,7 +36,7 @@ class VipListener(NamedTuple):
 
 
 class VipLayout(NamedTuple):
-    """What only a reload can change about a VIP."""
+    """The properties of a VIP that can only be changed by reloading HAProxy."""
 
     address: str
     name: str
@@ -42,18 +45,26 @@ class VipLayout(NamedTuple):
 
 
 def probe_address(settings: NamesSettings) -> str:
-    """Of a VIP that HAProxy answers itself, at the resolver's port. No name is assigned this address."""
+    """Return the address of a special VIP for health probes, which HAProxy answers itself on the resolver's port.
+
+    This address is never assigned to an app's VIP.
+    """
     return str(ipaddress.IPv4Network(settings.vip_network).network_address)
 
 
 def assign_addresses(names: Collection[str], present: Mapping[str, str], network: str) -> dict[str, str]:
-    """Names keep their addresses, because clients remember them. A new one follows from the name if it is free, so a
-    name that returns gets the same. If the network is full, the remaining names get none."""
+    """Return an address in `network` for each VIP name. `present` has the addresses that were assigned so far.
+
+    A name keeps its address, because clients cache it. A new name gets an address derived from its hash, or the next
+    free one, so a name that comes back usually gets the same address. If the network is full, the remaining names get
+    none.
+    """
     pool = ipaddress.IPv4Network(network)
     size = pool.num_addresses - 2
     addresses = {
         name: address for name, address in present.items() if name in names and ipaddress.ip_address(address) in pool
     }
+
     taken = set(addresses.values())
     for name in sorted(set(names) - addresses.keys())[: size - len(taken)]:
         start = zlib.crc32(name.encode())
@@ -64,7 +75,11 @@ def assign_addresses(names: Collection[str], present: Mapping[str, str], network
 
 
 def render(settings: NamesSettings, listeners: Iterable[VipListener]) -> Iterator[str]:
-    """Old workers have no time limit, and idle connections the longest that HAProxy allows: they may be a pool's."""
+    """Yield the pieces of HAProxy's configuration: global settings, the probe VIP, and a section for each listener.
+
+    Connections may belong to a long-lived pool. So old workers have no time limit after a reload, and idle connections
+    have the longest timeout that HAProxy allows.
+    """
     yield f"""\
 # Written by mesos-names from Marathon's apps. Changes are overwritten.
 global
@@ -87,6 +102,7 @@ defaults
   timeout client 24d
   timeout server 24d
 """
+
     namespace = f" namespace {settings.namespace}" if settings.namespace else ""
     yield f"""\
 frontend _probe
@@ -95,6 +111,7 @@ frontend _probe
   bind {probe_address(settings)}:{settings.port}{namespace}
   http-request return status 204
 """
+
     for address, backend in listeners:
         yield f"listen {backend.name}\n  balance leastconn\n  bind {address}:{backend.route.index}{namespace}\n"
         check = " check inter 10s downinter 1s rise 1" if backend.route.checked else ""
@@ -104,7 +121,7 @@ frontend _probe
 
 
 class VipBalancer(Haproxy):
-    """Starts with the first VIP."""
+    """The HAProxy that serves the VIPs. It is started only when the first VIP appears."""
 
     def __init__(self, settings: NamesSettings) -> None:
         super().__init__(settings)
@@ -114,32 +131,40 @@ class VipBalancer(Haproxy):
         self._needs_reload = False
         """After a failure, its state is unknown."""
         Path(settings.run_dir, "empty").mkdir(exist_ok=True)
-        Path(settings.run_dir, "master.sock").unlink(missing_ok=True)  # a previous HAProxy may still have connections
+        # A previous HAProxy may still be running, to finish its connections. Its socket must not be used.
+        Path(settings.run_dir, "master.sock").unlink(missing_ok=True)
 
     @property
     def has_vips(self) -> bool:
         return bool(self._backends)
 
     async def serve(self, routes: Iterable[tuple[str, IngressRoute]]) -> None:
-        """`routes`: each with its address; the `index` is the port. Raises HaproxyError and OSError."""
+        """Make HAProxy serve these VIPs. Raises HaproxyError and OSError.
+
+        `routes` has pairs of a VIP's address and its route, whose `index` is the port. If only tasks have changed,
+        HAProxy's runtime API is used instead of a reload.
+        """
         listeners, commands = [], []
         for address, route in routes:
             old = self._backends.get(backend_name(route))
             new = ProxyBackend(route, is_public=False, slots=assign_slots(route, old.slots if old else ()))
             listeners.append(VipListener(address, new))
             commands += slot_commands(old, new)
+
         layouts = [listener.layout for listener in listeners]
         needs_reload = self._needs_reload or layouts != self._layouts
+        # If the update raises an error, the flag stays set, and the next update reloads.
         self._needs_reload = True
         if needs_reload:
             await self.load("".join(render(self._settings, listeners)))
         elif commands:
             await self.tell(commands)
+
         self._needs_reload, self._layouts = False, layouts
         self._backends = {listener.backend.name: listener.backend for listener in listeners}
 
     async def unreachable_tasks(self) -> set[Upstream]:
-        """Those that Marathon calls healthy, and to which HAProxy cannot connect."""
+        """Return the tasks that Marathon considers ready, but to which HAProxy cannot connect."""
         failed = await self.failed_servers() if self.has_vips else set()
         unreachable = set()
         for backend in self._backends.values():
@@ -149,7 +174,7 @@ class VipBalancer(Haproxy):
         return unreachable
 
     def retire(self) -> None:
-        """Stop listening. HAProxy exits when its last connection ends, so a restart of the service cuts none."""
+        """Tell HAProxy to stop listening and to exit after its last connection, so that a restart interrupts none."""
         if self._process:
             with contextlib.suppress(ProcessLookupError):
                 self._process.send_signal(signal.SIGUSR1)
