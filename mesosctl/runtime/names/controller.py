@@ -67,12 +67,12 @@ class NamesController:
 
         self._of_apps: dict[str, tuple[NamedApp, records.Records]] = {}
         self._records_basis: tuple[dict[str, str], NamesSettings, list[str]] | None = None
-        """The hosts' addresses, the settings and the unresolved hosts for which `_of_apps` is valid."""
+        """The host addresses, settings and unresolved hosts from which the cached records of the apps were built."""
 
         self._is_serving = False
         self._unreachable_tasks: set[Upstream] = set()
         self._mounted: tuple[bool, _FileIdentity | None] | None = None
-        """Whether the resolver served at the last mount, and the host's resolv.conf at that time."""
+        """Whether the resolver was serving at the last update of the tasks' mounts, and the host's resolv.conf then."""
         self._troubles = {NamesTrouble.UPDATE: "", NamesTrouble.FILES: "", NamesTrouble.DISK: ""}
         self._status_writer = StatusWriter()
 
@@ -85,7 +85,7 @@ class NamesController:
         for number in (signal.SIGTERM, signal.SIGINT):
             asyncio.get_running_loop().add_signal_handler(number, stopping.set)
 
-        parts: list[asyncio.Task[object]] = []
+        loops: list[asyncio.Task[object]] = []
         try:
             # Tasks use the host's own DNS servers until the resolver is up.
             self._publish()
@@ -99,16 +99,16 @@ class NamesController:
 
             following = (self._feed.follow(), self._feed.look_up_hosts(), self._keep_updated())
             watching = (self._watch(), self._check(), self._check_tasks(), self._registration.run())
-            parts += map(asyncio.create_task, (stopping.wait(), *following, *watching))
-            for part in (await asyncio.wait(parts, return_when=asyncio.FIRST_COMPLETED))[0]:
-                part.result()
+            loops += map(asyncio.create_task, (stopping.wait(), *following, *watching))
+            for loop_task in (await asyncio.wait(loops, return_when=asyncio.FIRST_COMPLETED))[0]:
+                loop_task.result()
         finally:
             # Let a running update finish. A signal during a reload could end HAProxy and its connections.
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self._updating.acquire(), STOP_SECONDS)
 
-            for part in parts:
-                part.cancel()
+            for loop_task in loops:
+                loop_task.cancel()
             self._is_serving = False
             with contextlib.suppress(OSError):
                 self._publish()
@@ -130,11 +130,11 @@ class NamesController:
 
         HAProxy is updated first, so that a VIP accepts connections by the time its name resolves.
         """
-        current, vips = self._records(), list(self._vips())
+        dns_records, vips = self._records(), list(self._vips())
         failure = await _failure_of(self._balancer.serve(vips))
         if self._balancer.has_vips:
-            current |= records.of_probe(probe_address(self._settings))
-        self._troubles[NamesTrouble.UPDATE] = await _failure_of(self._unbound.serve(current)) or failure
+            dns_records |= records.of_probe(probe_address(self._settings))
+        self._troubles[NamesTrouble.UPDATE] = await _failure_of(self._unbound.serve(dns_records)) or failure
         self._report()
 
     def _rules(self) -> ForwardingRules:
@@ -159,13 +159,13 @@ class NamesController:
             for id, app in known.apps.items()
         }
 
-        names = {vip.name for app in known.apps.values() for vip in app.vips}
-        known.vips = assign_addresses(names, known.vips, settings.vip_network)
+        vip_names = {vip.name for app in known.apps.values() for vip in app.vips}
+        known.vips = assign_addresses(vip_names, known.vips, settings.vip_network)
 
-        everything = records.of_vips(known.vips)
-        for _, of_app in self._of_apps.values():
-            everything |= of_app
-        return everything | records.of_cluster(settings, known.master, known.marathon, feed.address_of)
+        all_records = records.of_vips(known.vips)
+        for _, app_records in self._of_apps.values():
+            all_records |= app_records
+        return all_records | records.of_cluster(settings, known.master, known.marathon, feed.address_of)
 
     def _vips(self) -> Iterator[tuple[str, IngressRoute]]:
         """Yield the address and the HAProxy route for each port of each VIP.
@@ -200,7 +200,7 @@ class NamesController:
         """Reload the settings and the host's DNS files when they change. Raises ChildProcessError if a program
         exits.
         """
-        seen: list[_FileIdentity | None] = []
+        previous_identities: list[_FileIdentity | None] = []
         programs: dict[str, ForwarderProcess | Unbound | VipBalancer]
         programs = {"the forwarder": self._forwarder, "unbound": self._unbound, "HAProxy": self._balancer}
         while True:
@@ -209,8 +209,8 @@ class NamesController:
                     raise ChildProcessError(f"{name} has exited")
 
             files = (str(self._settings_file), self._settings.resolv_conf, *resolv_conf.UPLINK_FILES)
-            if (present := list(map(_identity, files))) != seen:
-                seen = present
+            if (identities := list(map(_identity, files))) != previous_identities:
+                previous_identities = identities
                 await self._read_files()
             await asyncio.sleep(_FILE_SECONDS)
 
@@ -294,12 +294,12 @@ class NamesController:
 
     def _report(self) -> None:
         known, findings = self._feed.known, list(self._findings())
-        gravest = findings[0] if findings else NamesFinding("", "")
+        most_serious = findings[0] if findings else NamesFinding("", "")
         report = {
             "apps": sum(bool(app.tasks) for app in known.apps.values()),
             "vips": len(known.vips),
-            "trouble": gravest.message,
-            "trouble_code": gravest.code,
+            "trouble": most_serious.message,
+            "trouble_code": most_serious.code,
             "findings": [finding._asdict() for finding in findings],
             "problems": sorted(self._problems()),
         }
@@ -328,7 +328,7 @@ def _retire_leftovers(run_dir: str) -> None:
     """Stop the programs that a killed controller left behind: kill its unbound, and make its HAProxy stop listening."""
     signals = {f"{run_dir}/{CONFIGURATION}": signal.SIGKILL, f"{run_dir}/haproxy.cfg": signal.SIGUSR1}
     for process in Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError):  # it may have ended
+        with contextlib.suppress(OSError):  # the process may have exited
             program, *arguments = (process / "cmdline").read_text(errors="replace").split("\0")
             if program.endswith(("/unbound", "/haproxy")):
                 for path in signals.keys() & arguments:

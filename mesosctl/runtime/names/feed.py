@@ -66,7 +66,7 @@ class NameFeed(MarathonFollower):
         self._file = Path(settings().work_dir) / "names.json"
         self._saved = b""
         self._writer = ThreadPoolExecutor(1)
-        """The last write, at a shutdown, must not overtake one that is under way."""
+        """A single thread, so that the last write at shutdown cannot overtake one that is still running."""
         self._asked: set[str] = set()
         self._has_new_host = asyncio.Event()
         self.known = read_stored(self._file, KnownNames, "names") or KnownNames()
@@ -94,13 +94,13 @@ class NameFeed(MarathonFollower):
 
         Names that have no address yet are retried every few seconds. A host keeps its last address if a lookup fails.
         """
-        looked_up: dict[str, float] = {}
+        next_lookup_at: dict[str, float] = {}
         while True:
             self._has_new_host.clear()
             now, hosts = time.monotonic(), self.known.hosts
-            due = [host for host in self._asked if not hosts.get(host) or looked_up.get(host, 0) < now]
+            due = [host for host in self._asked if not hosts.get(host) or next_lookup_at.get(host, 0) < now]
             addresses = zip(due, await asyncio.gather(*map(_look_up, due)), strict=True)
-            looked_up |= dict.fromkeys(due, now + _LOOKUP_SECONDS)
+            next_lookup_at |= dict.fromkeys(due, now + _LOOKUP_SECONDS)
 
             self.known.hosts = hosts | {host: address or hosts.get(host, "") for host, address in addresses}
             if self.known.hosts != hosts:

@@ -201,10 +201,10 @@ async def _serve(datagrams: socket.socket, listener: socket.socket) -> None:
     loop, controller = asyncio.get_running_loop(), asyncio.StreamReader(limit=2**20)
     await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(controller), sys.stdin)
     all_rules = (msgspec.json.decode(line, type=ForwardingRules) async for line in controller)
-    if (first := await anext(all_rules, None)) is None:
+    if (first_rules := await anext(all_rules, None)) is None:
         return
 
-    forwarder = DnsForwarder(first)
+    forwarder = DnsForwarder(first_rules)
     await loop.create_datagram_endpoint(lambda: forwarder, sock=datagrams)
     server = await asyncio.start_server(forwarder.serve_connection, sock=listener)
     async for rules in all_rules:
@@ -224,9 +224,9 @@ def _is_free(address: tuple[str, int]) -> bool:
     """Return whether the TCP port can be bound. It cannot once a successor listens, or the host has lost the
     address.
     """
-    with socket.socket() as trial, contextlib.suppress(OSError):
-        trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        trial.bind(address)
+    with socket.socket() as probe, contextlib.suppress(OSError):
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        probe.bind(address)
         return True
     return False
 

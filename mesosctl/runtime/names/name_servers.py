@@ -55,7 +55,7 @@ class NameServer:
         self._family = socket.AF_INET6 if ":" in address else socket.AF_INET
         self._probing: asyncio.Task[None] | None = None
         self.is_silent = False
-        """It answers nothing at all, as opposed to being slow for some names."""
+        """Whether the server answers nothing at all, as opposed to being slow for some names."""
 
     async def ask(self, query: DnsQuery, transport: DnsTransport) -> bytes:
         """Send a query and return the reply, without a timeout. If the server is unreachable, return SERVFAIL."""

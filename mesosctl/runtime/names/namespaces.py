@@ -36,17 +36,17 @@ def mount_resolv_conf(run_dir: str, *, serving: bool) -> None:
     do, because the kernel then detaches the mount.
     """
     folder = Path(run_dir, published.FOLDER).resolve()
-    ours = str(folder / published.HOST_FILE)
+    service_file = str(folder / published.HOST_FILE)
     try:
-        replaced = os.stat(published.RESOLV_CONF if serving else ours)
+        file_to_replace = os.stat(published.RESOLV_CONF if serving else service_file)
     except FileNotFoundError:
         return
 
     def replace() -> None:
-        if not os.path.samestat(os.stat(published.RESOLV_CONF), replaced):
-            return  # it is done already, or the task has a volume there
+        if not os.path.samestat(os.stat(published.RESOLV_CONF), file_to_replace):
+            return  # the change has been made already, or the task has a volume at this path
         if serving:
-            bind(Mount(ours, published.RESOLV_CONF, read_only=True))
+            bind(Mount(service_file, published.RESOLV_CONF, read_only=True))
         else:
             _call(_libc.umount2(published.RESOLV_CONF.encode(), _MNT_DETACH))
 
@@ -75,16 +75,16 @@ def _marked_namespaces(folder: Path) -> Iterable[int]:
     A task's namespace is recognized by having `folder` mounted. Namespaces that a task has created within a user
     namespace of its own are skipped.
     """
-    seen, users = {os.stat("/proc/self/ns/mnt").st_ino}, os.stat("/proc/self/ns/user")
+    seen_inodes, own_user_namespace = {os.stat("/proc/self/ns/mnt").st_ino}, os.stat("/proc/self/ns/user")
     for process in Path("/proc").glob("[0-9]*"):
         # The process may have exited in the meantime.
         with contextlib.suppress(OSError), (process / "ns" / "mnt").open("rb") as namespace:
-            if (inode := os.fstat(namespace.fileno()).st_ino) in seen:
+            if (inode := os.fstat(namespace.fileno()).st_ino) in seen_inodes:
                 continue
             is_marked = f" {folder} ".encode() in (process / "mountinfo").read_bytes()
-            seen.add(inode)
+            seen_inodes.add(inode)
             with open(fcntl.ioctl(namespace, _NS_GET_USERNS), "rb") as owner:
-                is_marked = is_marked and os.path.samestat(os.fstat(owner.fileno()), users)
+                is_marked = is_marked and os.path.samestat(os.fstat(owner.fileno()), own_user_namespace)
             if is_marked:
                 yield namespace.fileno()
 

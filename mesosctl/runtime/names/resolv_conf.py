@@ -129,11 +129,12 @@ def read_host(settings: NamesSettings) -> HostDns:
     inherited = next((conf for conf in map(_routable, (host, *uplinks)) if conf.servers), _routable(host))
 
     engine, default_bridge = _read_engine(settings)
-    bridges = [
-        route
-        for route in routing.read_table()
-        if route.is_direct and (route.device == default_bridge or _BRIDGE.fullmatch(route.device))
-    ]
+    bridges: list[routing.KernelRoute] = []
+    for route in routing.read_table():
+        if not route.is_direct:
+            continue
+        if route.device == default_bridge or _BRIDGE.fullmatch(route.device):
+            bridges.append(route)
 
     return HostDns(
         # Without any server, the C libraries use 127.0.0.1.

@@ -52,13 +52,13 @@ class DomainRegistration:
         """
         was_refused = False
         while True:
-            complaint = await self._register() if self._is_needed() else ""
-            if complaint and not was_refused:
-                log.warning("systemd-resolved has not accepted our domains, trying again: %s", complaint)
+            error = await self._register() if self._is_needed() else ""
+            if error and not was_refused:
+                log.warning("systemd-resolved has not accepted our domains, trying again: %s", error)
 
             # A single refusal may come from a restart of systemd-resolved, or from a repair of our link.
-            self._refusal = complaint if was_refused else ""
-            was_refused = bool(complaint)
+            self._refusal = error if was_refused else ""
+            was_refused = bool(error)
             await asyncio.sleep(_CHECK_SECONDS)
 
     def findings(self) -> Iterator[NamesFinding]:
@@ -82,7 +82,7 @@ class DomainRegistration:
         """Register the domains, and return an error message, or "" on success. Does nothing if resolved is inactive."""
         command = ("timeout", "10", "sh", "-c", _REGISTER, "sh", self._link, self._address, *_DOMAINS)
         process = await asyncio.create_subprocess_exec(*command, stderr=asyncio.subprocess.PIPE)
-        _, complaint = await process.communicate()
+        _, stderr = await process.communicate()
         if process.returncode == 0:
             return ""
-        return complaint.decode(errors="replace").strip() or "no answer"
+        return stderr.decode(errors="replace").strip() or "no answer"

@@ -76,7 +76,7 @@ class Unbound:
         self._process: asyncio.subprocess.Process | None = None
         self._records: Records = {}
         self._has_records = False
-        """False before the start and after a failure, when its state is unknown."""
+        """Whether unbound is known to have exactly `_records`. False before the start and after a failed update."""
 
     @property
     def has_exited(self) -> bool:

@@ -129,7 +129,7 @@ class VipBalancer(Haproxy):
         self._backends: dict[str, ProxyBackend] = {}
         self._layouts: list[VipLayout] = []
         self._needs_reload = False
-        """After a failure, its state is unknown."""
+        """Whether the last update failed, so that HAProxy's state is unknown."""
         Path(settings.run_dir, "empty").mkdir(exist_ok=True)
         # A previous HAProxy may still be running, to finish its connections. Its socket must not be used.
         Path(settings.run_dir, "master.sock").unlink(missing_ok=True)
