@@ -8,6 +8,8 @@ adds what concerns a file as a whole. Reading goes through these modules, in thi
   edition (`editions.py`).
 - `checks.py` reports the problems that involve several keys, such as two services on one port.
 
+The result is a `DeclaredCluster`. Once the hosts' facts are known, `resolve.py` completes it to a `Cluster`.
+
 `edit.py` and `document.py` change a file and keep its comments. `initial.py` writes the file of `mesosctl init`, and
 `schema.py` the JSON Schema.
 """

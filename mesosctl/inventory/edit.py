@@ -19,7 +19,7 @@ from mesosctl.inventory import host_settings
 from mesosctl.inventory.document import Document, ItemChange, UnsafeEdit
 from mesosctl.inventory.lists import name_of
 from mesosctl.inventory.load import read_bytes
-from mesosctl.inventory.spec_lists import LISTS, ON_THE_MASTERS, list_key, list_keys
+from mesosctl.inventory.spec_lists import LISTS, ON_THE_MASTERS, find_list_key, find_list_keys
 from mesosctl.inventory.yaml_text import flow
 from mesosctl.model import DeclaredCluster, Host, ProxyUrl, Role
 from mesosctl.model.proxy import PROXY
@@ -129,7 +129,7 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
             name, way_in = member.name, host_entry.parse(ssh["address"])
         item = host_entry.text(way_in._replace(name=name, user=ssh.get("user")))
         for role in map(Role, member.roles):
-            key = list_key(document.node(()), role)
+            key = find_list_key(document.node(()), role)
             if key or role not in ON_THE_MASTERS:
                 document = document.with_last_item(key or LISTS[role], item)
         if settings and document.value((host_settings.KEY,)):
@@ -290,7 +290,7 @@ def _login_of(document: Document, peer: Host | None, cluster: DeclaredCluster) -
 
 
 def _lists(document: Document) -> list[KeyPath]:
-    return [(key,) for key in list_keys(document.node(()))]
+    return [(key,) for key in find_list_keys(document.node(()))]
 
 
 def _sets(document: Document) -> list[KeyPath]:

@@ -10,8 +10,8 @@ from mesosctl.errors import Severity
 from mesosctl.inventory.assemble import assemble
 from mesosctl.inventory.checks import check
 from mesosctl.inventory.source import Source
-from mesosctl.inventory.spec import INVENTORY, elsewhere
-from mesosctl.inventory.spec_lists import with_canonical_keys
+from mesosctl.inventory.spec import INVENTORY, find_key_path
+from mesosctl.inventory.spec_lists import normalize_list_keys
 from mesosctl.model import NOTHING, DeclaredCluster, learned
 from mesosctl.model.state import ClusterState
 from mesosctl.settings import nodes
@@ -109,7 +109,7 @@ def read_bytes(
         require_logins=require_logins,
         uses_proxy=uses_proxy,
         copies_secrets=copies_secrets,
-        elsewhere=elsewhere,
+        elsewhere=find_key_path,
     )
     source = Source(path, data, reader)
     cluster = _cluster(source.text, path, reader, alone) if source.text is not None else None
@@ -146,7 +146,7 @@ def _cluster(text: str, path: Path, reader: SettingsReader, alone: Mapping[str, 
         if mistake := other_formats.explain(text, list(reader.findings)[-1].mark):
             reader.findings = {mistake: None}
         return None
-    values = INVENTORY.values(with_canonical_keys(root), (), reader)
+    values = INVENTORY.values(normalize_list_keys(root), (), reader)
     if values is None:
         return None
     if alone:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from mesosctl.errors import Severity
-from mesosctl.inventory.spec_lists import LISTS, entry_of_variables
+from mesosctl.inventory.spec_lists import LISTS, suggest_entry
 from mesosctl.inventory.yaml_text import flow
 from mesosctl.settings.host_range import NUMBERS
 from mesosctl.settings.nodes import Mark
@@ -41,6 +41,6 @@ def _as_lists(lines: list[str]) -> str:
             key = next((key for word, key in _LISTS.items() if word in group), None)
         elif key:
             variables = {"name": line.split()[0], **dict(re.findall(r"""(\w+)=["']?([^\s"']+)""", line))}
-            lists.setdefault(key, []).append(entry_of_variables(variables))
+            lists.setdefault(key, []).append(suggest_entry(variables))
     lists = lists or {"masters": ["10.0.0.11"], "agents": ["10.0.0.21"]}
     return "one line for each list: " + ", ".join(f"`{key}: {flow(hosts)}`" for key, hosts in lists.items())

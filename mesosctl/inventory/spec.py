@@ -75,7 +75,7 @@ INVENTORY = Section(DeclaredCluster, keys=_list_top_level_keys())
 """The whole inventory. `mesosctl.inventory.assemble` builds the cluster from the values that it reads."""
 
 
-def elsewhere(word: str) -> str:
+def find_key_path(word: str) -> str:
     """Return the path of the key `word` if exactly one section has it, and otherwise ""."""
     paths = list(_find_paths(INVENTORY, "", word))
     return paths[0] if len(paths) == 1 else ""

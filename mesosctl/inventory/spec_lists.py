@@ -1,4 +1,7 @@
-"""The keys that list hosts by role; see `mesosctl.inventory.spec`."""
+"""The top-level keys that list hosts by role, such as `masters` and `agents`.
+
+They have no fields of their own, because `mesosctl.inventory.lists` turns them into the hosts of the cluster.
+"""
 
 from __future__ import annotations
 
@@ -22,14 +25,15 @@ LISTS = {
     Role.INGRESS: "ingresses",
     Role.MONITORING: "monitors",
 }
+"""The name of the key that lists the hosts of each role."""
 ON_THE_MASTERS = (Role.ZOOKEEPER, Role.MARATHON)
 """The roles that the masters get if the inventory has no list for them."""
 ALSO_SECTIONS = (Role.ZOOKEEPER, Role.MARATHON, Role.INGRESS, Role.MONITORING)
-"""The key that is named like one of these roles has its settings. If it holds a list, that is the list of hosts."""
+"""The roles that also have a section of their name. If such a key holds a list instead, that is the role's hosts."""
 
 
 class HostList(ListOf):
-    """Reads each entry together with its place."""
+    """A list of hosts. Each is read together with its place in the text, and ranges are expanded."""
 
     def __init__(self) -> None:
         super().__init__(HostEntryKind(), example="10.0.0.11, 10.0.0.12")
@@ -39,9 +43,10 @@ class HostList(ListOf):
         items = [] if isinstance(node, nodes.Scalar) and node.null else self.items(node, path, reader)
         if items is None:
             return INVALID
+
         placed: list[tuple[HostEntry, nodes.Mark]] = []
         for index, item in enumerate(items):
-            entries = self._entries(item, f"{path[-1]}[{index}]", reader)
+            entries = self._read_entries(item, f"{path[-1]}[{index}]", reader)
             if entries is INVALID:
                 reader.invalidate(path)
                 continue
@@ -50,19 +55,19 @@ class HostList(ListOf):
                 return reader.error(item.mark, f"`{path[-1]}` has too many hosts", expected=f"at most {MAX_HOSTS:,}")
         return tuple(placed)
 
-    def _entries(self, item: nodes.Node, name: str, reader: SettingsReader) -> Any:
+    def _read_entries(self, item: nodes.Node, name: str, reader: SettingsReader) -> Any:
         if not isinstance(item, nodes.Mapping):
             return self.item.read(item, (name,), reader)
         variables = {key: node.text for key, (_, node) in item.entries.items() if isinstance(node, nodes.Scalar)}
-        meant = entry_of_variables(variables)
+        meant = suggest_entry(variables)
         return reader.error(item.mark, f"`{name}` is a mapping", expected=self.item.expected, suggestion=meant)
 
     def schema(self) -> dict[str, Any]:
         return {**super().schema(), "type": ["array", "string", "null"]}
 
 
-def entry_of_variables(variables: Mapping[str, str]) -> str:
-    """The entry for a host that is described with the keys of other tools, or "" if they name no host."""
+def suggest_entry(variables: Mapping[str, str]) -> str:
+    """Return the entry for a host that is described with the keys of other tools, or "" if they identify no host."""
     given = {key.removeprefix("ansible_").removeprefix("ssh_"): value for key, value in variables.items()}
     address = next((given[key] for key in ("address", "ip", "host", "hostname", "name") if key in given), None)
     if not address:
@@ -72,27 +77,30 @@ def entry_of_variables(variables: Mapping[str, str]) -> str:
     return host_entry.text(HostEntry(address, None if name == address else name, given.get("user"), port))
 
 
-def _key(role: Role, doc: str, example: str, *synonyms: str) -> Key:
+def _create_list_key(role: Role, doc: str, example: str, *synonyms: str) -> Key:
     return Key(LISTS[role], HostList(), doc, default=(), example=example, synonyms=synonyms)
 
 
-_SERVERS = "[10.0.0.11, 10.0.0.12, 10.0.0.13]"
+_EXAMPLE_SERVERS = "[10.0.0.11, 10.0.0.12, 10.0.0.13]"
 KEYS = (
-    _key(Role.MASTER, "The hosts of the Mesos masters. Lists of hosts take the place of `hosts`.", _SERVERS),
-    _key(Role.ZOOKEEPER, "The hosts of ZooKeeper. Default: the masters.", _SERVERS),
-    _key(Role.AGENT, "The hosts that run tasks.", "[10.0.0.21, big=admin@10.0.0.22]", "slaves"),
-    _key(Role.MARATHON, "The hosts of Marathon. Default: the masters.", _SERVERS),
-    _key(Role.INGRESS, "The hosts that serve apps at ports 80 and 443.", "[10.0.0.11, 10.0.0.12]"),
-    _key(Role.MONITORING, "The hosts of Prometheus and Alertmanager.", "[10.0.0.13]"),
+    _create_list_key(
+        Role.MASTER, "The hosts of the Mesos masters. Lists of hosts take the place of `hosts`.", _EXAMPLE_SERVERS
+    ),
+    _create_list_key(Role.ZOOKEEPER, "The hosts of ZooKeeper. Default: the masters.", _EXAMPLE_SERVERS),
+    _create_list_key(Role.AGENT, "The hosts that run tasks.", "[10.0.0.21, big=admin@10.0.0.22]", "slaves"),
+    _create_list_key(Role.MARATHON, "The hosts of Marathon. Default: the masters.", _EXAMPLE_SERVERS),
+    _create_list_key(Role.INGRESS, "The hosts that serve apps at ports 80 and 443.", "[10.0.0.11, 10.0.0.12]"),
+    _create_list_key(Role.MONITORING, "The hosts of Prometheus and Alertmanager.", "[10.0.0.13]"),
 )
 
 
 def are_used(reader: SettingsReader) -> bool:
+    """Whether the inventory has any list of hosts, valid or not."""
     return any(reader.given((key,)) or reader.broken((key,)) for key in LISTS.values())
 
 
-def with_canonical_keys(root: nodes.Node) -> nodes.Node:
-    """The document in which `ingress: [HOST…]` is called `ingresses`, and likewise the other `ALSO_SECTIONS`."""
+def normalize_list_keys(root: nodes.Node) -> nodes.Node:
+    """Return the document with `ingress: [HOST…]` renamed to `ingresses`, and likewise the other `ALSO_SECTIONS`."""
     if not isinstance(root, nodes.Mapping) or "hosts" in root.entries:
         return root
     renamed = {
@@ -103,8 +111,8 @@ def with_canonical_keys(root: nodes.Node) -> nodes.Node:
     return nodes.Mapping(root.mark, {renamed.get(word, word): entry for word, entry in root.entries.items()})
 
 
-def list_keys(root: nodes.Node | None) -> list[str]:
-    """The keys of a document that list hosts, as it spells them."""
+def find_list_keys(root: nodes.Node | None) -> list[str]:
+    """Return the keys of a document that list hosts, as the document spells them."""
     if not isinstance(root, nodes.Mapping):
         return []
     words = {word for key in KEYS for word in (key.name, *key.synonyms)}
@@ -115,12 +123,12 @@ def list_keys(root: nodes.Node | None) -> list[str]:
     ]
 
 
-def list_key(root: nodes.Node | None, role: Role) -> str | None:
-    """The key of a document that lists the hosts of a role."""
+def find_list_key(root: nodes.Node | None, role: Role) -> str | None:
+    """Return the key of a document that lists the hosts of a role, or None if it has none."""
     [key] = (key for key in KEYS if key.name == LISTS[role])
-    return next((word for word in list_keys(root) if word in (role, key.name, *key.synonyms)), None)
+    return next((word for word in find_list_keys(root) if word in (role, key.name, *key.synonyms)), None)
 
 
 def _lists_hosts(node: nodes.Node) -> bool:
-    """A single word is not taken for a host: it is more likely `true` or `off`."""
+    """Whether a value is a list of hosts. A single word is not taken for a host: it is more likely `true` or `off`."""
     return isinstance(node, nodes.Sequence) or (isinstance(node, nodes.Scalar) and any(c in node.text for c in ".,:@"))

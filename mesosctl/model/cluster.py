@@ -213,7 +213,7 @@ class DeclaredCluster:
 
     @property
     def mesos_kind(self) -> MesosKind:
-        """Whose masters and agents run. For what they can do, ask `can`."""
+        """The implementation of Mesos that the cluster runs. To find out what it supports, call `can`."""
         return mesos_kind_of(self.distribution)
 
     def can(self, capability: Capability) -> bool:
@@ -222,11 +222,11 @@ class DeclaredCluster:
 
     @once_per_cluster
     def with_role(self, role: Role) -> tuple[Host, ...]:
-        """The hosts that have a role, in the inventory's order."""
+        """Return the hosts that have a role, in the inventory's order."""
         return tuple(host for host in self.hosts if host.has(role))
 
     def agent(self, host: Host) -> MesosAgent:
-        """The settings of a host's agent: those of `mesos.agent`, and over them the host's own."""
+        """Return the settings of a host's agent: those of `mesos.agent`, overridden by the host's own."""
         general = self.mesos.agent
         return MesosAgent(
             port=general.port,
@@ -239,12 +239,12 @@ class DeclaredCluster:
         )
 
     def settings(self, section: type[Settings]) -> Settings:
-        """The settings of a component with its own section of the inventory, or the defaults."""
+        """Return the values of a component's own section, such as `Ingress`, or its defaults."""
         settings = self.own.get(section)
         return settings if isinstance(settings, section) else section()
 
     def host(self, name: str) -> Host:
-        """The host of that name; KeyError when there is none."""
+        """Return the host of that name. Raise `KeyError` if there is none."""
         return self._by_name()[name]
 
     def has_host(self, name: str) -> bool:
