@@ -1,4 +1,9 @@
-"""Keeps track of tasks and executors on agents: status updates, acknowledgements, removal."""
+"""Keeps the Mesos master's records of tasks and executors, and relays messages between agents and schedulers.
+
+An agent repeats each status update of a task until the scheduler has acknowledged it. The master forwards the update
+and the acknowledgement, and records the task's state on the way. A task's resources are freed as soon as the task ends,
+but it moves to its framework's completed tasks only when the scheduler has acknowledged the end.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +26,9 @@ class MasterTasks:
     # Records.
 
     def add(self, framework: Framework, agent: RegisteredAgent, task: MasterTask) -> None:
-        """Add a task that the agent has or is about to get. The allocator knows of its resources already."""
+        """Add a task that the agent has or is about to get. The allocator must already know that its resources are
+        used.
+        """
         framework.tasks[task.id] = task
         agent.tasks[framework.id, task.id] = task
         if not task.ended:
@@ -34,20 +41,23 @@ class MasterTasks:
         agent.hold(framework, executor.resources)
 
     def _end(self, task: MasterTask, *, recover: bool) -> None:
-        """Free the resources of a task."""
+        """Stop counting a task's resources as used and, with `recover`, return them to the allocator."""
         framework, agent = self._state.frameworks[task.framework_id], self._state.agents[task.agent_id]
         agent.release(framework, task.resources)
         if recover:
             self._state.allocator.recover_resources(framework.id, agent.id, task.resources)
 
     def forget(self, task: MasterTask) -> None:
-        """Move a task to the completed ones, as it has ended and its framework knows."""
+        """Move a task to its framework's completed tasks. Call this once it has ended and its scheduler knows that."""
         agent = self._state.agents[task.agent_id]
         agent.tasks.pop((task.framework_id, task.id), None)
         agent.killed.discard((task.framework_id, task.id))
         self._state.frameworks[task.framework_id].complete(task)
 
     def remove_executor(self, executor: MasterExecutor, *, recover: bool = True) -> None:
+        """Forget an executor and free its resources. Pass `recover=False` if its agent is no longer in the
+        allocator.
+        """
         framework, agent = self._state.frameworks[executor.framework_id], self._state.agents[executor.agent_id]
         framework.executors.pop((agent.id, executor.id), None)
         agent.executors.pop((framework.id, executor.id), None)
@@ -58,15 +68,18 @@ class MasterTasks:
     # Messages of agents.
 
     def updated(self, agent: RegisteredAgent, message: agent_protocol.StatusUpdate) -> None:
-        """Forward a status update of an agent to the scheduler, which acknowledges it."""
+        """Forward an agent's status update to the scheduler, and record the task's new state."""
         framework = self._state.frameworks.get(message.framework_id.value)
         self._count("status_update", is_valid=framework is not None)
         if framework is None:
             return
+
         uuid = message.status.uuid
-        if uuid is not None and uuid in agent.acknowledged:  # the update and its acknowledgement crossed
+        # The agent repeated the update before the acknowledgement reached it, so only acknowledge it again.
+        if uuid is not None and uuid in agent.acknowledged:
             self._pass_on(framework, agent, message.status.task_id, uuid)
             return
+
         status = _told(message.status, framework, agent)
         self._state.update(framework, status)
         task = agent.tasks.get((framework.id, status.task_id.value))
@@ -74,17 +87,21 @@ class MasterTasks:
             self.record(task, status, _told(message.latest, framework, agent) if message.latest else status)
 
     def record(self, task: MasterTask, status: TaskStatus, latest: TaskStatus, *, recover: bool = True) -> None:
-        """Record the `status` that was sent to the scheduler, and the `latest` one of the task.
+        """Record a task's status, and free its resources if it has just ended or become unreachable.
 
-        If the task has ended, its resources are freed. `recover=False`: its agent is not in the allocator.
+        `status` is the one that was sent to the scheduler. `latest` is the task's newest status, which may be ahead of
+        it because an agent sends the next update only after an acknowledgement. Pass `recover=False` if the agent is no
+        longer in the allocator.
         """
         held, before = not task.ended, task.state
         if held:
             task.state = latest.state
+
         task.told = status
         is_same = task.statuses and task.statuses[-1].state is status.state
         before_it = task.statuses[:-1] if is_same else task.statuses
         task.statuses = (*before_it, msgspec.structs.replace(status, data=None))
+
         if held and (task.ended or task.state is TaskState.TASK_UNREACHABLE):
             self._end(task, recover=recover)
         if held and task.ended:
@@ -93,15 +110,20 @@ class MasterTasks:
             self._state.changed(TaskUpdated(task, status))
 
     def executor_exited(self, agent: RegisteredAgent, message: agent_protocol.ExecutorExited) -> None:
+        """Forget an executor that has exited, and send its scheduler a FAILURE event with the exit status."""
         executor = agent.executors.get((message.framework_id.value, message.executor_id.value))
         self._state.counters["messages_exited_executor"] += 1
         if executor is None:
             return
+
         self.remove_executor(executor)
         failure = Event.Failure(agent_id=AgentID(agent.id), executor_id=ExecutorID(executor.id), status=message.status)
         self._state.send(self._state.frameworks[executor.framework_id], Event(type=Event.Type.FAILURE, failure=failure))
 
     def executor_message(self, agent: RegisteredAgent, message: agent_protocol.ExecutorMessage) -> None:
+        """Forward an executor's message to its scheduler."""
+        # Only the master may send news about agents under this executor id. Otherwise an agent could announce a host
+        # name that its credentials do not allow.
         if message.executor_id == agent_news.EXECUTOR_ID:
             return  # an agent could give itself a name that its login does not allow
         framework = self._state.frameworks.get(message.framework_id.value)
@@ -113,7 +135,10 @@ class MasterTasks:
     # Calls of schedulers.
 
     def acknowledge(self, framework: Framework, call: Call.Acknowledge) -> None:
-        """Forward an acknowledgement to the agent. A disconnected one gets it when it repeats the update."""
+        """Forward a scheduler's acknowledgement of a status update to the agent.
+
+        The master also remembers it, so that a disconnected agent gets it when it repeats the update.
+        """
         agent = self._state.agents.get(call.agent_id.value)
         self._count("status_update_acknowledgement", is_valid=agent is not None)
         if agent is None and (unreachable := self._state.unreachable.get(call.agent_id.value)):
@@ -123,13 +148,16 @@ class MasterTasks:
             self._pass_on(framework, agent, call.task_id, call.uuid)
 
     def _pass_on(self, framework: Framework, agent: RegisteredAgent, task_id: TaskID, uuid: bytes) -> None:
-        """Send an acknowledgement to the agent. A task whose end is acknowledged is completed."""
+        """Send an acknowledgement to the agent. If it is for the task's final status, move the task to the completed
+        ones.
+        """
         task = agent.tasks.get((framework.id, task_id.value))
         if task and task.told and task.told.state in TERMINAL and task.told.uuid == uuid:
             self.forget(task)
         self._state.tell(agent, agent_protocol.Acknowledge(framework.framework_id, task_id, uuid))
 
     def message(self, framework: Framework, call: Call.Message) -> None:
+        """Forward a scheduler's message to the agent that runs the executor."""
         agent = self._state.agents.get(call.agent_id.value)
         self._count("framework_to_executor_message", is_valid=agent is not None)
         if agent is not None:
@@ -145,19 +173,25 @@ class MasterTasks:
         self._state.counters[f"{'valid' if is_valid else 'invalid'}_{what}s"] += 1
 
     def count_end(self, framework: Framework, status: TaskStatus) -> None:
-        """Count the end of a task, or of one that was never launched, for metrics."""
+        """Count a task's final status in the metrics. This is also used for tasks that were never launched."""
         state = status.state.lower()
         framework.counters["terminal", status.state] += 1
         self._state.counters[state.replace("task_", "tasks_")] += 1
         if status.source and status.reason:
-            cause = f"{status.source}/{status.reason}".lower().replace("agent", "slave")  # its name in metrics
+            # The names of the metrics use the old word "slave".
+            cause = f"{status.source}/{status.reason}".lower().replace("agent", "slave")
             self._state.counters[f"{state}/{cause}"] += 1
 
 
 def _told(status: TaskStatus, framework: Framework, agent: RegisteredAgent) -> TaskStatus:
-    """Return the status for the scheduler. If the agent is draining, it says that this is why the task was killed."""
+    """Return the status to send to the scheduler, which differs from the agent's if the agent is being drained.
+
+    A kill then gets the reason REASON_AGENT_DRAINING. If the agent will be marked gone, TASK_KILLED also becomes
+    TASK_GONE_BY_OPERATOR for frameworks that understand that state.
+    """
     if agent.drain is None or status.state not in (TaskState.TASK_KILLING, TaskState.TASK_KILLED):
         return status
+
     gone = agent.drain.config.mark_gone and framework.can(Capability.PARTITION_AWARE)
     return msgspec.structs.replace(
         status,

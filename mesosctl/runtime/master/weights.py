@@ -1,4 +1,8 @@
-"""Manages the weights that operators give roles: one with weight 2 gets twice as much as one with 1."""
+"""Checks and stores the weights that operators give to roles in the Mesos master.
+
+The cluster's resources are shared among roles. A role with weight 2 gets twice as much as one with the default weight
+of 1. The weights are kept in the registry, the master's durable storage, and the allocator applies them.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ from mesosctl.runtime.protocol.resources import WeightInfo
 from mesosctl.runtime.resources import ResourcesError, check_role
 
 WEIGHTS = RecordKind("weights", WeightInfo)
-"""By role."""
+"""The weight records in the registry, keyed by role."""
 _BEFORE = "Failed to validate update weights request JSON"
 
 
@@ -26,7 +30,11 @@ class Weights:
         return tuple(WeightInfo(role=role, weight=weight) for role, weight in self._state.weights.items())
 
     def update(self, infos: Iterable[WeightInfo]) -> RegistryChange:
-        """Change the weights of some roles. Raises Refusal (400)."""
+        """Return the change that sets the weights of these roles, for the caller to commit.
+
+        If a framework has one of the roles, the change also rescinds all offers, so that the resources are shared anew.
+        Raises Refusal (400) for an invalid role or weight.
+        """
         changed: dict[str, float] = {}
         for info in infos:
             role = (info.role or "").strip()
@@ -52,7 +60,10 @@ class Weights:
         return RegistryChange(tuple(records), take_effect)
 
     def recover(self) -> None:
-        """Read the weights from the registry, or the flag if there are none. `Allocator.recover` gets them later."""
+        """Read the weights from the registry, or from the flag `--weights` if the registry has none.
+
+        `Master.recover` then passes them to the allocator.
+        """
         recovered = self._state.registrar.recovered(WEIGHTS)
         self._state.weights = {role: info.weight for role, info in recovered.items()}
         if not recovered:

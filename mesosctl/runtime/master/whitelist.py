@@ -1,4 +1,7 @@
-"""Watches the file of the flag `whitelist`: one hostname a line, and only these agents are offered."""
+"""Reads and watches the file that the Mesos master's flag `--whitelist` names.
+
+The file has one host name on each line. The master offers only the resources of agents with these names.
+"""
 
 from __future__ import annotations
 
@@ -10,14 +13,14 @@ from pathlib import Path
 log = logging.getLogger("mesos-master")
 
 SECONDS = 5.0
-"""The interval of checks."""
+"""The time between two checks of the file."""
 
 Hostnames = frozenset[str] | None
-"""None: all."""
+"""The host names of the agents to offer, or None for all agents."""
 
 
 def read(path: str) -> Hostnames:
-    """Read the file. The path `*` means all agents, as in Mesos. Raises OSError."""
+    """Return the host names in the file. As in Apache Mesos, the path `*` means all agents. Raises OSError."""
     if path == "*":
         return None
     lines = Path(path).read_text().splitlines()
@@ -25,9 +28,13 @@ def read(path: str) -> Hostnames:
 
 
 async def watch(path: str, changed: Callable[[Hostnames], None], seconds: float = SECONDS) -> None:
-    """Call `changed` now and whenever the file changes. Raises OSError if it cannot be read now."""
+    """Call `on_change` with the host names now, and again whenever they change. Never returns.
+
+    Raises OSError if the file cannot be read at the start. Later failures are logged, and the previous list is kept.
+    """
     before = read(path)
     changed(before)
+
     while True:
         await asyncio.sleep(seconds)
         try:

@@ -1,7 +1,8 @@
-"""The hierarchical allocator: decides which framework is offered which resources.
+"""The Mesos master's allocator, which decides which framework is offered which of the agents' free resources.
 
-It uses dominant resource fairness among roles (a tree with weights and quota), then among the frameworks of a role. It
-does no I/O: the master reports every change and calls `allocate`, and turns the result into offers.
+It shares resources by dominant resource fairness, first among roles, which form a tree with weights and quota, and then
+among the frameworks of a role. It does no I/O. The master reports every change to it, calls `allocate`, and turns the
+result into offers. Begin with `hierarchical.py`.
 """
 
 from mesosctl.runtime.master.allocator.constraints import Constraints, compiled

@@ -1,4 +1,9 @@
-"""The allocator's accounts: what each framework wants, and what each agent has and who uses it."""
+"""The records that the Mesos master's allocator keeps for each framework and each agent.
+
+A `FrameworkAccount` says which offers a framework wants, and an `AgentAccount` which resources of an agent are free and
+who uses the others. When a framework declines an offer, it sets a *filter*: for some time it is not offered the same or
+fewer resources of that agent in that role.
+"""
 
 from __future__ import annotations
 
@@ -19,48 +24,62 @@ _Capability = FrameworkInfo.Capability.Type
 
 
 class Filter(NamedTuple):
-    """A framework does not want these resources, or parts of them, until a time of the monotonic clock."""
+    """Resources that a framework does not want to be offered, in whole or in part, until a monotonic time."""
 
     until: float
     resources: Resources
 
 
 class _Refusals:
-    """The filters of a framework for one agent in one role."""
+    """The filters of one framework for one agent and role, and a cached result of applying them."""
 
     __slots__ = ("filters", "seen", "seen_until")
 
     def __init__(self) -> None:
         self.filters: list[Filter] = []
         self.seen: Resources | None = None
-        """The free resources when all of them were refused last. Compared by identity, as they never change."""
+        """The agent's `free` resources when the filters last covered all that the framework could get of them.
+
+        `Resources` are immutable, so the same object means that nothing has changed.
+        """
         self.seen_until = 0.0
+        """When the first of the filters expires, and with it the result cached in `seen`."""
 
 
 class FrameworkAccount:
+    """A framework's roles, capabilities, offer constraints and filters."""
+
     def __init__(self, info: FrameworkInfo, suppressed: Iterable[str], constraints: Constraints, active: bool) -> None:
         self.active = active
         self.suppressed: set[str] = set()
+        """The roles in which it has asked not to get offers."""
         self.agents: set[str] = set()
-        """The agents on which it has resources."""
+        """The ids of the agents on which it has resources."""
         self._refusals: dict[str, dict[str, _Refusals]] = {}
-        """By role and agent."""
+        """Its filters, by role and agent id."""
         self.update(info, suppressed, constraints)
 
     def update(self, info: FrameworkInfo, suppressed: Iterable[str], constraints: Constraints) -> None:
+        """Replace the framework's roles, capabilities, constraints and minimum offer sizes.
+
+        Filters are dropped for the roles that it has left and for those that are no longer suppressed.
+        """
         self._constraints = constraints
         self._excluded: dict[tuple[str, str], tuple[AgentInfo, bool]] = {}
-        """The cached results of the constraints, by role and agent."""
+        """Whether the constraints exclude an agent, by role and agent id, with the AgentInfo that was tested."""
+
         self._capabilities = {capability.type for capability in info.capabilities}
         if _Capability.MULTI_ROLE in self._capabilities:
             self.roles = frozenset(info.roles)
         else:
             self.roles = frozenset((info.role or UNRESERVED,))
+
         self._minimum = {
             role: [Quantities.of_scalars(alternative.quantities) for alternative in minimum.quantities]
             for role, filters in info.offer_filters.items()
             if (minimum := filters.min_allocatable_resources) is not None
         }
+
         before, self.suppressed = self.suppressed, set(suppressed) & self.roles
         self.want_all((self._refusals.keys() - self.roles) | (before - self.suppressed))
         for agents in self._refusals.values():
@@ -68,7 +87,7 @@ class FrameworkAccount:
                 refusals.seen = None
 
     def named(self, roles: Iterable[str]) -> frozenset[str]:
-        """Return its roles among these, or all its roles if none is named."""
+        """Return those of `roles` that the framework has, or all its roles if `roles` is empty."""
         named = frozenset(roles)
         return self.roles & named if named else self.roles
 
@@ -76,7 +95,7 @@ class FrameworkAccount:
         return capability in self._capabilities
 
     def usable(self, kind: ResourceKind) -> bool:
-        """Check whether its capabilities allow such a resource in its offers."""
+        """Check whether the framework's capabilities allow this kind of resource in its offers."""
         return (
             (not kind.revocable or self.can(_Capability.REVOCABLE_RESOURCES))
             and (len(kind.reservations) < 2 or self.can(_Capability.RESERVATION_REFINEMENT))
@@ -84,7 +103,7 @@ class FrameworkAccount:
         )
 
     def excludes(self, role: str, agent: AgentAccount) -> bool:
-        """Check whether its offer constraints exclude an agent."""
+        """Check whether the framework's offer constraints for a role exclude an agent."""
         if role not in self._constraints:
             return False
         key = role, agent.id
@@ -94,7 +113,7 @@ class FrameworkAccount:
         return known[1]
 
     def minimum(self, role: str, default: list[Quantities]) -> list[Quantities]:
-        """Return its minimal offers: an offer must reach one of them."""
+        """Return the minimum sizes of an offer in a role. An offer must reach at least one of them."""
         return self._minimum.get(role, default)
 
     # Filters.
@@ -103,12 +122,12 @@ class FrameworkAccount:
         self._refusals.setdefault(role, {}).setdefault(agent_id, _Refusals()).filters.append(refused)
 
     def refusals(self, now: float) -> Iterator[tuple[str, int]]:
-        """Count its active filters by role."""
+        """Yield each role that has filters, with the number of them that have not expired."""
         for role, agents in self._refusals.items():
             yield role, sum(refusal.until > now for refusals in agents.values() for refusal in refusals.filters)
 
     def refuses(self, role: str, agent_id: str, resources: Resources, now: float) -> bool:
-        """Check whether a filter covers these resources. Drops expired filters of the agent."""
+        """Check whether a filter covers these resources. This also drops the agent's expired filters."""
         agents = self._refusals.get(role)
         if not agents or agent_id not in agents:
             return False
@@ -119,12 +138,16 @@ class FrameworkAccount:
         return any(refused.resources.contains(resources) for refused in refusals.filters)
 
     def pass_over(self, role: str, agent: AgentAccount) -> None:
-        """Remember that it refuses all free resources of an agent, until these or its filters change."""
+        """Remember that the filters cover all that the framework could get of an agent.
+
+        Later cycles then skip the agent cheaply, until its free resources change or a filter expires.
+        """
         refusals = self._refusals[role][agent.id]
         refusals.seen = agent.free
         refusals.seen_until = min(refused.until for refused in refusals.filters)
 
     def passes_over(self, role: str, agent: AgentAccount, now: float) -> bool:
+        """Check whether the result that `cache_refusal` stored for an agent is still valid."""
         agents = self._refusals.get(role)
         refusals = agents.get(agent.id) if agents else None
         return refusals is not None and refusals.seen is agent.free and refusals.seen_until > now
@@ -135,7 +158,7 @@ class FrameworkAccount:
             self._refusals.pop(role, None)
 
     def want_agent(self, agent_id: str) -> None:
-        """Drop the filters for an agent."""
+        """Drop the filters for an agent, and the cached results of the offer constraints for it."""
         for role in self._constraints:
             self._excluded.pop((role, agent_id), None)
         for agents in self._refusals.values():
@@ -144,26 +167,31 @@ class FrameworkAccount:
 
 @dataclass
 class AgentAccount:
+    """An agent's resources: all of them, those that frameworks hold, and the `free` ones that can be offered."""
+
     id: str
     info: AgentInfo
     total: Resources
     active: bool = True
     used: dict[str, Resources] = field(default_factory=dict)
-    """The resources in use, with `allocation_info`, by framework, even if that is not known (yet)."""
+    """The offered and used resources, with `allocation_info`, by framework id. The framework may be unknown so far."""
     withheld: Withheld = field(default_factory=Withheld)
+    """The resources that the agent has asked the master not to offer for now."""
 
     def __post_init__(self) -> None:
         self.recount()
 
     def recount(self) -> None:
-        """Compute `free` again: what can be offered."""
+        """Recompute `free`, the unused resources that are not withheld, and `gpus`, whether the agent has any GPUs."""
         self.free = self.unused()
         if self.withheld.disks or self.withheld.ports or self.withheld.everything:
             self.free = without_withheld(self.free, self.withheld)
         self.gpus = bool(self.total.named("gpus"))
 
     def unused(self) -> Resources:
-        """Shared volumes are always unused, however often they are used."""
+        """Return the resources that no framework holds, and all shared volumes, which can be used any number of
+        times.
+        """
         shared = self.total.shared()
         unused = self.total - shared
         for resources in self.used.values():
@@ -176,7 +204,7 @@ class AgentAccount:
         self.free -= resources.filter(lambda kind: kind.shared is None).unallocated()
 
     def remote(self, domain: DomainInfo | None) -> bool:
-        """Check whether the agent is in another region. False if either region is unknown."""
+        """Check whether the agent is in a different region from `domain`. Return False if either region is unknown."""
         mine = self.info.domain.fault_domain if self.info.domain else None
         theirs = domain.fault_domain if domain else None
         return mine is not None and theirs is not None and mine.region != theirs.region

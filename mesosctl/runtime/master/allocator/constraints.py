@@ -1,6 +1,8 @@
-"""Evaluates offer constraints: a framework restricts its offers to agents by attributes, hostname, region and zone.
+"""Evaluates offer constraints, by which a framework asks the Mesos master to offer it only certain agents.
 
-An agent is offered in a role if it meets all constraints in one of the role's groups, or if the role has none.
+A constraint tests an agent's attribute, host name, region or zone. For each of its roles, a framework may give groups
+of constraints. An agent is offered in that role if it meets all the constraints of at least one group, or if the role
+has no groups. The constraints are compiled into functions once, and the allocator then calls `excludes`.
 """
 
 from __future__ import annotations
@@ -14,21 +16,27 @@ from mesosctl.shared.patterns import MatchOutcome, PatternError, check_pattern, 
 
 _Pseudo = AttributeConstraint.Selector.PseudoattributeType
 _Value = str | Attribute | None
+"""What a constraint tests: a host name, region or zone, or an attribute, or None if the agent has no such value."""
 _Test = Callable[[AgentInfo], bool]
 _Groups = list[list[_Test]]
 
 Constraints = Mapping[str, _Groups]
-"""By role."""
+"""The compiled groups of constraints, by role."""
 
 
 def compiled(constraints: OfferConstraints | None, regex_size: int) -> Constraints:
-    """Compile constraints. Raises ValueError, with the messages of Mesos, if they are invalid."""
+    """Compile a framework's offer constraints into groups of test functions for each role.
+
+    `regex_size` limits the size of regular expressions. Raises ValueError, with the messages of Apache Mesos, if the
+    constraints are invalid.
+    """
     by_role: dict[str, _Groups] = {}
     for role, given in (constraints.role_constraints if constraints else {}).items():
         if not given.groups:
             raise ValueError(
                 f"'OfferConstraints::role_constraints' has an empty 'RoleConstraints::groups' for role {role}"
             )
+
         groups: _Groups = []
         for group in given.groups:
             if not group.attribute_constraints:
@@ -41,10 +49,12 @@ def compiled(constraints: OfferConstraints | None, regex_size: int) -> Constrain
             except ValueError as error:
                 raise ValueError(f"A role {role} has an invalid 'AttributeConstraint': {error}") from None
         by_role[role] = groups
+
     return by_role
 
 
 def excludes(constraints: Constraints, role: str, info: AgentInfo) -> bool:
+    """Check whether the role has constraints and the agent meets none of their groups."""
     groups = constraints.get(role)
     return groups is not None and not any(all(test(info) for test in group) for group in groups)
 
@@ -56,6 +66,7 @@ def _test(constraint: AttributeConstraint, regex_size: int) -> _Test:
 
 
 def _selector(selector: AttributeConstraint.Selector) -> Callable[[AgentInfo], _Value]:
+    """Return a function that gets from an agent the value which a constraint tests."""
     if (name := selector.attribute_name) is not None:
         return lambda info: next((attribute for attribute in info.attributes if attribute.name == name), None)
     match selector.pseudoattribute_type:
@@ -85,7 +96,10 @@ def _zone(info: AgentInfo) -> str | None:
 
 
 def _predicate(predicate: AttributeConstraint.Predicate, regex_size: int) -> Callable[[_Value], bool]:
-    """Make the test of a value. Attributes that are not texts pass all tests except those of existence."""
+    """Return a function that tests the selected value.
+
+    An attribute that is not text, such as a number, passes every comparison with a text or a regular expression.
+    """
     if predicate.exists:
         return lambda value: value is not None
     if predicate.not_exists:
@@ -102,6 +116,10 @@ def _predicate(predicate: AttributeConstraint.Predicate, regex_size: int) -> Cal
 
 
 def _regex_test(pattern: str, wanted: MatchOutcome, regex_size: int) -> Callable[[str], bool]:
+    """Return a function that checks whether matching a whole text against `pattern` has the expected outcome.
+
+    Raises ValueError if the pattern is invalid or too large.
+    """
     try:
         if pattern_size(pattern).atoms > regex_size:
             raise ValueError(
@@ -114,7 +132,7 @@ def _regex_test(pattern: str, wanted: MatchOutcome, regex_size: int) -> Callable
 
 
 def _of_text(holds: Callable[[str], bool], *, without: bool) -> Callable[[_Value], bool]:
-    """Test texts with `holds`. `without`: the result if there is no value."""
+    """Return a function that applies `holds` to the text of a value. `without` is its result if there is no value."""
 
     def test(value: _Value) -> bool:
         if value is None:

@@ -1,8 +1,14 @@
-"""One allocation cycle: gives the free resources of some agents to frameworks.
+"""One cycle of the Mesos master's allocator, which gives the free resources of some agents to frameworks.
 
-First, roles whose guarantee is not met get resources, agent by agent. Then the rest goes to the frameworks whose turn
-it is, within limits, except for what unmet guarantees still need. If possible, one framework gets all resources of an
-agent. Filters, capabilities and minimal offers of a framework are respected.
+`Allocator.allocate` runs the cycle in two stages, agent by agent:
+
+1. `meet_guarantees` serves the roles that have less than their quota guarantees.
+2. `share_out` gives the rest to the frameworks in the order of fairness. It keeps each role within its quota limits,
+   and holds back what unmet guarantees still need.
+
+If possible, one framework gets all the resources of an agent. Both stages respect a framework's capabilities, its
+minimum offer size, and its *filters*, which cover resources that it has recently declined. Quota restricts only *open*
+resources, which are the unreserved, non-revocable scalars.
 """
 
 from __future__ import annotations
@@ -35,7 +41,7 @@ class Turn(NamedTuple):
 
 @dataclass
 class Cycle:
-    """`give` is called to account for resources that a framework gets."""
+    """The state of one allocation cycle. `give` is called with the resources that a framework gets."""
 
     options: AllocatorOptions
     now: float
@@ -47,10 +53,16 @@ class Cycle:
     def __post_init__(self) -> None:
         self._minimum = [Quantities.of(amounts) for amounts in self.options.min_allocatable]
         self._lent: dict[str, Resources] = {}
-        """Shared volumes that were given in this cycle, by agent. Each is given once."""
+        """The shared volumes that have been given out in this cycle, by agent id. Each is given out only once a
+        cycle.
+        """
 
     def meet_guarantees(self, agent: AgentAccount) -> None:
-        """Give resources to roles with an unmet guarantee, if the agent has some that they need."""
+        """Give an agent's resources to the roles whose guarantee is not met, if it has some that they need.
+
+        A framework gets what its role lacks, further open resources as far as quota allows, and all the resources that
+        are not open.
+        """
         for role in self.roles.order():
             for framework_id in self.roles.frameworks(role):
                 missing = self.quota.missing(role)
@@ -59,6 +71,7 @@ class Cycle:
                 turn = self._turn(agent, role, framework_id)
                 if turn is None:
                     continue
+
                 limited = turn.available.filter(is_open)
                 needed = _cut(limited, missing, others=False)
                 if needed:
@@ -66,7 +79,9 @@ class Cycle:
                     self._offer(turn, agent, turn.available - limited + needed + more)
 
     def share_out(self, agent: AgentAccount) -> None:
-        """Give away all that is left. The framework with the smallest share comes first."""
+        """Give an agent's remaining resources to frameworks, as far as quota allows, beginning with the smallest
+        share.
+        """
         for role in self.roles.order():
             if not agent.free:
                 return
@@ -78,7 +93,10 @@ class Cycle:
                     self._offer(turn, agent, turn.available - limited + allowed)
 
     def _turn(self, agent: AgentAccount, role: str, framework_id: str) -> Turn | None:
-        """Return what a framework may get of an agent, or None if it can or wants to have nothing."""
+        """Return the most that a framework may get of an agent in a role, before quota is considered.
+
+        Return None if it may not use the agent, can use none of the free resources, or has a filter that covers them.
+        """
         framework = self.frameworks[framework_id]
         if framework.passes_over(role, agent, self.now):
             return None
@@ -88,31 +106,42 @@ class Cycle:
             return None
         if framework.excludes(role, agent):
             return None
+
         available = agent.free.filter(lambda kind: kind.allocatable_to(role) and framework.usable(kind))
         if lent := self._lent.get(agent.id):
             available -= lent
         if not available:
             return None
+
         if framework.refuses(role, agent.id, available, self.now):
             framework.pass_over(role, agent)
             return None
         return Turn(role, framework_id, framework, available)
 
     def _allowed(self, role: str, resources: Resources, besides: Quantities) -> Resources:
-        """Cut open resources to what a role may have. `besides`: what it gets for its guarantee anyway."""
+        """Return the part of some open resources that a role may get.
+
+        It must stay within the role's limits, and leave what the unmet guarantees of all roles need. `for_guarantee` is
+        what the role gets in the same offer to meet its own guarantee, which also counts against its limits.
+        """
         left = self.quota.left(role)
         if left is not None:
             bounds = {name: amount - besides.get(name, 0) for name, amount in left.items()}
             resources = _cut(resources, bounds, others=True)
+
         surplus = self.quota.surplus()
         if surplus is not None:
             resources = _cut(resources, surplus, others=False)
         return resources
 
     def _offer(self, turn: Turn, agent: AgentAccount, resources: Resources) -> None:
+        """Give resources to the framework, unless they are below its minimum offer size or covered by one of its
+        filters.
+        """
         minimum = turn.framework.minimum(turn.role, self._minimum)
         if not resources or not _reaches(resources, minimum):
             return
+        # A filter may cover this part of the available resources, even though none covers all of them.
         if resources != turn.available and turn.framework.refuses(turn.role, agent.id, resources, self.now):
             return  # it may refuse this part of what is available, though not all of it
         shared = resources.shared()
@@ -129,7 +158,11 @@ def _reaches(resources: Resources, minimum: list[Quantities]) -> bool:
 
 
 def _cut(scalars: Resources, bounds: Mapping[str, int], *, others: bool) -> Resources:
-    """Cut scalars to their bounds, in thousandths. `others`: keep resources without a bound. Whole ones stay whole."""
+    """Reduce scalar resources so that the total of each name is within its bound, which is in thousandths.
+
+    `others` says whether to keep the resources that have no bound. A resource that cannot be split, such as a MOUNT
+    disk or a shared volume, is left out if it does not fit.
+    """
     given = Quantities()
 
     def fit(kind: ResourceKind, amount: Amount) -> Amount:

@@ -1,9 +1,12 @@
-"""Dominant resource fairness: decides whose turn it is.
+"""Orders roles and frameworks by dominant resource fairness, so that the Mesos allocator knows whom to serve first.
 
-The dominant share of a claim is the largest part that it has of any resource in the cluster, divided by its weight
-(Ghodsi et al., "Dominant Resource Fairness", NSDI 2011). The smallest share comes first, then the claim that got
-resources less often, then the name. Roles compete with their siblings, level by level. A role with roles below it
-competes with those as if it were one of them. Frameworks compete within their role.
+A *claim* is a role or a framework that competes for resources. Its *dominant share* is the largest fraction that it
+holds of any one resource in the cluster, divided by its weight (Ghodsi et al., "Dominant Resource Fairness", NSDI
+2011). The claim with the smallest share comes first. Ties go to the claim that has been granted resources less often,
+and then by name. A claim is *active* while it waits for offers.
+
+Roles form a tree, such as `dev` and `dev/web`, and compete with their siblings at each level. The frameworks of `dev`
+itself compete together with `dev/web`, as if they were another role below `dev`. Frameworks compete within their role.
 """
 
 from __future__ import annotations
@@ -13,27 +16,27 @@ from collections.abc import Iterable, Iterator, Mapping
 from mesosctl.runtime.resources import Quantities
 
 _ITSELF = "."
-"""Stands for a role's own frameworks among the roles below it. No role can have this name."""
+"""The name of the claim for a role's own frameworks, among the claims of its child roles. No role has this name."""
 
 
 class ClusterTotals:
-    """The sum of all resources, of which shares are computed."""
+    """The total resources of the cluster, against which shares are computed. `excluded` resources are ignored."""
 
     def __init__(self, excluded: frozenset[str]) -> None:
         self.total = Quantities()
         self.version = 0
-        """Increases whenever all shares change."""
+        """Increases whenever the total changes, which makes all computed shares out of date."""
         self._excluded = excluded
 
     def replace(self, old: Quantities, new: Quantities) -> None:
-        """The resources of an agent have changed."""
+        """Update the total because an agent's resources have changed from `old` to `new`."""
         if old != new:
             self.total.take(old)
             self.total.add(new)
             self.version += 1
 
     def share(self, held: Mapping[str, int]) -> float:
-        """Return the dominant share, without weight."""
+        """Return the largest fraction of any of the cluster's resources that `held` makes up, before weighting."""
         total = self.total
         return max(
             (amount / total[name] for name, amount in held.items() if name in total and name not in self._excluded),
@@ -42,6 +45,8 @@ class ClusterTotals:
 
 
 class _Claim:
+    """One competitor: what it holds, how often it was granted resources, and its sort key `rank`."""
+
     __slots__ = ("active", "grants", "held", "name", "rank", "weight")
 
     def __init__(self, name: str, weight: float) -> None:
@@ -54,7 +59,10 @@ class _Claim:
 
 
 class Claims:
-    """Claims that compete with each other, by name. An unknown one has nothing and is not active."""
+    """A set of claims that compete with each other, by name.
+
+    A claim is created when it is first used, and deleted when it holds nothing and is not active.
+    """
 
     def __init__(self, cluster: ClusterTotals) -> None:
         self._cluster = cluster
@@ -63,7 +71,7 @@ class Claims:
         self._version = cluster.version
 
     def hold(self, name: str, amounts: Mapping[str, int], *, grant: bool) -> None:
-        """A claim has more resources. `grant`: count this as one more time that it got some."""
+        """Add resources to a claim. With `grant`, also count one more grant, which is used to break ties."""
         claim = self._claim(name)
         claim.held.add(amounts)
         claim.grants += grant
@@ -93,7 +101,10 @@ class Claims:
         return not self._claims
 
     def order(self) -> list[str]:
-        """Return the active claims, the first in turn first. The list is never changed afterwards."""
+        """Return the names of the active claims in the order in which to serve them.
+
+        Later changes build a new list, so a caller may allocate while it iterates over this one.
+        """
         if self._version != self._cluster.version:
             self._version = self._cluster.version
             for claim in self._claims.values():
@@ -118,16 +129,18 @@ class Claims:
 
 
 class _Role:
+    """A node of the role tree, with the claims of its own frameworks and of its children."""
+
     def __init__(self, path: str, cluster: ClusterTotals) -> None:
         self.path = path
         self.frameworks = Claims(cluster)
         self.parts = Claims(cluster)
-        """The roles below by name, and its own frameworks as `.`."""
+        """The claims of the child roles by name, and one claim, `_ITSELF`, for all of this role's own frameworks."""
         self.below: dict[str, _Role] = {}
 
 
 class RoleTree:
-    """Roles with their weights, and the resources of frameworks in each."""
+    """The tree of roles, with their weights and the resources that each framework holds in each role."""
 
     def __init__(self, cluster: ClusterTotals) -> None:
         self._cluster = cluster
@@ -144,12 +157,14 @@ class RoleTree:
         self._order = None
 
     def hold(self, role: str, framework_id: str, amounts: Mapping[str, int], *, grant: bool) -> None:
+        """Add resources to a framework's claim in a role, and to the claims of the role and its ancestors."""
         for node, name in self._way(role):
             node.parts.hold(name, amounts, grant=grant)
         self._node(role).frameworks.hold(framework_id, amounts, grant=grant)
         self._order = None
 
     def release(self, role: str, framework_id: str, amounts: Mapping[str, int]) -> None:
+        """Subtract resources from a framework's claim in a role, and from the claims of the role and its ancestors."""
         for node, name in self._way(role):
             node.parts.release(name, amounts)
         self._node(role).frameworks.release(framework_id, amounts)
@@ -161,17 +176,21 @@ class RoleTree:
         self._changed(role)
 
     def order(self) -> list[str]:
-        """Return the roles in which a framework waits, the first in turn first. The list never changes afterwards."""
+        """Return the roles in which a framework waits for offers, in the order in which to serve them.
+
+        Later changes build a new list, so a caller may allocate while it iterates over this one.
+        """
         if self._order is None or self._version != self._cluster.version:
             self._version = self._cluster.version
             self._order = list(self._walk(self._root))
         return self._order
 
     def frameworks(self, role: str) -> list[str]:
-        """Return the frameworks that wait in a role, the first in turn first."""
+        """Return the ids of the frameworks that wait for offers in a role, in the order in which to serve them."""
         return self._node(role).frameworks.order()
 
     def _walk(self, role: _Role) -> Iterator[str]:
+        """Yield the active roles at and below `role`, depth first and in the order of fairness."""
         for name in role.parts.order():
             if name == _ITSELF:
                 yield role.path
@@ -179,7 +198,9 @@ class RoleTree:
                 yield from self._walk(role.below[name])
 
     def _changed(self, role: str) -> None:
-        """Update all levels above a role: whether a framework waits there. Drops empty roles."""
+        """Update whether a role and each of its ancestors is active, and delete those of them that have become
+        empty.
+        """
         self._order = None
         for node, name in reversed(list(self._way(role))):
             if name == _ITSELF:
@@ -191,7 +212,10 @@ class RoleTree:
                 del node.below[name]
 
     def _way(self, role: str) -> Iterable[tuple[_Role, str]]:
-        """Walk from the root to a role. Yields each node with the name of the next part."""
+        """Yield each node from the root down to a role, with the name of the node's claim that leads on to the role.
+
+        The last pair is the role's own node with `_ITSELF`. Missing nodes are created.
+        """
         node = self._root
         for name in role.split("/"):
             yield node, name
@@ -205,6 +229,7 @@ class RoleTree:
         return list(self._way(role))[-1][0]
 
     def _find(self, path: str) -> _Role | None:
+        """Return the node of a role without creating it, or None if there is none."""
         node: _Role | None = self._root
         for name in filter(None, path.split("/")):
             node = node.below.get(name) if node else None

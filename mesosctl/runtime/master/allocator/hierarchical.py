@@ -1,4 +1,11 @@
-"""The allocator as the master uses it."""
+"""The `Allocator` class, through which the Mesos master decides which framework is offered which resources.
+
+The master reports every change of frameworks, agents, quota and weights here, and calls `allocate` to share out the
+free resources. Allocated resources belong to the framework, whether they are only offered or in use, until the master
+*recovers* them. A *filter* keeps resources that a framework has declined from being offered to it again for a while.
+
+This module keeps the books. `fairness.py` decides the order of the frameworks, and `cycle.py` what each one gets.
+"""
 
 from __future__ import annotations
 
@@ -39,14 +46,19 @@ class Allocator:
         self._cluster = ClusterTotals(options.fairness_excluded)
         self._roles = RoleTree(self._cluster)
         self._quota = QuotaTracker()
+
         self._frameworks: dict[str, FrameworkAccount] = {}
         self._agents: dict[str, AgentAccount] = {}
         self._whitelist: frozenset[str] | None = None
         self._paused_until = 0.0
         self._awaited_agents = 0.0
+
         self.freed: Callable[[str], None] = lambda agent_id: None
-        """Called with the id of an agent on which resources became free: `allocate` it soon. Not called if a framework
-        declined without a filter, as it would get the same offer again and again."""
+        """Called with the id of an agent on which resources have become free, so that the master allocates it soon.
+
+        It is not called if a framework declined with `refuse_seconds` of 0, because that framework would get the same
+        offer again and again.
+        """
 
     # Frameworks.
 
@@ -61,7 +73,7 @@ class Allocator:
     ) -> None:
         """Add a framework with the roles, capabilities and offer filters in `info`. Call `allocate()` next.
 
-        What it runs already is reported with the agents.
+        The resources that it already uses are passed to `add_agent` instead.
         """
         assert framework_id not in self._frameworks
         framework = self._frameworks[framework_id] = FrameworkAccount(info, suppressed, constraints or {}, active)
@@ -76,7 +88,7 @@ class Allocator:
         suppressed: Iterable[str] = (),
         constraints: Constraints | None = None,
     ) -> None:
-        """Update a framework. Resources that it uses in a role that it left still count there."""
+        """Update a framework. If it leaves a role, the resources that it uses in that role still count there."""
         framework = self._frameworks[framework_id]
         left = framework.roles
         framework.update(info, suppressed, constraints or {})
@@ -99,7 +111,10 @@ class Allocator:
         self._enlist(framework_id)
 
     def deactivate_framework(self, framework_id: str) -> None:
-        """Stop offers to a disconnected framework, and drop its filters. Recover its outstanding offers separately."""
+        """Stop offers to a disconnected framework, and drop its filters.
+
+        The caller must recover the resources of its outstanding offers.
+        """
         framework = self._frameworks[framework_id]
         framework.active = False
         framework.want_all(framework.roles)
@@ -120,7 +135,7 @@ class Allocator:
         self._enlist(framework_id)
 
     def _enlist(self, framework_id: str) -> None:
-        """Update in which roles a framework waits for offers."""
+        """Tell the role tree in which of its roles a framework is waiting for offers."""
         framework = self._frameworks[framework_id]
         for role in framework.roles:
             self._roles.activate(role, framework_id, framework.active and role not in framework.suppressed)
@@ -132,7 +147,8 @@ class Allocator:
     ) -> None:
         """Add an agent. Call `allocate([agent_id])` next.
 
-        `total` includes its dynamic reservations and volumes. `used`: what runs there, by framework, known or not.
+        `total` includes the agent's dynamic reservations and volumes. `used` has the resources in use there, by
+        framework id, and may include frameworks that the allocator does not know.
         """
         assert agent_id not in self._agents
         agent = self._agents[agent_id] = AgentAccount(agent_id, info, Resources())
@@ -142,9 +158,10 @@ class Allocator:
         agent.recount()
 
     def remove_agent(self, agent_id: str) -> None:
-        """Remove an agent with all that was used there, and drop the filters for it.
+        """Remove an agent, free all that was allocated there, and drop the filters for it.
 
-        Also called before an agent that has reregistered is added again. Rescind its offers, but do not recover them.
+        The master also calls this before it adds an agent that has registered again. The caller must rescind the
+        agent's offers, but not recover their resources.
         """
         agent = self._agents[agent_id]
         for framework_id, resources in list(agent.used.items()):
@@ -167,9 +184,10 @@ class Allocator:
         self._agents[agent_id].active = False
 
     def withhold(self, agent_id: str, withheld: Withheld) -> None:
-        """Stop offering these resources of an agent, and offer those again that were withheld before."""
+        """Replace the set of an agent's resources that must not be offered for now."""
         if withheld.containers != self._agents[agent_id].withheld.containers:
-            self.drop_filters(agent_id)  # the offers change, although their resources do not
+            # The offers now say something else about the agent's Docker engine, although their resources are the same.
+            self.drop_filters(agent_id)
         self._agents[agent_id].withheld = withheld
         self._agents[agent_id].recount()
 
@@ -177,7 +195,7 @@ class Allocator:
         return self._agents[agent_id].withheld
 
     def set_whitelist(self, hostnames: Iterable[str] | None) -> None:
-        """Offer only agents with these hostnames. None: all."""
+        """Offer only the agents with these host names, or all agents if `hostnames` is None."""
         self._whitelist = None if hostnames is None else frozenset(hostnames)
 
     def _set_total(self, agent: AgentAccount, total: Resources) -> None:
@@ -191,12 +209,15 @@ class Allocator:
     def recover_resources(
         self, framework_id: str, agent_id: str, resources: Resources, filters: Filters | None = None
     ) -> None:
-        """Free resources of a framework: declined, not used in an accept, or of a task that ended.
+        """Free resources of a framework, because they were declined, rescinded or left over, or because their task
+        ended.
 
-        `filters`: for decline and accept; it is not offered the same or less of that agent in that role for
-        `refuse_seconds` (`Filters()`: 5; negative: 5; at most 365 days; 0: no filter). None: task ended or rescinded.
-        Nothing happens where the agent is gone or the framework holds nothing there. Raises ResourcesError, with
-        nothing changed, where it holds less.
+        Pass `filters` if the framework declined the resources or left them over in an ACCEPT. It is then not offered
+        the same or fewer resources of that agent in that role for `refuse_seconds`. The default, which also replaces a
+        negative value, is 5 seconds, and the maximum is 365 days. With 0, no filter is set.
+
+        Nothing happens if the agent is unknown or the framework holds nothing there. Raises ResourcesError, and changes
+        nothing, if the framework holds less than `resources`.
         """
         agent = self._agents.get(agent_id)
         if agent is None or framework_id not in agent.used:
@@ -204,10 +225,12 @@ class Allocator:
         held = agent.used[framework_id]
         if not held.contains(resources):
             raise ResourcesError(f"{held} does not contain {resources}")
+
         self._release(framework_id, agent, resources)
         agent.recount()
         if filters is None or filters.refuse_seconds != 0:
             self.freed(agent_id)
+
         framework = self._frameworks.get(framework_id)
         if framework is None or filters is None or filters.refuse_seconds == 0:
             return
@@ -217,23 +240,24 @@ class Allocator:
             framework.refuse(role, agent_id, Filter(until, refused.unallocated()))
 
     def update_allocation(self, framework_id: str, agent_id: str, conversions: Iterable[Conversion]) -> None:
-        """Convert resources of a framework, after operations of an ACCEPT (RESERVE, CREATE …).
+        """Change resources that a framework holds, as operations of an ACCEPT such as RESERVE or CREATE require.
 
-        The conversions are of allocated resources. Raises ResourcesError if the framework does not have them. Then
-        nothing changes.
+        The conversions must be of allocated resources. Raises ResourcesError, and changes nothing, if the framework
+        does not hold them.
         """
         conversions = tuple(conversions)
         agent = self._agents[agent_id]
         held = agent.used.get(framework_id, Resources())
         converted = apply(held, conversions)
         total = apply(agent.total, [conversion.unallocated() for conversion in conversions])
+
         self._release(framework_id, agent, held)
         self._set_total(agent, total)
         self._take(framework_id, agent, converted, grant=False)
         agent.recount()
 
     def share(self, framework_id: str, agent_id: str, copies: Resources) -> None:
-        """Account for further copies of offered shared volumes that a framework uses."""
+        """Count extra uses of shared volumes. An offer contains such a volume once, but several tasks may use it."""
         while copies:
             one = copies.map(lambda kind, amount: 1)
             self._take(framework_id, self._agents[agent_id], one, grant=False)
@@ -249,12 +273,13 @@ class Allocator:
         return counts
 
     def update_available(self, agent_id: str, conversions: Iterable[Conversion]) -> None:
-        """Convert free resources of an agent for an operator.
+        """Change free resources of an agent, as an operator's RESERVE, CREATE or similar call requires.
 
-        Raises ResourcesError if they are not free. Then nothing changes. Rescind and recover offers first.
+        Rescind the offers that contain them first. Raises ResourcesError, and changes nothing, if they are not free.
         """
         conversions = tuple(conversions)
         agent = self._agents[agent_id]
+        # This only checks that the resources are free.
         apply(agent.unused(), conversions)
         self._set_total(agent, apply(agent.total, conversions))
 
@@ -283,7 +308,10 @@ class Allocator:
     # Roles.
 
     def update_quota(self, quota: QuotaConfig) -> None:
-        """Set the guarantees and limits of a top-level role. Both empty: none. The master must rescind offers."""
+        """Set the guarantees and limits of a top-level role. If both are empty, the role has no quota.
+
+        The caller must rescind the outstanding offers.
+        """
         self._quota.guarantees[quota.role] = Quantities.of_scalars(quota.guarantees)
         self._quota.limits[quota.role] = {name: thousandths(scalar.value) for name, scalar in quota.limits.items()}
 
@@ -293,9 +321,10 @@ class Allocator:
             self._roles.weigh(role, weight)
 
     def recover(self, expected_agents: int, quotas: Iterable[QuotaConfig], weights: Mapping[str, float]) -> None:
-        """Set quotas and weights from the registry. The first call after an election.
+        """Load the quotas and weights that earlier masters stored. This is the first call after an election.
 
-        If there are quotas, nothing is allocated until enough agents are back (see AllocatorOptions).
+        If there are quotas, nothing is allocated until enough of the `expected_agents` are back, or a timeout has
+        passed (see `AllocatorOptions`).
         """
         for quota in quotas:
             self.update_quota(quota)
@@ -306,14 +335,17 @@ class Allocator:
     # The cycle.
 
     def allocate(self, agent_ids: Iterable[str] | None = None) -> list[Allocation]:
-        """Allocate the free resources of these agents. None: all agents. Unknown ones are ignored.
+        """Run one allocation cycle over these agents, or over all agents if `agent_ids` is None.
 
-        Call this every `allocation_interval`. Returns at most one Allocation for each framework, role and agent.
+        Return at most one Allocation for each framework, role and agent. Unknown agents are ignored. The master calls
+        this at least every `allocation_interval`.
         """
+        # After a failover with quota, wait for the agents to come back (see `recover`).
         if self._clock.monotonic() < self._paused_until:
             if len(self._agents) < self._awaited_agents:
                 return []
             self._paused_until = 0.0
+
         ids = self._agents if agent_ids is None else dict.fromkeys(agent_ids)
         agents = [agent for agent_id in ids if (agent := self._agents.get(agent_id)) and self._offerable(agent)]
         made: dict[tuple[str, str, str], Resources] = {}
@@ -331,6 +363,7 @@ class Allocator:
             quota=self._quota,
             give=give,
         )
+
         if any(self._quota.guarantees.values()):
             self._random.shuffle(agents)
             for agent in agents:
@@ -338,6 +371,7 @@ class Allocator:
         self._random.shuffle(agents)
         for agent in agents:
             cycle.share_out(agent)
+
         return [Allocation(*key, resources) for key, resources in made.items()]
 
     def _offerable(self, agent: AgentAccount) -> bool:

@@ -1,4 +1,8 @@
-"""The settings of the allocator, and its result."""
+"""The settings of the Mesos master's allocator, and the `Allocation` that it returns.
+
+The allocator decides which framework is offered which of the agents' free resources. `allocation_flags.py` builds the
+settings from the master's command line.
+"""
 
 from __future__ import annotations
 
@@ -15,25 +19,29 @@ class AllocatorOptions(msgspec.Struct, frozen=True):
     """The flags of the master about allocation, with their defaults."""
 
     allocation_interval: float = 1.0
-    """Seconds between two cycles. Filters last at least as long."""
+    """The seconds between two allocation cycles. A framework's filter on declined resources lasts at least as long."""
     min_allocatable: tuple[Mapping[str, float], ...] = ({"cpus": 0.01}, {"mem": 32.0})
-    """An offer must reach all amounts of at least one of these. Empty: there is no minimum."""
+    """The minimum sizes of an offer, which must reach all the amounts of at least one entry. Empty means no minimum."""
     filter_gpu_resources: bool = True
     """Offer agents with GPUs only to frameworks with GPU_RESOURCES."""
     fairness_excluded: frozenset[str] = frozenset()
-    """Resources that are ignored for the dominant share."""
+    """The names of resources that are ignored when the fair shares of roles and frameworks are computed."""
     recovery_timeout: float = 600.0
-    """In seconds."""
+    """The longest time, in seconds, for which allocation is paused after a failover."""
     agent_recovery_factor: float = 0.8
-    """After `recover`, nothing is allocated before this share of the agents is back or `recovery_timeout` is over."""
+    """The share of the known agents that must be back before allocation resumes after a failover.
+
+    Allocation is paused only if there is quota, and at most for `recovery_timeout`.
+    """
     domain: DomainInfo | None = None
     """The domain of the master. Agents in other regions are only offered to REGION_AWARE frameworks."""
 
 
 class Allocation(NamedTuple):
-    """Resources of an agent that the framework is to be offered in a role, which is in their `allocation_info`.
+    """Resources of one agent that are to be offered to a framework in one role.
 
-    They are the framework's until they are recovered.
+    The resources also carry the role in their `allocation_info`. They count as the framework's until the master returns
+    them with `Allocator.recover_resources`.
     """
 
     framework_id: str

@@ -1,7 +1,8 @@
-"""Keeps track of quota: the guarantees and limits of roles, and how much of them is in use.
+"""Tracks quota for the Mesos master's allocator: the guarantees and limits of roles, and how much of them is used.
 
-A top-level role has the quota for all roles below it. Resources reserved for a role count against its quota, even if
-unused. So do the unreserved, non-revocable scalars that its frameworks hold. These are called *open* resources here.
+Only a top-level role such as `dev` has quota, and it also covers the roles below, such as `dev/web`. Two things count
+against it: the resources reserved for these roles, even if they are unused, and the *open* resources that their
+frameworks hold. Open resources are the unreserved, non-revocable scalars, such as ordinary CPUs and memory.
 """
 
 from __future__ import annotations
@@ -23,19 +24,19 @@ def top(role: str) -> str:
 
 
 class QuotaTracker:
-    """Counts resources by top-level role. Must be told of every change."""
+    """Counts reserved and used resources by top-level role. The allocator must report every change to it."""
 
     def __init__(self) -> None:
         self.guarantees: dict[str, Quantities] = {}
         self.limits: dict[str, dict[str, int]] = {}
-        """In thousandths. Resources that are absent have no limit, which is not the same as 0."""
+        """The limits of each role, in thousandths. A resource that is not listed has no limit, which differs from 0."""
         self._reserved: dict[str, Quantities] = {}
         self._used: dict[str, Quantities] = {}
         self._open = Quantities()
         """The open resources of all agents, used or not."""
 
     def replace(self, old: Resources, new: Resources) -> None:
-        """The total of an agent has changed."""
+        """Update the counts because an agent's total resources have changed from `old` to `new`."""
         self._open.take(open_part(old))
         self._open.add(open_part(new))
         for role, resources in old.reservations().items():
@@ -44,15 +45,15 @@ class QuotaTracker:
             self._reserved.setdefault(top(role), Quantities()).add(resources.quantities())
 
     def use(self, role: str, amounts: Quantities) -> None:
-        """A role got open resources."""
+        """Count open resources that a role has been given."""
         self._used.setdefault(top(role), Quantities()).add(amounts)
 
     def give_back(self, role: str, amounts: Quantities) -> None:
-        """A role returned open resources."""
+        """Stop counting open resources that a role has returned."""
         self._used[top(role)].take(amounts)
 
     def consumed(self, role: str) -> Quantities:
-        """Return what counts against the quota of a role's top-level role."""
+        """Return the reserved and used resources that count against the quota which covers `role`."""
         sums = Quantities(self._reserved.get(top(role), {}))
         sums.add(self._used.get(top(role), {}))
         return sums
@@ -63,7 +64,7 @@ class QuotaTracker:
         return guarantee.minus(self.consumed(role)) if guarantee else Quantities()
 
     def left(self, role: str) -> dict[str, int] | None:
-        """Return how much more a role may have of each limited resource. None: no limits."""
+        """Return how much more a role may have of each limited resource, or None if it has no limits."""
         limits = self.limits.get(top(role))
         if not limits:
             return None
@@ -71,7 +72,7 @@ class QuotaTracker:
         return {name: max(limit - consumed.get(name, 0), 0) for name, limit in limits.items()}
 
     def surplus(self) -> Quantities | None:
-        """Return the free open resources that no guarantee needs. None: no guarantee needs any."""
+        """Return the free open resources that no unmet guarantee needs, or None if all guarantees are met."""
         required = Quantities()
         for role in self.guarantees:
             required.add(self.missing(role))
