@@ -93,20 +93,20 @@ class MasterTasks:
         it because an agent sends the next update only after an acknowledgement. Pass `recover=False` if the agent is no
         longer in the allocator.
         """
-        held, before = not task.ended, task.state
-        if held:
+        was_running, previous_state = not task.ended, task.state
+        if was_running:
             task.state = latest.state
 
         task.told = status
-        is_same = task.statuses and task.statuses[-1].state is status.state
-        before_it = task.statuses[:-1] if is_same else task.statuses
-        task.statuses = (*before_it, msgspec.structs.replace(status, data=None))
+        repeats_last_state = task.statuses and task.statuses[-1].state is status.state
+        earlier_statuses = task.statuses[:-1] if repeats_last_state else task.statuses
+        task.statuses = (*earlier_statuses, msgspec.structs.replace(status, data=None))
 
-        if held and (task.ended or task.state is TaskState.TASK_UNREACHABLE):
+        if was_running and (task.ended or task.state is TaskState.TASK_UNREACHABLE):
             self._end(task, recover=recover)
-        if held and task.ended:
+        if was_running and task.ended:
             self.count_end(self._state.frameworks[task.framework_id], latest)
-        if task.state is not before:
+        if task.state is not previous_state:
             self._state.changed(TaskUpdated(task, status))
 
     def executor_exited(self, agent: RegisteredAgent, message: agent_protocol.ExecutorExited) -> None:
@@ -125,7 +125,8 @@ class MasterTasks:
         # Only the master may send news about agents under this executor id. Otherwise an agent could announce a host
         # name that its credentials do not allow.
         if message.executor_id == agent_news.EXECUTOR_ID:
-            return  # an agent could give itself a name that its login does not allow
+            return
+
         framework = self._state.frameworks.get(message.framework_id.value)
         self._count("executor_to_framework_message", is_valid=framework is not None)
         if framework is not None:
@@ -152,8 +153,10 @@ class MasterTasks:
         ones.
         """
         task = agent.tasks.get((framework.id, task_id.value))
-        if task and task.told and task.told.state in TERMINAL and task.told.uuid == uuid:
-            self.forget(task)
+        if task and task.told:
+            acknowledges_end = task.told.state in TERMINAL and task.told.uuid == uuid
+            if acknowledges_end:
+                self.forget(task)
         self._state.tell(agent, agent_protocol.Acknowledge(framework.framework_id, task_id, uuid))
 
     def message(self, framework: Framework, call: Call.Message) -> None:
@@ -192,9 +195,11 @@ def _told(status: TaskStatus, framework: Framework, agent: RegisteredAgent) -> T
     if agent.drain is None or status.state not in (TaskState.TASK_KILLING, TaskState.TASK_KILLED):
         return status
 
-    gone = agent.drain.config.mark_gone and framework.can(Capability.PARTITION_AWARE)
+    reports_gone = agent.drain.config.mark_gone and framework.can(Capability.PARTITION_AWARE)
     return msgspec.structs.replace(
         status,
-        state=TaskState.TASK_GONE_BY_OPERATOR if gone and status.state is TaskState.TASK_KILLED else status.state,
+        state=TaskState.TASK_GONE_BY_OPERATOR
+        if reports_gone and status.state is TaskState.TASK_KILLED
+        else status.state,
         reason=TaskStatus.Reason.REASON_AGENT_DRAINING,
     )

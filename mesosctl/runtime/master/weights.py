@@ -35,7 +35,7 @@ class Weights:
         If a framework has one of the roles, the change also rescinds all offers, so that the resources are shared anew.
         Raises Refusal (400) for an invalid role or weight.
         """
-        changed: dict[str, float] = {}
+        new_weights: dict[str, float] = {}
         for info in infos:
             role = (info.role or "").strip()
             try:
@@ -47,16 +47,16 @@ class Weights:
             if not 0 < info.weight < math.inf:
                 problem = f"Invalid weight '{info.weight:g}': Weights must be positive"
                 raise Refusal(400, f"{_BEFORE} for role '{role}': {problem}")
-            changed[role] = info.weight
+            new_weights[role] = info.weight
 
         def take_effect() -> None:
-            self._state.weights |= changed
-            self._state.allocator.update_weights(changed)
-            if any(role in framework.roles for framework in self._state.frameworks.values() for role in changed):
+            self._state.weights |= new_weights
+            self._state.allocator.update_weights(new_weights)
+            if any(role in framework.roles for framework in self._state.frameworks.values() for role in new_weights):
                 self._offers.rescind_all()
                 self._offers.allocate_soon()
 
-        records = (Record(WEIGHTS, role, WeightInfo(weight, role)) for role, weight in changed.items())
+        records = (Record(WEIGHTS, role, WeightInfo(weight, role)) for role, weight in new_weights.items())
         return RegistryChange(tuple(records), take_effect)
 
     def recover(self) -> None:

@@ -27,21 +27,21 @@ def read(path: str) -> Hostnames:
     return frozenset(line.strip() for line in lines if line.strip())
 
 
-async def watch(path: str, changed: Callable[[Hostnames], None], seconds: float = SECONDS) -> None:
+async def watch(path: str, on_change: Callable[[Hostnames], None], seconds: float = SECONDS) -> None:
     """Call `on_change` with the host names now, and again whenever they change. Never returns.
 
     Raises OSError if the file cannot be read at the start. Later failures are logged, and the previous list is kept.
     """
-    before = read(path)
-    changed(before)
+    previous = read(path)
+    on_change(previous)
 
     while True:
         await asyncio.sleep(seconds)
         try:
-            now = read(path)
+            current = read(path)
         except OSError as error:
             log.warning("Keeping the previous whitelist: %s", error)
             continue
-        if now != before:
-            before = now
-            changed(now)
+        if current != previous:
+            previous = current
+            on_change(current)

@@ -74,22 +74,23 @@ class FrameworkAccount:
         else:
             self.roles = frozenset((info.role or UNRESERVED,))
 
-        self._minimum = {
-            role: [Quantities.of_scalars(alternative.quantities) for alternative in minimum.quantities]
-            for role, filters in info.offer_filters.items()
-            if (minimum := filters.min_allocatable_resources) is not None
-        }
+        self._minimum: dict[str, list[Quantities]] = {}
+        for role, filters in info.offer_filters.items():
+            minimum = filters.min_allocatable_resources
+            if minimum is not None:
+                alternatives = minimum.quantities
+                self._minimum[role] = [Quantities.of_scalars(alternative.quantities) for alternative in alternatives]
 
-        before, self.suppressed = self.suppressed, set(suppressed) & self.roles
-        self.want_all((self._refusals.keys() - self.roles) | (before - self.suppressed))
+        previously_suppressed, self.suppressed = self.suppressed, set(suppressed) & self.roles
+        self.want_all((self._refusals.keys() - self.roles) | (previously_suppressed - self.suppressed))
         for agents in self._refusals.values():
             for refusals in agents.values():
                 refusals.seen = None
 
     def named(self, roles: Iterable[str]) -> frozenset[str]:
         """Return those of `roles` that the framework has, or all its roles if `roles` is empty."""
-        named = frozenset(roles)
-        return self.roles & named if named else self.roles
+        requested = frozenset(roles)
+        return self.roles & requested if requested else self.roles
 
     def can(self, capability: FrameworkInfo.Capability.Type) -> bool:
         return capability in self._capabilities
@@ -107,10 +108,10 @@ class FrameworkAccount:
         if role not in self._constraints:
             return False
         key = role, agent.id
-        known = self._excluded.get(key)
-        if known is None or known[0] is not agent.info:
-            known = self._excluded[key] = agent.info, excludes(self._constraints, role, agent.info)
-        return known[1]
+        cached = self._excluded.get(key)
+        if cached is None or cached[0] is not agent.info:
+            cached = self._excluded[key] = agent.info, excludes(self._constraints, role, agent.info)
+        return cached[1]
 
     def minimum(self, role: str, default: list[Quantities]) -> list[Quantities]:
         """Return the minimum sizes of an offer in a role. An offer must reach at least one of them."""
@@ -205,6 +206,6 @@ class AgentAccount:
 
     def remote(self, domain: DomainInfo | None) -> bool:
         """Check whether the agent is in a different region from `domain`. Return False if either region is unknown."""
-        mine = self.info.domain.fault_domain if self.info.domain else None
-        theirs = domain.fault_domain if domain else None
-        return mine is not None and theirs is not None and mine.region != theirs.region
+        agent_domain = self.info.domain.fault_domain if self.info.domain else None
+        other_domain = domain.fault_domain if domain else None
+        return agent_domain is not None and other_domain is not None and agent_domain.region != other_domain.region

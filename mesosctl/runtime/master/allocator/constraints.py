@@ -31,14 +31,14 @@ def compiled(constraints: OfferConstraints | None, regex_size: int) -> Constrain
     constraints are invalid.
     """
     by_role: dict[str, _Groups] = {}
-    for role, given in (constraints.role_constraints if constraints else {}).items():
-        if not given.groups:
+    for role, role_constraints in (constraints.role_constraints if constraints else {}).items():
+        if not role_constraints.groups:
             raise ValueError(
                 f"'OfferConstraints::role_constraints' has an empty 'RoleConstraints::groups' for role {role}"
             )
 
         groups: _Groups = []
-        for group in given.groups:
+        for group in role_constraints.groups:
             if not group.attribute_constraints:
                 raise ValueError(
                     f"'OfferConstraints::RoleConstraints::groups' for role {role}"
@@ -115,7 +115,7 @@ def _predicate(predicate: AttributeConstraint.Predicate, regex_size: int) -> Cal
     raise ValueError("Unknown predicate type")
 
 
-def _regex_test(pattern: str, wanted: MatchOutcome, regex_size: int) -> Callable[[str], bool]:
+def _regex_test(pattern: str, expected_outcome: MatchOutcome, regex_size: int) -> Callable[[str], bool]:
     """Return a function that checks whether matching a whole text against `pattern` has the expected outcome.
 
     Raises ValueError if the pattern is invalid or too large.
@@ -128,7 +128,7 @@ def _regex_test(pattern: str, wanted: MatchOutcome, regex_size: int) -> Callable
         check_pattern(pattern)
     except PatternError as error:
         raise ValueError(f"Failed to construct regex from pattern '{pattern}': {error}") from None
-    return lambda text: match_whole(pattern, text) is wanted
+    return lambda text: match_whole(pattern, text) is expected_outcome
 
 
 def _of_text(holds: Callable[[str], bool], *, without: bool) -> Callable[[_Value], bool]:

@@ -72,11 +72,11 @@ class Cycle:
                 if turn is None:
                     continue
 
-                limited = turn.available.filter(is_open)
-                needed = _cut(limited, missing, others=False)
+                open_resources = turn.available.filter(is_open)
+                needed = _cut(open_resources, missing, others=False)
                 if needed:
-                    more = self._allowed(role, limited - needed, needed.quantities())
-                    self._offer(turn, agent, turn.available - limited + needed + more)
+                    extra = self._allowed(role, open_resources - needed, needed.quantities())
+                    self._offer(turn, agent, turn.available - open_resources + needed + extra)
 
     def share_out(self, agent: AgentAccount) -> None:
         """Give an agent's remaining resources to frameworks, as far as quota allows, beginning with the smallest
@@ -88,9 +88,9 @@ class Cycle:
             for framework_id in self.roles.frameworks(role):
                 turn = self._turn(agent, role, framework_id)
                 if turn is not None:
-                    limited = turn.available.filter(is_open)
-                    allowed = self._allowed(role, limited, Quantities())
-                    self._offer(turn, agent, turn.available - limited + allowed)
+                    open_resources = turn.available.filter(is_open)
+                    allowed = self._allowed(role, open_resources, Quantities())
+                    self._offer(turn, agent, turn.available - open_resources + allowed)
 
     def _turn(self, agent: AgentAccount, role: str, framework_id: str) -> Turn | None:
         """Return the most that a framework may get of an agent in a role, before quota is considered.
@@ -108,8 +108,8 @@ class Cycle:
             return None
 
         available = agent.free.filter(lambda kind: kind.allocatable_to(role) and framework.usable(kind))
-        if lent := self._lent.get(agent.id):
-            available -= lent
+        if shared_given := self._lent.get(agent.id):
+            available -= shared_given
         if not available:
             return None
 
@@ -118,15 +118,15 @@ class Cycle:
             return None
         return Turn(role, framework_id, framework, available)
 
-    def _allowed(self, role: str, resources: Resources, besides: Quantities) -> Resources:
+    def _allowed(self, role: str, resources: Resources, for_guarantee: Quantities) -> Resources:
         """Return the part of some open resources that a role may get.
 
         It must stay within the role's limits, and leave what the unmet guarantees of all roles need. `for_guarantee` is
         what the role gets in the same offer to meet its own guarantee, which also counts against its limits.
         """
-        left = self.quota.left(role)
-        if left is not None:
-            bounds = {name: amount - besides.get(name, 0) for name, amount in left.items()}
+        remaining = self.quota.left(role)
+        if remaining is not None:
+            bounds = {name: amount - for_guarantee.get(name, 0) for name, amount in remaining.items()}
             resources = _cut(resources, bounds, others=True)
 
         surplus = self.quota.surplus()
@@ -143,7 +143,8 @@ class Cycle:
             return
         # A filter may cover this part of the available resources, even though none covers all of them.
         if resources != turn.available and turn.framework.refuses(turn.role, agent.id, resources, self.now):
-            return  # it may refuse this part of what is available, though not all of it
+            return
+
         shared = resources.shared()
         if shared:
             self._lent[agent.id] = self._lent.get(agent.id, Resources()) + shared
@@ -163,16 +164,16 @@ def _cut(scalars: Resources, bounds: Mapping[str, int], *, others: bool) -> Reso
     `others` says whether to keep the resources that have no bound. A resource that cannot be split, such as a MOUNT
     disk or a shared volume, is left out if it does not fit.
     """
-    given = Quantities()
+    taken = Quantities()
 
     def fit(kind: ResourceKind, amount: Amount) -> Amount:
         size = kind.quantity(amount)
         if kind.name not in bounds:
             return amount if others else 0
-        room = max(bounds[kind.name] - given.get(kind.name, 0), 0)
+        room = max(bounds[kind.name] - taken.get(kind.name, 0), 0)
         if size > room and (kind.whole or kind.shared is not None):
             return 0
-        given.add({kind.name: min(size, room)})
+        taken.add({kind.name: min(size, room)})
         return amount if size <= room else room
 
     return scalars.map(fit)

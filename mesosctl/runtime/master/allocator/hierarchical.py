@@ -90,9 +90,9 @@ class Allocator:
     ) -> None:
         """Update a framework. If it leaves a role, the resources that it uses in that role still count there."""
         framework = self._frameworks[framework_id]
-        left = framework.roles
+        previous_roles = framework.roles
         framework.update(info, suppressed, constraints or {})
-        for role in left - framework.roles:
+        for role in previous_roles - framework.roles:
             self._roles.activate(role, framework_id, False)
         self._enlist(framework_id)
 
@@ -259,9 +259,9 @@ class Allocator:
     def share(self, framework_id: str, agent_id: str, copies: Resources) -> None:
         """Count extra uses of shared volumes. An offer contains such a volume once, but several tasks may use it."""
         while copies:
-            one = copies.map(lambda kind, amount: 1)
-            self._take(framework_id, self._agents[agent_id], one, grant=False)
-            copies -= one
+            single_copies = copies.map(lambda kind, amount: 1)
+            self._take(framework_id, self._agents[agent_id], single_copies, grant=False)
+            copies -= single_copies
 
     def filters(self) -> Counter[str]:
         """Count the active filters of all frameworks by role."""
@@ -348,12 +348,12 @@ class Allocator:
 
         ids = self._agents if agent_ids is None else dict.fromkeys(agent_ids)
         agents = [agent for agent_id in ids if (agent := self._agents.get(agent_id)) and self._offerable(agent)]
-        made: dict[tuple[str, str, str], Resources] = {}
+        allocated_resources: dict[tuple[str, str, str], Resources] = {}
 
         def give(turn: Turn, agent: AgentAccount, resources: Resources) -> None:
             self._take(turn.framework_id, agent, resources, grant=True)
             key = (turn.framework_id, turn.role, agent.id)
-            made[key] = made.get(key, Resources()) + resources
+            allocated_resources[key] = allocated_resources.get(key, Resources()) + resources
 
         cycle = Cycle(
             options=self._options,
@@ -372,7 +372,7 @@ class Allocator:
         for agent in agents:
             cycle.share_out(agent)
 
-        return [Allocation(*key, resources) for key, resources in made.items()]
+        return [Allocation(*key, resources) for key, resources in allocated_resources.items()]
 
     def _offerable(self, agent: AgentAccount) -> bool:
         return agent.active and (self._whitelist is None or agent.info.hostname in self._whitelist)
