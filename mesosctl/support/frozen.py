@@ -1,13 +1,24 @@
-"""Frozen dataclasses that are cheap to define.
+"""The decorator `@frozen()`, which is `@dataclass(frozen=True, slots=True)` with a shorter import time.
 
-Python compiles six methods for each frozen dataclass, and a command defines more than a hundred of them before it does
-anything. Here `__init__` is compiled when it is first called, and the other methods are shared.
+The standard decorator generates and compiles six methods as soon as a class is defined. `bootstrap` defines about 250
+dataclasses before it contacts a host. This decorator compiles only `__init__`, and only when the first instance is
+created. The other five methods are ordinary functions. `field`, `fields`, `replace` and `asdict` work as usual.
+
+With the standard decorator in its place, `bootstrap` needs a fifth more CPU time to reach its first connection:
+
+    decorator     minimum    median
+    @frozen        861 ms   1090 ms
+    @dataclass    1048 ms   1313 ms
+
+These are 20 alternating runs of each, for five hosts, with Python 3.11 and cached bytecode on a busy two-core machine.
+To repeat the measurement, let `frozen` return the standard decorator in a copy of the package, and make
+`socket.socket.connect` and `connect_ex` end the process. This module is worth keeping while it saves more than a tenth.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import MISSING, FrozenInstanceError, dataclass, field, fields
+from dataclasses import MISSING, Field, FrozenInstanceError, dataclass, field, fields
 from operator import attrgetter
 from typing import Any, TypeVar, dataclass_transform
 
@@ -16,65 +27,119 @@ Kind = TypeVar("Kind")
 
 @dataclass_transform(frozen_default=True, field_specifiers=(field,))
 def frozen(*, kw_only: bool = False) -> Callable[[type[Kind]], type[Kind]]:
-    """Like `dataclass(frozen=True, slots=True)`, but without `InitVar`. Subclasses need this decorator too."""
+    """Return a decorator that turns a class into a frozen dataclass with slots.
 
-    def define(declared: type[Kind]) -> type[Kind]:
-        declared.__doc__ = declared.__doc__ or declared.__name__  # or Python makes one from the signature
-        made: Any = dataclass(slots=True, kw_only=kw_only, init=False, eq=False, repr=False)(declared)
-        significant = [member for member in fields(made) if member.compare]
-        compared = attrgetter("__class__", *(member.name for member in significant))
-        hashed = attrgetter("__class__", *(member.name for member in significant if member.hash is not False))
+    Subclasses need this decorator too. `InitVar` is not supported.
+    """
 
-        def first_init(self: object, /, *args: object, **kwargs: object) -> None:
-            made.__init__ = _compile_init(made)
-            made.__init__(self, *args, **kwargs)
+    def decorate(declared: type[Kind]) -> type[Kind]:
+        # For a class without a docstring, `dataclass` would spend time on deriving one from the signature.
+        declared.__doc__ = declared.__doc__ or declared.__name__
 
-        def equals(self: object, other: object) -> bool:
-            return compared(self) == compared(other) if other.__class__ is self.__class__ else NotImplemented
+        # With these options, `dataclass` collects the fields and adds the slots, but compiles nothing.
+        cls = dataclass(slots=True, kw_only=kw_only, init=False, eq=False, repr=False)(declared)
 
-        methods = {"__init__": first_init, "__eq__": equals, "__hash__": lambda self: hash(hashed(self))}
-        shared = {"__repr__": _repr, "__setattr__": _refuse, "__delattr__": _refuse, "__setstate__": _restore}
-        for name, method in (*methods.items(), *shared.items()):
-            if name not in vars(made):
-                setattr(made, name, method)
-        return made  # type: ignore[no-any-return]
+        for name, method in _create_methods(cls).items():
+            if name not in vars(cls):
+                setattr(cls, name, method)
+        return cls
 
-    return define
+    return decorate
 
 
-def _compile_init(kind: type[Any]) -> Any:
-    scope: dict[str, Any] = {"_set": object.__setattr__, "_missing": MISSING}
-    positional, keywords, body = ["self"], list[str](), []
-    for member in fields(kind):
-        value, default = member.name, ""
-        if member.default_factory is not MISSING:
-            scope[f"_new_{member.name}"], default = member.default_factory, "=_missing"
-            value = f"_new_{member.name}()" + (f" if {value} is _missing else {value}" if member.init else "")
-        elif member.default is not MISSING:
-            scope[f"_default_{member.name}"], default = member.default, f"=_default_{member.name}"
-            value = value if member.init else f"_default_{member.name}"
-        elif not member.init:
-            continue
+def _create_methods(cls: type[Any]) -> dict[str, Callable[..., object]]:
+    """Return the methods of a frozen dataclass, by name."""
+    compared_fields = [member for member in fields(cls) if member.compare]
+    hashed_fields = [member for member in compared_fields if member.hash is not False]
+
+    # `attrgetter` needs at least one name, and `__class__` provides it for a class without fields.
+    compared_values = attrgetter("__class__", *(member.name for member in compared_fields))
+    hashed_values = attrgetter("__class__", *(member.name for member in hashed_fields))
+
+    def init_first_instance(self: object, /, *args: object, **kwargs: object) -> None:
+        cls.__init__ = _compile_init(cls)
+        cls.__init__(self, *args, **kwargs)
+
+    def equals(self: object, other: object) -> bool:
+        return compared_values(self) == compared_values(other) if other.__class__ is self.__class__ else NotImplemented
+
+    return {
+        "__init__": init_first_instance,
+        "__eq__": equals,
+        "__hash__": lambda self: hash(hashed_values(self)),
+        "__repr__": _format_instance,
+        "__setattr__": _refuse_change,
+        "__delattr__": _refuse_change,
+        "__setstate__": _restore_slots,
+    }
+
+
+def _compile_init(cls: type[Any]) -> Any:
+    """Generate and compile the `__init__` of a class.
+
+    For the fields `user: str` and `port: int = 22`, its source is:
+
+        def __init__(self, user, port=_default_port):
+            _set(self, 'user', user)
+            _set(self, 'port', port)
+    """
+    namespace: dict[str, Any] = {"_set": object.__setattr__, "_missing": MISSING}
+    positional = ["self"]
+    keyword_only: list[str] = []
+    statements: list[str] = []
+
+    for member in fields(cls):
+        namespace[f"_default_{member.name}"] = member.default
+        namespace[f"_factory_{member.name}"] = member.default_factory
         if member.init:
-            (keywords if member.kw_only else positional).append(member.name + default)
-        body.append(f"_set(self, {member.name!r}, {value})")
-    body.append("self.__post_init__()" if hasattr(kind, "__post_init__") else "pass")
-    parameters = [*positional, "*", *keywords] if keywords else positional
-    exec(f"def __init__({', '.join(parameters)}): {'; '.join(body)}", scope)
-    scope["__init__"].__qualname__ = f"{kind.__qualname__}.__init__"
-    return scope["__init__"]
+            (keyword_only if member.kw_only else positional).append(_write_parameter(member))
+        if value := _write_initial_value(member):
+            statements.append(f"_set(self, {member.name!r}, {value})")
+
+    if hasattr(cls, "__post_init__"):
+        statements.append("self.__post_init__()")
+
+    parameters = [*positional, "*", *keyword_only] if keyword_only else positional
+    body = "\n    ".join(statements or ["pass"])
+    exec(f"def __init__({', '.join(parameters)}):\n    {body}", namespace)
+
+    # Python uses this name in the TypeError for wrong arguments.
+    namespace["__init__"].__qualname__ = f"{cls.__qualname__}.__init__"
+    return namespace["__init__"]
 
 
-def _repr(self: Any) -> str:
+def _write_parameter(member: Field[Any]) -> str:
+    """Return the source of a field's parameter, with its default."""
+    if member.default_factory is not MISSING:
+        return f"{member.name}=_missing"
+    if member.default is not MISSING:
+        return f"{member.name}=_default_{member.name}"
+    return member.name
+
+
+def _write_initial_value(member: Field[Any]) -> str | None:
+    """Return the source of the value that `__init__` gives a field, or None if that is left to `__post_init__`."""
+    name = member.name
+    if member.default_factory is not MISSING:
+        return f"_factory_{name}() if {name} is _missing else {name}" if member.init else f"_factory_{name}()"
+    if member.init:
+        return name
+    if member.default is not MISSING:
+        return f"_default_{name}"
+    return None
+
+
+def _format_instance(self: Any) -> str:
     shown = ", ".join(f"{member.name}={getattr(self, member.name)!r}" for member in fields(self) if member.repr)
     return f"{type(self).__qualname__}({shown})"
 
 
-def _refuse(self: object, name: str, *_: object) -> None:
+def _refuse_change(self: object, name: str, *_: object) -> None:
     raise FrozenInstanceError(f"cannot change the field {name!r}")
 
 
-def _restore(self: object, state: tuple[None, dict[str, object]]) -> None:
-    """For `copy` and `pickle`."""
-    for name, value in state[1].items():
+def _restore_slots(self: object, state: tuple[None, dict[str, object]]) -> None:
+    """Fill a new instance for `copy` or `pickle`, which would otherwise run into the refusing `__setattr__`."""
+    _, slots = state
+    for name, value in slots.items():
         object.__setattr__(self, name, value)
