@@ -1,7 +1,8 @@
-"""The web pages for operators: static files, whose scripts get their data from the endpoints.
+"""Serves the web UIs of the master, the agent and Marathon.
 
-A page loads nothing from other sites, and data of the cluster never becomes a part of its script. The policy below
-makes browsers enforce both.
+The UIs are static files in `files/`, whose scripts fetch their data from the server's HTTP endpoints. They load nothing
+from other sites, and never embed the cluster's data in a script. The Content-Security-Policy below makes browsers
+enforce both rules.
 """
 
 from __future__ import annotations
@@ -23,8 +24,10 @@ _PART = r"{name:(?:marathon/)?[a-z]+\.(?:js|css)}"
 
 
 def page_routes(name: str, base: str = "") -> list[web.RouteDef]:
-    """Return the routes of the page `name` ("master", "agent", "marathon") at `base`/, and of its files below
-    `base`/page."""
+    """Return the routes of one web UI: its HTML page at `base`/, and its scripts and styles below `base`/page.
+
+    `name` is "master", "agent" or "marathon".
+    """
 
     async def page(request: web.Request) -> web.StreamResponse:
         return web.FileResponse(FILES / f"{name}.html", headers=_HEADERS)

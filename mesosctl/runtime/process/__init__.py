@@ -1,9 +1,11 @@
-"""Starts, finds and ends the processes of tasks. Agents, executors, Docker and the fetcher share this.
+"""Starts, finds and kills the processes of tasks. The agent, the executors, the Docker code and the fetcher all use it.
 
 | module | job |
 | --- | --- |
-| `spawn` | The agent's messages to its fork server, and the preparation of a forked process. |
-| `task_process` | The process of a task's command, and its environment. |
+| `spawn` | The agent's messages to its fork server, and the setup of a container's first process. |
+| `task_process` | Runs a task's command, and builds its environment. |
 | `user` | Switches to the user of a task. |
-| `processes`, `exits` | Finds and kills processes, and waits for their exit. |
+| `processes` | Finds, measures and kills processes. |
+| `exits` | Waits for a process to exit. |
+| `control_groups` | Reads control groups, and converts `cpus` to a CPU weight. |
 """

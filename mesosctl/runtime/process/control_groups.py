@@ -1,4 +1,8 @@
-"""What commands and Docker containers have in common in their control groups: one scale for CPU, one sum for memory."""
+"""Helpers for Linux control groups (cgroups) that apply to both plain tasks and Docker containers.
+
+Sharing them ensures that both kinds of task get the same CPU weight for their `cpus`, and that their memory usage is
+reported in the same way.
+"""
 
 from __future__ import annotations
 
@@ -20,12 +24,14 @@ def numbers(file: Path) -> dict[str, int]:
 
 
 def memory_statistics(group: Path) -> dict[str, int | None]:
-    """Return the fields of ResourceStatistics that divide up a group's memory. Raises OSError.
+    """Return the fields of ResourceStatistics that break down a cgroup's memory usage. Raises OSError.
 
-    The kernel counts shared memory as cache, but cannot drop it to keep the limit. Here it is anonymous memory.
+    Shared memory is reported as anonymous memory. The kernel counts it as cache, but cannot drop it to stay within the
+    limit.
     """
     details = numbers(group / "memory.stat")
     swap_file = group / "memory.swap.current"
+
     if "total_rss" in details:  # version 1
         private, cache, shared = details["total_rss"], details["total_cache"], details.get("total_shmem", 0)
         mapped, locked = details.get("total_mapped_file"), details.get("total_unevictable")
@@ -34,6 +40,7 @@ def memory_statistics(group: Path) -> dict[str, int | None]:
         private, cache, shared = details["anon"], details["file"], details.get("shmem", 0)
         mapped, locked = details.get("file_mapped"), details.get("unevictable")
         swap = int(swap_file.read_text()) if swap_file.exists() else None
+
     return {
         "mem_rss_bytes": private,
         "mem_anon_bytes": private + shared,
@@ -46,14 +53,18 @@ def memory_statistics(group: Path) -> dict[str, int | None]:
 
 
 def container_group(pid: int, container_id: str, controller: str) -> Path:
-    """Return the directory of a Docker container's group. `pid`: its first process. Raises OSError."""
+    """Return the directory of a Docker container's cgroup for one controller, such as "cpu". Raises OSError.
+
+    `pid` is the container's first process.
+    """
     for line in Path(f"/proc/{pid}/cgroup").read_text().splitlines():
         _, controllers, path = line.split(":", 2)
         is_unified = not controllers and _MOUNTED_AT.joinpath("cgroup.controllers").exists()
         if not is_unified and controller not in controllers.split(","):
             continue
+
         hierarchy = _MOUNTED_AT if is_unified else _MOUNTED_AT / controller
-        # A container may have subgroups.
+        # The process may be in a subgroup of the container's group, so search upwards.
         for group in (PurePosixPath(path), *PurePosixPath(path).parents):
             if container_id in group.name:
                 return hierarchy / group.relative_to("/")

@@ -1,7 +1,8 @@
-"""Waits for the exit of a process, without reaping it.
+"""Lets asyncio code wait for a process to exit, without reaping it.
 
 A pidfd is the cheapest way, but conda's Python is built without `os.pidfd_open`, kernels before 5.3 lack the call, and
-some seccomp profiles forbid it. In these cases a thread waits for a child, and any other process is polled.
+some seccomp profiles forbid it. In those cases a thread waits if the process is a child, and any other process is
+polled.
 """
 
 from __future__ import annotations
@@ -18,9 +19,9 @@ _POLL_SECONDS = 0.1
 
 
 def exit_of(pid: int) -> asyncio.Future[None]:
-    """Return a future that is done once the process is a zombie or gone. Cancel it to stop watching.
+    """Return a future that is done once the process is a zombie or gone. Cancel the future to stop watching.
 
-    A child keeps its id until the caller reaps it, so its group and session can still be killed safely.
+    A child's pid is not reused until the caller reaps it, so its process group and session can still be killed safely.
     """
     loop = asyncio.get_running_loop()
     exited: asyncio.Future[None] = loop.create_future()
@@ -53,12 +54,17 @@ def exit_of(pid: int) -> asyncio.Future[None]:
 
 
 def _wait_in_thread(pid: int, exited: Callable[[], object]) -> None:
-    """Raises ChildProcessError if the process is not a child, and RuntimeError if no thread can be started."""
+    """Start a thread that calls `exited` when a child process exits.
+
+    Raises ChildProcessError if the process is not a child, and RuntimeError if no thread can be started.
+    """
 
     def wait() -> None:
-        with suppress(ChildProcessError, RuntimeError):  # it was reaped or the loop is closed: nobody waits any more
+        # If the process has been reaped or the loop is closed, nobody is waiting any more.
+        with suppress(ChildProcessError, RuntimeError):
             os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT)
             exited()
 
+    # This call does not wait. It only raises ChildProcessError if the process is not a child.
     os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT | os.WNOHANG)
     threading.Thread(target=wait, daemon=True).start()

@@ -1,4 +1,8 @@
-"""Finds, measures and kills the processes of a container: the session of its first process, and its descendants."""
+"""Finds, measures and kills the processes of a task's container, by reading /proc.
+
+A container's first process is the leader of a Unix session. The container's "members" are the processes in that
+session, together with their descendants in other sessions. The agent and the executors use these functions.
+"""
 
 from __future__ import annotations
 
@@ -13,22 +17,23 @@ from dataclasses import dataclass
 _PR_SET_CHILD_SUBREAPER = 36
 _PR_SET_NO_NEW_PRIVS = 38
 _prctl = ctypes.CDLL(None, use_errno=True).prctl
-"""Looked up once: executors share it with the fork server."""
+"""libc's prctl(2). It is looked up at import, so that forked executors share it with the fork server."""
 _SANDBOX_VARIABLE = b"MESOS_DIRECTORY="
 _PASSES = 20
-"""A process may fork while others of its session are being killed."""
+"""How often a session's processes are listed and killed. One may fork while the others are being killed."""
 _ENDED = (b"Z", b"X")
-"""The states of zombies."""
 
 
 @dataclass(frozen=True)
 class Process:
+    """One process, as /proc/PID/stat describes it."""
+
     pid: int
     parent: int
     session: int
     is_zombie: bool
     user_ticks: int
-    """A process. Times include those of its ended children."""
+    """The CPU time in user mode, in clock ticks. Like `system_ticks`, it includes that of exited children."""
     system_ticks: int
     resident_pages: int
 
@@ -51,9 +56,9 @@ def processes() -> Iterator[Process]:
 
 
 def members(*leaders: int) -> set[int]:
-    """Return the living processes of the sessions of `leaders`, with their descendants in other sessions.
+    """Return the pids of the live processes in the sessions of `leaders`, and of all their descendants.
 
-    However many sessions there are, the processes of the host are listed once, and only members are read.
+    The host's processes are listed only once, however many sessions there are, and only the members' files are read.
     """
     sessions = frozenset(leaders)
     session_members = {*leaders}
@@ -74,9 +79,9 @@ def is_alive(pid: int) -> bool:
 
 
 def descendants(*pids: int) -> set[int]:
-    """Return the descendants of processes without reading all processes of the host.
+    """Return the pids of all descendants of `pids`, without reading every process of the host.
 
-    Descendants whose parents have ended are missing.
+    A descendant whose parent has exited is not found.
     """
     known: set[int] = set()
     waiting = [*pids]
@@ -92,7 +97,7 @@ def descendants(*pids: int) -> set[int]:
 
 
 def _families(leaders: Iterable[int]) -> dict[int, list[Process]]:
-    """Return the members of many sessions, by leader, from one reading of the host's processes."""
+    """Return the live members of each leader's session. The host's processes are read only once for all of them."""
     sessions: defaultdict[int, list[Process]] = defaultdict(list)
     children: defaultdict[int, list[Process]] = defaultdict(list)
     known: dict[int, Process] = {}
@@ -100,6 +105,7 @@ def _families(leaders: Iterable[int]) -> dict[int, list[Process]]:
         known[process.pid] = process
         sessions[process.session].append(process)
         children[process.parent].append(process)
+
     families = {}
     for leader in leaders:
         waiting = [*sessions.get(leader, ()), *([known[leader]] if leader in known else ())]
@@ -114,31 +120,28 @@ def _families(leaders: Iterable[int]) -> dict[int, list[Process]]:
 
 
 def adopt_orphans() -> None:
-    """Become the parent of processes whose parents below this one have ended (PR_SET_CHILD_SUBREAPER of prctl(2)).
-
-    Raises OSError.
-    """
+    """Make this process a subreaper, which inherits its orphaned descendants (see prctl(2)). Raises OSError."""
     if _prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0:
         raise OSError(ctypes.get_errno(), "prctl")
 
 
 def forgo_new_privileges() -> None:
-    """Let no program give this process or its descendants more rights (PR_SET_NO_NEW_PRIVS). Raises OSError.
+    """Prevent this process and its descendants from gaining privileges (PR_SET_NO_NEW_PRIVS). Raises OSError.
 
-    That also keeps them out of cron and at, whose commands are setuid or setgid.
+    That also keeps them from using cron and at, whose commands are setuid or setgid.
     """
     if _prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0:
         raise OSError(ctypes.get_errno(), "prctl")
 
 
 def children_of_self() -> set[int]:
-    """Return the children of this process, including zombies. It must have only one thread."""
+    """Return the pids of this process's children, including zombies. The process must have only one thread."""
     with open("/proc/thread-self/children", "rb") as file:
         return {int(pid) for pid in file.read().split()}
 
 
 def sandbox_of(pid: int) -> str | None:
-    """Return the sandbox that the environment of a process names, if any. Raises OSError."""
+    """Return the sandbox directory in a process's variable MESOS_DIRECTORY, or None without it. Raises OSError."""
     with open(f"/proc/{pid}/environ", "rb") as file:
         for variable in file.read().split(b"\0"):
             if variable.startswith(_SANDBOX_VARIABLE):
@@ -147,27 +150,30 @@ def sandbox_of(pid: int) -> str | None:
 
 
 def signal_all(group: int | None, pids: Iterable[int], number: int) -> None:
-    """Send a signal to a process group, and to those of `pids` that are not in it: each process gets it once."""
+    """Send a signal to the process group `group`, if given, and to `pids`. Each process gets it only once."""
     others = []
     for pid in pids:
         with suppress(ProcessLookupError):
             if os.getpgid(pid) != group:
                 others.append(pid)
+
     for target in others if group is None else (-group, *others):
-        with suppress(ProcessLookupError, PermissionError):  # it may have changed its user
+        # A process may have exited, or switched to another user.
+        with suppress(ProcessLookupError, PermissionError):
             os.kill(target, number)
 
 
 def kill_tree(pid: int) -> None:
-    """Kill (SIGKILL) a process and its descendants, at a cost that does not grow with the host's processes.
+    """Send SIGKILL to a process and its descendants, without listing all processes of the host.
 
-    `kill_all` kills the rest of its session, once the process has ended.
+    That misses orphans. Call `kill_all` for the rest of the session once the process has exited.
     """
-    _kill((pid, *descendants(pid)))  # the first process first, so that it cannot report the end of the others
+    # Kill the top process first, so that it cannot react to the death of the others and report that.
+    _kill((pid, *descendants(pid)))
 
 
 def kill_all(*leaders: int) -> None:
-    """Kill (SIGKILL) all members of the sessions of `leaders`, including those that are started meanwhile."""
+    """Send SIGKILL to all members of the sessions of `leaders`, including those that are forked meanwhile."""
     for _ in range(_PASSES):
         alive = members(*leaders)
         if not alive:
@@ -189,8 +195,11 @@ class Usage:
 
 
 def usages(leaders: Iterable[int]) -> dict[int, Usage]:
-    """Return the usage of the members of sessions and their ended children, by leader. A session without members is
-    left out. Reads every process of the host once, so it is not for an event loop. Raises OSError."""
+    """Return the CPU time and memory used by each leader's session, including the CPU time of exited children.
+
+    Sessions without members are left out. This reads every process of the host, so do not call it on the event loop.
+    Raises OSError.
+    """
     ticks, page = os.sysconf("SC_CLK_TCK"), os.sysconf("SC_PAGE_SIZE")
     return {
         leader: Usage(
@@ -204,8 +213,10 @@ def usages(leaders: Iterable[int]) -> dict[int, Usage]:
 
 
 def start_time(pid: int) -> int | None:
-    """Return when a process started, in clock ticks since boot. Together with the pid it identifies the process.
-    None if it does not exist."""
+    """Return when a process started, in clock ticks since boot, or None if it does not exist.
+
+    Together with the pid, this identifies a process even if pids are reused.
+    """
     try:
         with open(f"/proc/{pid}/stat", "rb") as file:
             return int(file.read().rpartition(b")")[2].split()[19])

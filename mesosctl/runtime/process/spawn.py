@@ -1,7 +1,8 @@
-"""The messages between an agent and its fork server, each a datagram of JSON, and the preparation of a container's
-first process.
+"""Defines how the agent asks for a new executor process, and sets that process up as a container.
 
-That process joins cgroups, sets resource limits, and moves into its own namespaces, before it becomes the executor.
+Executors are started by the fork server, a preloaded helper process of the agent (`executor/fork_server.py`). The two
+exchange `SpawnRequest`, `Spawned` and `Exited`, each as one datagram of JSON. The forked child then calls
+`apply_preparation`, which joins cgroups, creates namespaces and sets resource limits, before it becomes the executor.
 """
 
 from __future__ import annotations
@@ -20,19 +21,19 @@ from mesosctl.runtime.process.processes import forgo_new_privileges
 
 MAX_MESSAGE_BYTES = 1 << 20
 
-# Variables of an executor's environment
+# The names of environment variables through which the agent configures an executor.
 DOCKER_PLACE = "MESOSCTL_DOCKER_PLACE"
-"""The place of a docker container (`mesosctl.runtime.docker.create.ContainerPlace`), as JSON."""
+"""The agent's settings for a Docker container (`mesosctl.runtime.docker.create.ContainerPlace`), as JSON."""
 CUSTOM_EXECUTOR = "MESOSCTL_DOCKER_EXECUTOR"
 """The ExecutorInfo of a framework's own executor in a docker container, as JSON."""
 KIND = "MESOSCTL_EXECUTOR"
-"""Is "default" for the default executor. Without it, the process becomes the command executor."""
+"""Set to "default" for the default executor. Without this variable, the process becomes the command executor."""
 TASK_USER = "MESOSCTL_TASK_USER"
-"""The user that the agent wants the command to run as. The executor itself runs as the agent does."""
+"""The user that the task's command must run as. The executor itself runs as the agent's user."""
 
 
 class Mount(msgspec.Struct, frozen=True):
-    """A bind mount. Both paths exist, and both are of the same kind."""
+    """A bind mount. Both paths must exist, and both must be files or both directories."""
 
     source: str
     target: str
@@ -40,28 +41,33 @@ class Mount(msgspec.Struct, frozen=True):
 
 
 class Preparation(msgspec.Struct, frozen=True):
+    """How a container's first process is isolated before it becomes the executor."""
+
     cgroups: tuple[str, ...] = ()
     """Directories of the groups to join."""
     rlimits: tuple[tuple[int, int, int], ...] = ()
-    """As setrlimit(2) takes them: which, soft, hard; -1 means unlimited."""
+    """The limits as (resource, soft, hard), for setrlimit(2). -1 means unlimited."""
     mounts: tuple[Mount, ...] = ()
-    """They are mounted in a new mount namespace."""
+    """The bind mounts to make in a new mount namespace."""
     pid_namespace: bool = False
     """Whether the container has its own process ids, and a /proc that shows them."""
     no_new_privileges: bool = False
     runs_first: bool = False
-    """Whether it has priority over the processes that it starts. Only for a process with a CPU group of its own."""
+    """Whether the executor gets a higher CPU priority than the processes that it starts.
+
+    Use this only for a process that has a CPU cgroup of its own.
+    """
 
 
 class SpawnRequest(msgspec.Struct, frozen=True):
-    """Requests an executor. Its output goes to the files stdout and stderr in its directory."""
+    """A request to start an executor. Its output goes to the files stdout and stderr in `directory`."""
 
     container_id: str
     directory: str
     environment: dict[str, str]
     preparation: Preparation = Preparation()
     command: tuple[str, list[str]] | None = None
-    """Program and arguments of a framework's executor; None: a built-in one."""
+    """The program and arguments of a framework's own executor. None for a built-in executor."""
     user: str | None = None
     """The user that runs the command."""
 
@@ -72,7 +78,7 @@ class Spawned(msgspec.Struct, frozen=True, tag=True):
 
 
 class Exited(msgspec.Struct, frozen=True, tag=True):
-    """The executor has ended, and everything that it started. `status` is that of waitpid(2)."""
+    """An executor and everything that it started have exited. `status` is encoded as by waitpid(2)."""
 
     container_id: str
     status: int
@@ -88,18 +94,23 @@ _HIGHEST_PRIORITY = -20
 
 
 def enter(preparation: Preparation) -> None:
-    """Prepare this process. With a pid namespace only a grandchild returns: this process waits for it, and exits as
-    it does. Raises OSError and ValueError.
+    """Isolate the current process as `preparation` describes. Raises OSError and ValueError.
+
+    With a PID namespace, the call returns only in a grandchild. The original process waits for that grandchild, and
+    then exits with its status.
     """
     for group in dict.fromkeys(preparation.cgroups):
         _join(group)
+
     if preparation.mounts or preparation.pid_namespace:
         _unshare(_CLONE_NEWNS | (_CLONE_NEWPID if preparation.pid_namespace else 0))
-        _mount(None, "/", _MS_REC | _MS_SLAVE)  # later mounts of the host are visible here, but not the other way round
+        # Later mounts of the host become visible here, but mounts made here do not reach the host.
+        _mount(None, "/", _MS_REC | _MS_SLAVE)
         for mount in preparation.mounts:
             bind(mount)
     if preparation.pid_namespace:
         _become_second()
+
     for which, soft, hard in preparation.rlimits:
         resource.setrlimit(which, (soft, hard))
     if preparation.no_new_privileges:
@@ -109,6 +120,7 @@ def enter(preparation: Preparation) -> None:
 
 
 def _run_first() -> None:
+    """Give this process the highest CPU priority, which its children do not inherit."""
     with suppress(OSError):  # it needs CAP_SYS_NICE
         os.sched_setscheduler(0, os.SCHED_OTHER | os.SCHED_RESET_ON_FORK, os.sched_param(0))
         os.setpriority(os.PRIO_PROCESS, 0, _HIGHEST_PRIORITY)
@@ -117,7 +129,7 @@ def _run_first() -> None:
 def _join(group: str) -> None:
     """Move this process, which has one thread, into a control group."""
     try:
-        # Version 1 moves a single thread without a lock on all processes, which takes milliseconds to get.
+        # With cgroup v1, `tasks` moves one thread. That avoids a global lock, which takes milliseconds to get.
         file = os.open(f"{group}/tasks", os.O_WRONLY)
     except FileNotFoundError:
         file = os.open(f"{group}/cgroup.procs", os.O_WRONLY)
@@ -136,6 +148,7 @@ def may_join(group: str) -> bool:
 
 
 def _works_in_child(attempt: Callable[[], None]) -> bool:
+    """Run `attempt` in a forked child, so that it cannot affect this process, and return whether it succeeded."""
     pid = os.fork()
     if pid == 0:
         try:
@@ -153,26 +166,32 @@ def bind(mount: Mount) -> None:
 
 
 def _become_second() -> None:
-    """Fork into the new namespace. Its first process only reaps orphans; the second one continues."""
+    """Fork twice into the new PID namespace, and return only in the second child.
+
+    The first child is the namespace's init process. It mounts /proc, reaps orphans, and exits when the second child
+    does. The calling process waits for it, and exits in the same way.
+    """
     first = os.fork()
     if first:
         _end_as(os.waitpid(first, 0)[1])
+
     _die_with_parent()
     _mount("proc", "/proc", _MS_NOSUID | _MS_NODEV | _MS_NOEXEC, kind="proc")
     second = os.fork()
     if second == 0:
         return
+
     while True:
         with suppress(InterruptedError):
             pid, status = os.wait()
             if pid == second:
-                # The first process cannot kill itself with a signal, so it exits with the status that a shell would
-                # use.
+                # An init process cannot kill itself with a signal, so it reports a signal as a shell would.
                 code = os.waitstatus_to_exitcode(status)
                 os._exit(code if code >= 0 else 128 - code)
 
 
 def _end_as(status: int) -> None:
+    """End this process in the way that the wait status describes: with the same exit code, or by the same signal."""
     code = os.waitstatus_to_exitcode(status)
     if code < 0:
         signal.signal(-code, signal.SIG_DFL)

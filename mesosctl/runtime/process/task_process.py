@@ -1,7 +1,10 @@
-"""The process of a task's command. It has its own process group, and runs in the executor's sandbox as the task's user.
+"""Runs a task's command as a child of the command executor, and tracks all the processes that it starts.
 
-It is in the executor's session, or in its own if it has a terminal (`tty_info`). The executor is the subreaper of
-the task, so a process that daemonizes is still its descendant. The task has ended when all of these have.
+The command runs in the executor's sandbox, as the task's user, in a process group of its own. It stays in the
+executor's session unless it has a terminal (`tty_info`). The executor is a subreaper, so even a process that daemonizes
+remains its descendant. The task counts as ended only when all of these processes have exited.
+
+The module also has the helpers that turn a CommandInfo into a command line and an environment.
 """
 
 from __future__ import annotations
@@ -27,12 +30,14 @@ from mesosctl.runtime.secret_values import secret_data
 _NO_INPUT = ((os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDONLY, 0),)
 _IGNORED_BY_PYTHON = (signal.SIGPIPE, signal.SIGXFSZ)
 _KILL_SECONDS = 5.0
-"""How long the end of a task waits for killed processes, which may be stuck in the kernel."""
+"""How long to wait for killed processes before the task counts as ended anyway. They may be stuck in the kernel."""
 
 
 class TaskProcess:
+    """The processes of one task: its command, the command's descendants, and the commands of its checks."""
+
     def __init__(self, environment: Mapping[str, str], user: str | None, exited: Callable[[int], None]) -> None:
-        """`exited` is called with the status of waitpid(2), once all processes of the task have ended."""
+        """`exited` is called with the command's wait status, once all processes of the task have exited."""
         self._environment = environment
         self._user = user
         self._exited = exited
@@ -47,9 +52,13 @@ class TaskProcess:
         self._patience: asyncio.TimerHandle | None = None
 
     def adopt_orphans(self) -> None:
-        """Count all descendants of this process as the task's, so it must have no other children. Raises OSError."""
+        """Become a subreaper, and count all descendants of this process as the task's. Raises OSError.
+
+        The process must therefore have no other children.
+        """
         adopt_orphans()
-        # The loop's `add_signal_handler` would do the same, and copy many pages that are shared with the fork server.
+        # The loop's `add_signal_handler` would do the same, but would touch, and so copy, many memory pages that are
+        # shared with the fork server.
         signals, writer = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         signal.set_wakeup_fd(writer, warn_on_full_buffer=False)
         signal.signal(signal.SIGCHLD, _wake_up)
@@ -61,12 +70,14 @@ class TaskProcess:
         self._settle()
 
     def start(self, task: TaskInfo) -> None:
-        """Raises OSError, ValueError or LookupError."""
+        """Start the task's command. Raises OSError, ValueError or LookupError."""
         if task.command is None:
             raise ValueError("The task has no command")
+
         # Commands of checks also see the task's environment.
         self._environment = with_environment({**self._environment, **role_environment(task)}, task.command.environment)
         _show_proxy(self._environment)
+
         tty = task.container.tty_info if task.container else None
         if tty:
             self._terminal = Terminal(tty, self._user)
@@ -76,10 +87,9 @@ class TaskProcess:
         exit_of(pid).add_done_callback(lambda _: self._ended(pid))
 
     async def run(self, command: CommandInfo) -> int:
-        """Run a command next to the task's until it ends, and return its exit code, or 128 plus the signal that ended
-        it.
+        """Run a check's command next to the task, and return its exit code, or 128 plus the signal that killed it.
 
-        It is killed with its group if this is cancelled. Raises OSError, ValueError or LookupError.
+        If this is cancelled, the command's process group is killed. Raises OSError, ValueError or LookupError.
         """
         pid = self._spawn(command)
         self._checks.add(pid)
@@ -99,15 +109,21 @@ class TaskProcess:
         self._settle()
 
     def _spawn(self, command: CommandInfo, terminal: Terminal | None = None) -> int:
+        """Start a command as the task's user, in a new process group, and return its pid.
+
+        With `terminal`, it also gets a new session, and the terminal becomes its input and output.
+        """
         executable, arguments = command_line(command)
         environment = with_environment(self._environment, command.environment)
         user = identity(self._user)
+
         if terminal:
             executable, arguments = in_session(executable, arguments)
         elif not user and "/" in executable:  # Popen would do the same with four times the CPU time
             return os.posix_spawn(
                 executable, arguments, environment, file_actions=_NO_INPUT, setpgroup=0, setsigdef=_IGNORED_BY_PYTHON
             )
+
         process = subprocess.Popen(
             arguments,
             executable=executable,
@@ -118,18 +134,23 @@ class TaskProcess:
             process_group=None if terminal else 0,
             **user,
         )
-        process.returncode = 0  # reaped elsewhere, not by Popen
+        # This class reaps the process itself, so keep Popen from doing so.
+        process.returncode = 0
         return process.pid
 
     def _ended(self, pid: int) -> None:
         if not self._is_stopping:
-            signal_all(pid, (), signal.SIGKILL)  # what the command left behind, before its id is free for others
+            # Kill what the command left in its process group. Do it before reaping, while the pid cannot be reused.
+            signal_all(pid, (), signal.SIGKILL)
         self._pid = None
         _, self._status = os.waitpid(pid, 0)
         self._settle()
 
     def _settle(self) -> None:
-        """Reap the orphans that have ended. After the command, kill the others or wait for them."""
+        """Reap the orphans that have exited, and finish the task once the command and all orphans are gone.
+
+        Orphans that outlive the command are killed, except during a grace period.
+        """
         orphans = self._living_orphans()
         if self._status is None:
             return
@@ -140,9 +161,10 @@ class TaskProcess:
             self._patience = self._patience or asyncio.get_running_loop().call_later(_KILL_SECONDS, self._finish)
 
     def _living_orphans(self) -> set[int]:
+        """Reap the adopted processes that have exited, and return the pids of those that are still running."""
         while self._adopts:
             orphans = children_of_self() - self._checks - {self._pid or 0}
-            # One that has ended since the listing may have left children, so the list is read again.
+            # A process that has exited since the listing may have left children, so list again after reaping any.
             if not [pid for pid in orphans if os.waitpid(pid, os.WNOHANG)[0]]:
                 return orphans
         return set()
@@ -156,7 +178,7 @@ class TaskProcess:
 
 
 def _wake_up(number: int, frame: object) -> None:
-    """Only a signal with a handler is written to the wakeup descriptor."""
+    """Do nothing. The handler must exist, because only signals with a handler are written to the wakeup descriptor."""
 
 
 _CHUNK_BYTES = 64 * 1024
@@ -164,9 +186,9 @@ _OUTPUT = 1
 
 
 def open_terminal(tty: TTYInfo, user: str | None) -> tuple[int, int]:
-    """Open a terminal that belongs to the user, in the requested size. Returns our end and that of the processes.
+    """Open a pseudo-terminal of the requested size, owned by `user`. Raises OSError and LookupError.
 
-    Raises OSError and LookupError.
+    Return two descriptors: the master side for the caller, and the slave side for the task's processes.
     """
     owner = identity(user).get("user")
     ours, theirs = pty.openpty()
@@ -185,15 +207,15 @@ def set_size(descriptor: int, tty: TTYInfo) -> None:
 
 
 def in_session(executable: str, arguments: list[str]) -> tuple[str, list[str]]:
-    """Return a command that runs another one in its own session, with its standard input as controlling terminal."""
+    """Wrap a command so that it runs in a new session, with its standard input as the controlling terminal."""
     return "setsid", ["setsid", "--ctty", executable, *arguments[1:]]
 
 
 class Terminal:
-    """Copies the terminal's output to the executor's own output, the sandbox's `stdout`. It has no input."""
+    """A task's pseudo-terminal. Its output is copied to the executor's stdout in the sandbox, and it gets no input."""
 
     def __init__(self, tty: TTYInfo, user: str | None) -> None:
-        """Raises OSError and LookupError."""
+        """Open the terminal. Raises OSError and LookupError."""
         self._ours, self.end = open_terminal(tty, user)
         """`end` is what the task gets; closed by `started`."""
         os.set_blocking(self._ours, False)
@@ -203,14 +225,14 @@ class Terminal:
         asyncio.get_running_loop().add_reader(self._ours, self._pass_on)
 
     def close(self) -> None:
-        """Copy the rest of the output: no process that could write to the terminal is running any more."""
+        """Copy the remaining output and close the terminal. Call this once the task's processes are gone."""
         while self._pass_on():
             pass
         asyncio.get_running_loop().remove_reader(self._ours)
         os.close(self._ours)
 
     def _pass_on(self) -> bool:
-        """Copy output. Returns whether there was any."""
+        """Copy one chunk of output, and return whether there was any."""
         try:
             data = os.read(self._ours, _CHUNK_BYTES)
         except BlockingIOError:
@@ -228,7 +250,7 @@ SHELL = "/bin/sh"
 
 
 def command_line(command: CommandInfo) -> tuple[str, list[str]]:
-    """Return the program and its arguments, the first of which is its own name. Raises ValueError if there is none."""
+    """Return a command's program and its argument list, which begins with argv[0]. Raises ValueError if it has none."""
     if command.value is None:
         raise ValueError("The command has no value")
     if command.shell:
@@ -237,9 +259,9 @@ def command_line(command: CommandInfo) -> tuple[str, list[str]]:
 
 
 def _show_proxy(environment: Mapping[str, str]) -> None:
-    """Let `mesosctl doctor` see the task's proxy for as long as this process lives, in a file that has no path.
+    """Write the task's proxy variables to an anonymous file (memfd) of this process, for `mesosctl doctor` to read.
 
-    Servers such as Redis and nginx overwrite the environment that /proc shows.
+    The task's own environment in /proc is not reliable, because servers such as Redis and nginx overwrite it.
     """
     shown = (name for name in environment if name.endswith("_proxy") or name in ("MARATHON_APP_ID", "MESOS_TASK_ID"))
     text = "".join(f"{name}={environment[name]}\0" for name in shown)
@@ -254,7 +276,7 @@ def role_environment(task: TaskInfo) -> dict[str, str]:
 
 
 def with_environment(base: Mapping[str, str], environment: Environment | None) -> dict[str, str]:
-    """Return `base` with the variables of a message, including secret ones. Raises ValueError."""
+    """Return `base` updated with the variables of an Environment message, including secrets. Raises ValueError."""
     variables = environment.variables if environment else ()
     return {
         **base,
@@ -267,7 +289,7 @@ def with_environment(base: Mapping[str, str], environment: Environment | None) -
 
 
 def variable_value(variable: Environment.Variable) -> str:
-    """Raises ValueError, with a message that does not contain the value."""
+    """Return a variable's plain or secret value. Raises ValueError, whose message never contains the value."""
     if variable.value is not None:
         return variable.value
     owner = f"Environment variable '{variable.name}'"

@@ -1,4 +1,4 @@
-"""Switches to the user that a task names."""
+"""Looks up the Unix user that a task should run as, and switches a process to that user."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def account(user: str) -> pwd.struct_passwd:
 
 
 def ids_of(user: str) -> Ids:
-    """Raises LookupError."""
+    """Return a user's uid and gid. Raises LookupError."""
     entry = account(user)
     return Ids(entry.pw_uid, entry.pw_gid)
 
@@ -41,8 +41,10 @@ def has_account(user: str) -> bool:
 
 
 def user_variables(user: str | None, sandbox: str) -> dict[str, str]:
-    """Return HOME, USER and LOGNAME of a user (None: that of this process). The sandbox is the home of a user who has
-    none. Raises LookupError."""
+    """Return the variables HOME, USER and LOGNAME for a user, or for this process's user if `user` is None.
+
+    If the home directory does not exist, the sandbox is used instead. Raises LookupError.
+    """
     try:
         entry = pwd.getpwuid(os.geteuid()) if user is None else account(user)
     except KeyError:  # the agent runs under a number without a name
@@ -52,8 +54,10 @@ def user_variables(user: str | None, sandbox: str) -> dict[str, str]:
 
 
 def identity(user: str | None) -> dict[str, Any]:
-    """Return the arguments of Popen that switch to a user, or none if this process has that user. Raises
-    LookupError."""
+    """Return the keyword arguments that make Popen switch to a user. Raises LookupError.
+
+    The result is empty if `user` is None or is already this process's user.
+    """
     if user is None:
         return {}
     entry = account(user)
@@ -63,7 +67,7 @@ def identity(user: str | None) -> dict[str, Any]:
 
 
 def become(user: str | None) -> None:
-    """Switch this process to a user for good. Raises OSError and LookupError."""
+    """Switch this process permanently to a user. Raises OSError and LookupError."""
     if ids := identity(user):
         os.setgroups(ids["extra_groups"])
         os.setgid(ids["group"])
@@ -71,7 +75,9 @@ def become(user: str | None) -> None:
 
 
 def is_root(user: str | None) -> bool:
-    """Check whether a user may have the uid 0. None is the agent's own user, who counts as root."""
+    """Return whether a user might be root. To be safe, an unknown user and None (the agent's own user) count as
+    root.
+    """
     try:
         return user is None or pwd.getpwnam(user).pw_uid == 0
     except KeyError:

@@ -1,6 +1,8 @@
-"""The operator API of an agent (`/api/v1`): `mesos.v1.agent`.
+"""The messages of the agent's operator API (`POST /api/v1`), which mirror the protobuf package `mesos.v1.agent`.
 
-An agent always writes the lists of frameworks, executors and tasks in JSON, empty or not.
+The number in each `Annotated[...]` is the protobuf field number (see `wire`). A field whose default is `written(...)`
+appears in JSON even when it has that default. That is why the lists of frameworks, executors and tasks are always
+present, even if empty.
 """
 
 from __future__ import annotations
@@ -27,6 +29,8 @@ from mesosctl.runtime.protocol.wire import Int32, WireEnum, WireMessage, written
 
 
 class ProcessIO(WireMessage):
+    """One record in the input or output stream of a container: either data or a control message."""
+
     class Type(WireEnum):
         UNKNOWN = "UNKNOWN", 0
         DATA = "DATA", 1
@@ -61,6 +65,8 @@ class ProcessIO(WireMessage):
 
 
 class Call(WireMessage):
+    """A request. `type` selects the operation, and the field of the same name, if there is one, has its arguments."""
+
     class Type(WireEnum):
         UNKNOWN = "UNKNOWN", 0
         GET_HEALTH = "GET_HEALTH", 1
@@ -191,6 +197,8 @@ class Call(WireMessage):
 
 
 class Response(WireMessage):
+    """The response to a `Call`. The field that is named after `type` has the result."""
+
     class Type(WireEnum):
         UNKNOWN = "UNKNOWN", 0
         GET_HEALTH = "GET_HEALTH", 1

@@ -1,6 +1,7 @@
-"""Identifiers, times, addresses, labels and the other small messages of `mesos.v1` that the rest is made of.
+"""The small Mesos messages from which the others are built: ids, times, addresses, labels and so on.
 
-Field numbers and names are those of `include/mesos/v1/mesos.proto`.
+The names are those of Mesos' `include/mesos/v1/mesos.proto`. The number in each `Annotated[...]` is the protobuf field
+number (see `wire`).
 """
 
 from __future__ import annotations

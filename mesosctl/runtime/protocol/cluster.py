@@ -1,4 +1,8 @@
-"""Frameworks, masters, agents and resource providers of `mesos.v1`: who takes part in a cluster."""
+"""The Mesos messages that describe the members of a cluster: frameworks, masters, agents and resource providers.
+
+They mirror the protobuf package `mesos.v1`. The number in each `Annotated[...]` is the protobuf field number, and a
+default in `written(...)` appears in JSON even when it is unchanged (see `wire`).
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Converts messages to bytes and back, in both encodings of Mesos, and reports errors in its words."""
+"""Converts Mesos messages to bytes and back, as JSON or protobuf.
+
+Errors in decoding have the same texts as in Apache Mesos, so that servers can pass them on to their clients.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ M = TypeVar("M", bound=WireMessage)
 
 
 class MediaType(StrEnum):
-    """The media types of bodies. RECORDIO frames messages of one of the others."""
+    """The media types of HTTP bodies. RECORDIO is a stream of messages, each of which is JSON or protobuf."""
 
     JSON = "application/json"
     PROTOBUF = "application/x-protobuf"
@@ -26,15 +29,18 @@ _json = msgspec.json.Encoder()
 
 
 def encode(message: WireMessage, media_type: MediaType = MediaType.JSON) -> bytes:
-    """Encode a message as JSON on one line, or as protobuf. Raises ValueError if a number does not fit into
-    protobuf."""
+    """Encode a message as one line of JSON, or as protobuf.
+
+    Raises ValueError if a number is out of range for its protobuf type.
+    """
     return to_protobuf(message) if media_type is MediaType.PROTOBUF else _json.encode(message)
 
 
 def decode(message: type[M], body: bytes, media_type: MediaType = MediaType.JSON) -> M:
-    """Decode the message in `body`. Unknown fields and unknown optional enum values are dropped; JSON null means unset.
+    """Decode `body` as a message of the type `message`.
 
-    Raises DecodeError with the text that Mesos answers.
+    Unknown fields and unknown values of optional enums are dropped, and a JSON null counts as unset. Raises DecodeError
+    with the text that Mesos would respond with.
     """
     if media_type is MediaType.PROTOBUF:
         return from_protobuf(message, body)
@@ -42,25 +48,32 @@ def decode(message: type[M], body: bytes, media_type: MediaType = MediaType.JSON
         decoded: M = _decoder(message).decode(body)  # type: ignore[assignment]
         return decoded
     except (msgspec.MsgspecError, RecursionError, UnicodeDecodeError):
+        # The fast decoder is strict. The slower one tolerates what Mesos does, and produces Mesos' error messages.
         return from_json(message, body)
 
 
 def to_protobuf(message: WireMessage) -> bytes:
-    """See `protobuf`, which is imported on first use: few clients need it, and Google's runtime loads slowly."""
+    """Encode a message as protobuf.
+
+    The module `protobuf` is imported on first use, because few clients need it and Google's library loads slowly.
+    """
     from mesosctl.runtime.protocol import protobuf
 
     return protobuf.to_protobuf(message)
 
 
 def from_protobuf(message: type[M], data: bytes) -> M:
-    """See `to_protobuf`."""
+    """Decode a message from protobuf. Like `to_protobuf`, this imports the module `protobuf` on first use."""
     from mesosctl.runtime.protocol import protobuf
 
     return protobuf.from_protobuf(message, data)
 
 
 def prepare_protobuf(message: type[WireMessage]) -> None:
-    """Prepare a kind of message for its first use: about 20 ms of work, and 300 for the first one of all."""
+    """Build the protobuf codec of a message type ahead of its first use.
+
+    That takes about 20 ms, or about 300 ms for the first type in a process.
+    """
     from mesosctl.runtime.protocol import protobuf
 
     protobuf.prepare(message)

@@ -1,4 +1,8 @@
-"""Commands, environments, networks and containers of `mesos.v1`: what a task or an executor runs in."""
+"""The Mesos messages that describe how a task or an executor runs: its command, environment, network and container.
+
+They mirror the protobuf package `mesos.v1`. The number in each `Annotated[...]` is the protobuf field number, and a
+default in `written(...)` appears in JSON even when it is unchanged (see `wire`).
+"""
 
 from __future__ import annotations
 

@@ -1,10 +1,10 @@
-"""Refusals of requests, in the words of Mesos."""
+"""The exceptions for invalid messages and rejected HTTP requests. Their texts match those of Apache Mesos."""
 
 from __future__ import annotations
 
 
 class DecodeError(ValueError):
-    """The bytes are not a valid message. The text is the body of Mesos' 400 answer."""
+    """The bytes are not a valid message. The error's text is what Mesos would send in its 400 response."""
 
 
 class RecordError(ValueError):
@@ -12,7 +12,7 @@ class RecordError(ValueError):
 
 
 class Refusal(Exception):
-    """A refused request: the status and the plain text of the answer."""
+    """A request is rejected. A server responds with the HTTP status `status` and the plain-text body `text`."""
 
     def __init__(self, status: int, text: str) -> None:
         self.status = status

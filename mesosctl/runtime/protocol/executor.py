@@ -1,4 +1,8 @@
-"""The executor API (`/api/v1/executor` of an agent): `mesos.v1.executor`."""
+"""The messages of the executor API, through which an executor talks to its agent (`POST /api/v1/executor`).
+
+They mirror the protobuf package `mesos.v1.executor`. The number in each `Annotated[...]` is the protobuf field number
+(see `wire`).
+"""
 
 from __future__ import annotations
 
@@ -12,6 +16,8 @@ from mesosctl.runtime.protocol.wire import WireEnum, WireMessage
 
 
 class Event(WireMessage):
+    """A message from the agent to an executor. The field that is named after `type`, if any, has the details."""
+
     class Type(WireEnum):
         UNKNOWN = "UNKNOWN", 0
         SUBSCRIBED = "SUBSCRIBED", 1
@@ -61,6 +67,8 @@ class Event(WireMessage):
 
 
 class Call(WireMessage):
+    """A message from an executor to the agent. The field that is named after `type`, if any, has the details."""
+
     class Type(WireEnum):
         UNKNOWN = "UNKNOWN", 0
         SUBSCRIBE = "SUBSCRIBE", 1

@@ -1,4 +1,8 @@
-"""Maintenance windows and the state of machines under them: `mesos.v1.maintenance` and `mesos.v1.allocator`."""
+"""The Mesos messages for maintenance: the schedule of maintenance windows, and the status of the affected machines.
+
+They mirror the protobuf packages `mesos.v1.maintenance` and `mesos.v1.allocator`. The number in each `Annotated[...]`
+is the protobuf field number (see `wire`).
+"""
 
 from __future__ import annotations
 
@@ -9,6 +13,8 @@ from mesosctl.runtime.protocol.wire import WireEnum, WireMessage
 
 
 class InverseOfferStatus(WireMessage):
+    """A framework's reply to an inverse offer, which asks it to vacate a machine for maintenance."""
+
     class Status(WireEnum):
         UNKNOWN = "UNKNOWN", 1
         ACCEPT = "ACCEPT", 2

@@ -1,6 +1,8 @@
-"""The operator API of a master (`/api/v1`): `mesos.v1.master`.
+"""The messages of the master's operator API (`POST /api/v1`), which mirror the protobuf package `mesos.v1.master`.
 
-A master always writes the lists of agents, frameworks, executors and tasks in JSON, empty or not.
+The number in each `Annotated[...]` is the protobuf field number (see `wire`). A field whose default is `written(...)`
+appears in JSON even when it has that default. That is why the lists of agents, frameworks, executors and tasks are
+always present, even if empty.
 """
 
 from __future__ import annotations
@@ -26,6 +28,8 @@ from mesosctl.runtime.protocol.wire import WireEnum, WireMessage, written
 
 
 class Call(WireMessage):
+    """A request. `type` selects the operation, and the field of the same name, if there is one, has its arguments."""
+
     class Type(WireEnum):
         UNKNOWN = "UNKNOWN", 0
         GET_HEALTH = "GET_HEALTH", 1
@@ -160,6 +164,8 @@ class Call(WireMessage):
 
 
 class Response(WireMessage):
+    """The response to a `Call`. The field that is named after `type` has the result."""
+
     class Type(WireEnum):
         UNKNOWN = "UNKNOWN", 0
         GET_HEALTH = "GET_HEALTH", 1
@@ -289,6 +295,8 @@ class Response(WireMessage):
 
 
 class Event(WireMessage):
+    """A change in the cluster, which the master streams to clients that have sent SUBSCRIBE."""
+
     class Type(WireEnum):
         UNKNOWN = "UNKNOWN", 0
         SUBSCRIBED = "SUBSCRIBED", 1

@@ -1,6 +1,8 @@
-"""Chooses the encodings of a request and its answer by the headers, or raises a Refusal.
+"""HTTP content negotiation for the Mesos APIs: chooses JSON, protobuf or RecordIO from a request's headers.
 
-Masters and the executor API read one message per request; an agent's operator API also reads and writes streams.
+Unacceptable headers raise `Refusal` with the status and text that Apache Mesos uses. The master's APIs and the executor
+API accept one message per request. The agent's operator API also accepts and returns RecordIO streams, for which two
+more headers give the encoding of the messages inside.
 """
 
 from __future__ import annotations
@@ -15,7 +17,10 @@ JSON, PROTOBUF, RECORDIO = MediaType.JSON, MediaType.PROTOBUF, MediaType.RECORDI
 
 @dataclass(frozen=True)
 class AgentMedia:
-    """The encodings of an exchange with an agent's operator API. The `message_` ones are set for streams only."""
+    """The encodings of a request to the agent's operator API (`content`) and of its response (`accept`).
+
+    The `message_` fields are set only for RecordIO streams, and give the encoding of the messages in the stream.
+    """
 
     content: MediaType
     accept: MediaType
@@ -24,15 +29,15 @@ class AgentMedia:
 
 
 def request_media(content_type: str | None) -> MediaType:
-    """Return the encoding of a request body. Raises Refusal: 400 without the header, otherwise 415.
+    """Return the encoding of a request body. Raises Refusal: 400 if the header is missing, 415 if it is unsupported.
 
-    Parameters of the media type (`; charset=…`) are refused too, as by Mesos.
+    As in Mesos, a media type with parameters (`; charset=…`) is unsupported.
     """
     return _content(content_type, (JSON, PROTOBUF))
 
 
 def response_media(accept: str | None) -> MediaType:
-    """Return the encoding of the answer; JSON if the client accepts both. Raises Refusal (406)."""
+    """Return the encoding for the response, preferring JSON. Raises Refusal (406) if the client accepts neither."""
     for media_type in (JSON, PROTOBUF):
         if accepts(accept, media_type):
             return media_type
@@ -42,8 +47,10 @@ def response_media(accept: str | None) -> MediaType:
 def agent_media(
     content_type: str | None, message_content_type: str | None, accept: str | None, message_accept: str | None
 ) -> AgentMedia:
-    """Return the encodings of a call to an agent's operator API, from its four headers. Raises Refusal (400, 406 or
-    415)."""
+    """Return the encodings for a request to the agent's operator API and its response, given the four headers.
+
+    Raises Refusal (400, 406 or 415).
+    """
     content = _content(content_type, (JSON, PROTOBUF, RECORDIO))
     message_content = None
     if content is RECORDIO:
@@ -60,6 +67,7 @@ def agent_media(
         if message_accept is not None:
             raise Refusal(406, "Expecting 'Message-Accept' to be not set for non-streaming responses")
         return AgentMedia(content, accepted, message_content)
+
     for media_type in (JSON, PROTOBUF):
         if accepts(message_accept, media_type):
             return AgentMedia(content, accepted, message_content, media_type)
@@ -67,14 +75,17 @@ def agent_media(
 
 
 def accepts(header: str | None, media_type: MediaType) -> bool:
-    """Check whether an Accept header allows a media type. Without the header all are allowed; the most specific
-    range decides."""
+    """Return whether an Accept header allows a media type.
+
+    A missing header allows everything. If several media ranges match, the most specific one decides.
+    """
     if header is None:
         return True
     ranges: dict[str, float] = {}
     for item in header.split(","):
         name, *parameters = (part.strip().lower() for part in item.split(";"))
         ranges.setdefault(name, _quality(parameters))
+
     family = media_type.value.partition("/")[0]
     for candidate in (media_type.value, f"{family}/*", "*/*"):
         if candidate in ranges:
