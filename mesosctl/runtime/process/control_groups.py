@@ -32,7 +32,7 @@ def memory_statistics(group: Path) -> dict[str, int | None]:
     details = numbers(group / "memory.stat")
     swap_file = group / "memory.swap.current"
 
-    if "total_rss" in details:  # version 1
+    if "total_rss" in details:  # cgroup v1
         private, cache, shared = details["total_rss"], details["total_cache"], details.get("total_shmem", 0)
         mapped, locked = details.get("total_mapped_file"), details.get("total_unevictable")
         swap = details.get("total_swap")

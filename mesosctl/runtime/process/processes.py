@@ -100,15 +100,15 @@ def _families(leaders: Iterable[int]) -> dict[int, list[Process]]:
     """Return the live members of each leader's session. The host's processes are read only once for all of them."""
     sessions: defaultdict[int, list[Process]] = defaultdict(list)
     children: defaultdict[int, list[Process]] = defaultdict(list)
-    known: dict[int, Process] = {}
+    all_processes: dict[int, Process] = {}
     for process in processes():
-        known[process.pid] = process
+        all_processes[process.pid] = process
         sessions[process.session].append(process)
         children[process.parent].append(process)
 
     families = {}
     for leader in leaders:
-        waiting = [*sessions.get(leader, ()), *([known[leader]] if leader in known else ())]
+        waiting = [*sessions.get(leader, ()), *([all_processes[leader]] if leader in all_processes else ())]
         by_pid: dict[int, Process] = {}
         while waiting:
             process = waiting.pop()
@@ -200,16 +200,16 @@ def usages(leaders: Iterable[int]) -> dict[int, Usage]:
     Sessions without members are left out. This reads every process of the host, so do not call it on the event loop.
     Raises OSError.
     """
-    ticks, page = os.sysconf("SC_CLK_TCK"), os.sysconf("SC_PAGE_SIZE")
-    return {
-        leader: Usage(
-            sum(process.user_ticks for process in family) / ticks,
-            sum(process.system_ticks for process in family) / ticks,
-            sum(process.resident_pages for process in family) * page,
-        )
-        for leader, family in _families(leaders).items()
-        if family
-    }
+    ticks_per_second, page_size = os.sysconf("SC_CLK_TCK"), os.sysconf("SC_PAGE_SIZE")
+    usage_by_leader: dict[int, Usage] = {}
+    for leader, family in _families(leaders).items():
+        if family:
+            usage_by_leader[leader] = Usage(
+                user_seconds=sum(process.user_ticks for process in family) / ticks_per_second,
+                system_seconds=sum(process.system_ticks for process in family) / ticks_per_second,
+                resident_bytes=sum(process.resident_pages for process in family) * page_size,
+            )
+    return usage_by_leader
 
 
 def start_time(pid: int) -> int | None:

@@ -121,7 +121,7 @@ def enter(preparation: Preparation) -> None:
 
 def _run_first() -> None:
     """Give this process the highest CPU priority, which its children do not inherit."""
-    with suppress(OSError):  # it needs CAP_SYS_NICE
+    with suppress(OSError):  # this needs CAP_SYS_NICE
         os.sched_setscheduler(0, os.SCHED_OTHER | os.SCHED_RESET_ON_FORK, os.sched_param(0))
         os.setpriority(os.PRIO_PROCESS, 0, _HIGHEST_PRIORITY)
 
@@ -171,20 +171,20 @@ def _become_second() -> None:
     The first child is the namespace's init process. It mounts /proc, reaps orphans, and exits when the second child
     does. The calling process waits for it, and exits in the same way.
     """
-    first = os.fork()
-    if first:
-        _end_as(os.waitpid(first, 0)[1])
+    init_pid = os.fork()
+    if init_pid:
+        _end_as(os.waitpid(init_pid, 0)[1])
 
     _die_with_parent()
     _mount("proc", "/proc", _MS_NOSUID | _MS_NODEV | _MS_NOEXEC, kind="proc")
-    second = os.fork()
-    if second == 0:
+    executor_pid = os.fork()
+    if executor_pid == 0:
         return
 
     while True:
         with suppress(InterruptedError):
             pid, status = os.wait()
-            if pid == second:
+            if pid == executor_pid:
                 # An init process cannot kill itself with a signal, so it reports a signal as a shell would.
                 code = os.waitstatus_to_exitcode(status)
                 os._exit(code if code >= 0 else 128 - code)

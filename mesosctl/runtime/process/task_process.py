@@ -46,9 +46,9 @@ class TaskProcess:
         self._checks: set[int] = set()
         self._adopts = False
         self._is_stopping = False
-        """Between SIGTERM and SIGKILL: the other processes may outlive the command."""
+        """True between SIGTERM and SIGKILL. In this grace period, the other processes may outlive the command."""
         self._status: int | None = None
-        """That of the command, while other processes are left."""
+        """The command's wait status, from its exit until the task's other processes are gone too."""
         self._patience: asyncio.TimerHandle | None = None
 
     def adopt_orphans(self) -> None:
@@ -115,11 +115,12 @@ class TaskProcess:
         """
         executable, arguments = command_line(command)
         environment = with_environment(self._environment, command.environment)
-        user = identity(self._user)
+        user_arguments = identity(self._user)
 
         if terminal:
             executable, arguments = in_session(executable, arguments)
-        elif not user and "/" in executable:  # Popen would do the same with four times the CPU time
+        elif not user_arguments and "/" in executable:
+            # Popen would do the same, but with four times the CPU time.
             return os.posix_spawn(
                 executable, arguments, environment, file_actions=_NO_INPUT, setpgroup=0, setsigdef=_IGNORED_BY_PYTHON
             )
@@ -132,7 +133,7 @@ class TaskProcess:
             stdout=terminal.end if terminal else None,
             stderr=terminal.end if terminal else None,
             process_group=None if terminal else 0,
-            **user,
+            **user_arguments,
         )
         # This class reaps the process itself, so keep Popen from doing so.
         process.returncode = 0
@@ -191,11 +192,11 @@ def open_terminal(tty: TTYInfo, user: str | None) -> tuple[int, int]:
     Return two descriptors: the master side for the caller, and the slave side for the task's processes.
     """
     owner = identity(user).get("user")
-    ours, theirs = pty.openpty()
-    set_size(ours, tty)
+    master, slave = pty.openpty()
+    set_size(master, tty)
     if owner is not None:
-        os.fchown(theirs, owner, -1)
-    return ours, theirs
+        os.fchown(slave, owner, -1)
+    return master, slave
 
 
 def set_size(descriptor: int, tty: TTYInfo) -> None:
@@ -217,7 +218,7 @@ class Terminal:
     def __init__(self, tty: TTYInfo, user: str | None) -> None:
         """Open the terminal. Raises OSError and LookupError."""
         self._ours, self.end = open_terminal(tty, user)
-        """`end` is what the task gets; closed by `started`."""
+        """`end` is the descriptor that the task gets. `start_copying` closes the executor's copy of it."""
         os.set_blocking(self._ours, False)
 
     def started(self) -> None:

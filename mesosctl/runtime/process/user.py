@@ -47,7 +47,7 @@ def user_variables(user: str | None, sandbox: str) -> dict[str, str]:
     """
     try:
         entry = pwd.getpwuid(os.geteuid()) if user is None else account(user)
-    except KeyError:  # the agent runs under a number without a name
+    except KeyError:  # the agent's own uid has no entry in /etc/passwd
         return {"HOME": sandbox}
     home = entry.pw_dir if os.path.isdir(entry.pw_dir) else sandbox
     return {"HOME": home, "USER": entry.pw_name, "LOGNAME": entry.pw_name}
