@@ -1,8 +1,12 @@
-"""What happens to each field of an app, a pod and a group: none is accepted and then dropped without a reason.
+"""Tables that say how Marathon treats each field of an app, a pod or a group, and which size limits apply to it.
 
-The tables cover Marathon 1.5 to 1.11. A path has dots between fields, passes through lists, and has `*` for names that
-the user chooses. An entry that is not `Implemented` also covers all fields below it. `admission` applies the tables,
-and docs/reference/fields.md is generated from them.
+Each field has a "treatment": it is implemented, read-only, ignored for a stated reason, or refused. So no field is
+accepted and then silently dropped. The tables cover the fields of Marathon 1.5 to 1.11. The module `admission` applies
+them, and docs/reference/fields.md is generated from them. The size limits are in the second half of the file.
+
+A field is given by its path, such as `container.volumes.mode`. Dots separate the levels, a list adds no level, and `*`
+stands for a name that the user chooses. A treatment other than `Implemented` also applies to all fields below that
+path.
 """
 
 from __future__ import annotations
@@ -17,45 +21,55 @@ Kind = Literal["app", "pod", "group"]
 
 @dataclass(frozen=True, slots=True)
 class Implemented:
+    """A field that Marathon supports. `note` is a remark for the reference page."""
+
     note: str = ""
     becomes: str = ""
-    """For a form of earlier releases: the field that it is stored and shown as."""
+    """For a field of older Marathon releases, the current field as which it is stored and shown."""
 
 
 @dataclass(frozen=True, slots=True)
 class ReadOnly:
-    """Marathon adds it when it shows a definition."""
+    """A field that Marathon adds when it shows a definition."""
 
 
 @dataclass(frozen=True, slots=True)
 class Ignored:
+    """A field that is accepted but has no effect."""
+
     reason: str
-    """Why that does no harm."""
+    """Why it is harmless to ignore the field."""
 
 
 @dataclass(frozen=True, slots=True)
 class RefusedField:
-    """Refused unless it is empty or false."""
+    """An unsupported field. A definition is refused unless the field is empty or false."""
 
     message: str
-    """What is missing, and what to do instead."""
+    """The error message, which says what is not supported and what to do instead."""
     works_on_apache_mesos: bool = False
+    """Whether the field is accepted after all when Marathon runs on Apache Mesos."""
 
 
 @dataclass(frozen=True, slots=True)
 class OwnRole:
-    """Refused unless it is Marathon's own role, or `*`."""
+    """A field that names a Mesos role. It is refused unless the role is Marathon's own or `*`."""
 
 
 Treatment = Implemented | ReadOnly | Ignored | RefusedField | OwnRole
 Table = dict[str, Treatment]
+"""The treatment of each field, by its path."""
 
 
 def _implemented(names: str, below: str = "") -> Table:
+    """Return an `Implemented` entry for each of the space-separated `names`, which are fields of the path `below`."""
     return {f"{below}.{name}" if below else name: Implemented() for name in names.split()}
 
 
 def _older(names: str, below: str, becomes: str) -> Table:
+    """Return entries for fields that older Marathon releases had under the path `below`, and are now under
+    `becomes`.
+    """
     return {f"{below}.{name}": Implemented(becomes=f"{becomes}.{name}") for name in names.split()}
 
 
@@ -108,7 +122,7 @@ APP: Table = {
     "resourceLimits.cpus": _LIMIT,
     "resourceLimits.mem": _LIMIT,
     "version": Implemented("Alone in an update, it rolls back to that version. `mesosctl app` leaves it out."),
-    # The forms of earlier releases.
+    # Fields of older Marathon releases, which are converted to their current form.
     "uris": Implemented("Unpacks zip files and compressed tar files, as Marathon 1.5 does.", becomes="fetch"),
     "ports": Implemented(becomes="portDefinitions"),
     "container.docker.network": Implemented("Except `NONE`.", becomes="networks.mode"),
@@ -117,6 +131,7 @@ APP: Table = {
     **_older("labels.*", "ipAddress", "networks"),
     "ipAddress.discovery.ports.number": Implemented(becomes="container.portMappings.containerPort"),
     **_older("name protocol labels.*", "ipAddress.discovery.ports", "container.portMappings"),
+    # Fields that are read-only, ignored or refused, and those for secrets.
     **dict.fromkeys(("versionInfo", "deployments", "readinessCheckResults", "lastTaskFailure"), ReadOnly()),
     **dict.fromkeys(("tasks", "tasksStaged", "tasksRunning", "tasksHealthy", "tasksUnhealthy"), ReadOnly()),
     **dict.fromkeys(("taskStats", "tasksStats", "diagnosis"), ReadOnly()),
@@ -200,7 +215,7 @@ GROUP: Table = {
 TABLES: dict[Kind, Table] = {"app": APP, "pod": POD, "group": GROUP}
 
 
-# Limits. `validation_limits` applies them, and docs/reference/limits.md is generated from them.
+# Size limits. The module `validation_limits` applies them, and docs/reference/limits.md is generated from them.
 
 INSTANCES = InputLimit("instances", 10_000, LimitUnit.INSTANCES, "Instances of an app or a pod.")
 PORTS = InputLimit("ports", 256, LimitUnit.ITEMS, "Ports of an app, or of all containers of a pod.")
@@ -246,7 +261,7 @@ TOTAL_DEPENDENCIES = InputLimit(
     "total_dependencies", 100_000, LimitUnit.ITEMS, "Pairs of apps of which one waits for the other, also by groups."
 )
 SHORTEST_PATTERN = 32
-"""The characters that a shorter regular expression counts as: each has a fixed cost too."""
+"""A shorter regular expression counts as this many characters in `TOTAL_PATTERNS`, because each has a fixed cost."""
 TOTAL_PATTERNS = InputLimit(
     "total_patterns",
     100_000,
@@ -261,11 +276,15 @@ TOTAL_JOB_RUNS = InputLimit(
 TOTAL_SECRETS = InputLimit("total_secrets", 5000, LimitUnit.ITEMS, "All secrets.")
 
 LimitTable = dict[InputLimit, str]
-"""The paths that each limit applies to, in a definition as it is stored. The unit says whether a limit is for the
-entries of a list or for each text in it. Names that the user chooses (`*`) have `NAME_LENGTH`."""
+"""For each limit, the space-separated paths of the fields that it applies to, in the stored form of a definition.
+
+If a field is a list, the limit's unit decides whether it limits the number of entries or the length of each string.
+Names that the user chooses (`*`) are limited by `NAME_LENGTH`.
+"""
 
 
 def _below(parent: str, names: str) -> str:
+    """Return the space-separated `names` as space-separated paths below `parent`."""
     return " ".join(f"{parent}.{name}" for name in names.split())
 
 
@@ -354,7 +373,7 @@ _JOB_LIMITS: LimitTable = {
 }
 
 _GROUP_LIMITS: LimitTable = {LIST_LENGTH: "dependencies", NAME_LENGTH: "id dependencies"}
-"""The contents of a group count towards the totals."""
+"""The limits of a group's own fields. The apps, pods and groups in it count towards the `TOTAL_` limits."""
 
 LIMIT_TABLES: dict[str, LimitTable] = {
     "app": _APP_LIMITS,

@@ -1,7 +1,7 @@
-"""The tree of groups, apps and pods: ids, look-up, changes and dependencies.
+"""Marathon's tree of groups, apps and pods, with functions to search it, change it and order its deployment.
 
-A tree is never changed: functions return a new one, which shares everything that is the same. Ids are paths such as
-`/group/app`, absolute or relative to a group.
+An id is a path such as `/shop/web`. It is either absolute or relative to a group. A tree is immutable: a function that
+changes it returns a new tree, which shares all unchanged objects with the old one.
 """
 
 from __future__ import annotations
@@ -19,13 +19,13 @@ from mesosctl.shared.marathon_model.pod import Pod
 ROOT = "/"
 _Item = TypeVar("_Item")
 RunSpec: TypeAlias = App | Pod
-"""An app or a pod: what instances run."""
+"""An app or a pod, that is, a definition of which Marathon runs instances."""
 _replace = msgspec.structs.replace
 _NAME = re.compile(r"[a-z0-9]([a-z0-9.-]*[a-z0-9])?")
 
 
 def absolute(id: str, base: str = ROOT) -> str:
-    """The id as an absolute path without `.` and `..`; a relative one starts from `base`."""
+    """Return the id as an absolute path without `.` and `..`. A relative id is resolved against the group `base`."""
     steps: list[str] = []
     for step in (id if id.startswith("/") else f"{base}/{id}").split("/"):
         if step == "..":
@@ -36,17 +36,20 @@ def absolute(id: str, base: str = ROOT) -> str:
 
 
 def parent(id: str) -> str:
-    """The id of the group that an app, pod or group is in."""
+    """Return the id of the group that directly contains this app, pod or group."""
     return id.rsplit("/", 1)[0] or ROOT
 
 
 def below(group: str, id: str) -> bool:
-    """Whether an id is in that group or in a group below it."""
+    """Return whether an id is inside `group`, at any depth."""
     return id != group and id.startswith(group if group == ROOT else group + "/")
 
 
 def child_of(group: str, id: str) -> str | None:
-    """The id of the group's direct child on the way to `id`: from `/a` to `/a/b/c` it is `/a/b`."""
+    """Return the id of the direct child of `group` that is or contains `id`, or None if `id` is outside the group.
+
+    For the group `/a` and the id `/a/b/c`, the result is `/a/b`.
+    """
     if not below(group, id):
         return None
     base = "" if group == ROOT else group
@@ -54,60 +57,62 @@ def child_of(group: str, id: str) -> str | None:
 
 
 def well_formed(id: str) -> bool:
-    """Whether each step of an id, absolute or relative, is a valid name: digits, lower-case letters, and, except at its
-    ends, dots and dashes. Relative ids may have `..`."""
+    """Return whether each segment of an absolute or relative id is a valid name, `.` or `..`.
+
+    A name consists of digits, lower-case letters, dots and dashes. It cannot begin or end with a dot or a dash.
+    """
     return all(step in ("", ".", "..") or _NAME.fullmatch(step) for step in id.split("/"))
 
 
 class Group(msgspec.Struct, frozen=True):
-    """A group. The tree's root is the group `/`."""
+    """A group of apps, pods and other groups. The root of the tree is the group `/`."""
 
     id: str = "/"
     apps: dict[str, App] = {}
     pods: dict[str, Pod] = {}
     groups: dict[str, Group] = {}
-    """All three by absolute id."""
+    """The direct subgroups. Like `apps` and `pods`, they are keyed by absolute id."""
     dependencies: tuple[str, ...] = ()
     """Ids of the groups and apps that must be up before anything in this group is started."""
     version: str = ""
 
 
 def walk(group: Group) -> Iterator[Group]:
-    """The group and all groups below it, parents first."""
+    """Yield the group and all groups below it, parents first."""
     yield group
     for below in group.groups.values():
         yield from walk(below)
 
 
 def apps(group: Group) -> dict[str, App]:
-    """All apps in the group and below it, by id."""
+    """Return all apps in the group and below it, by id."""
     return {id: app for below in walk(group) for id, app in below.apps.items()}
 
 
 def pods(group: Group) -> dict[str, Pod]:
-    """All pods in the group and below it, by id."""
+    """Return all pods in the group and below it, by id."""
     return {id: pod for below in walk(group) for id, pod in below.pods.items()}
 
 
 def run_specs(group: Group) -> dict[str, RunSpec]:
-    """All apps and pods in the group and below it, by id."""
+    """Return all apps and pods in the group and below it, by id."""
     return {**apps(group), **pods(group)}
 
 
 def find_spec(root: Group, id: str) -> RunSpec | None:
-    """The app or pod with this id."""
+    """Return the app or pod with this id, or None."""
     return find_app(root, id) or find_pod(root, id)
 
 
 def with_instances(spec: RunSpec, count: int) -> RunSpec:
-    """The app or pod with another number of instances."""
+    """Return a copy of the app or pod with another number of instances."""
     if isinstance(spec, Pod):
         return _replace(spec, scaling=_replace(spec.scaling, instances=count))
     return _replace(spec, instances=count)
 
 
 def find_group(root: Group, id: str) -> Group | None:
-    """The group with this id, at `root` or below it."""
+    """Return the group with this id, which may be `root` itself, or None."""
     while root.id != id:
         step = child_of(root.id, id)
         below = root.groups.get(step) if step else None
@@ -118,27 +123,29 @@ def find_group(root: Group, id: str) -> Group | None:
 
 
 def find_app(root: Group, id: str) -> App | None:
-    """The app with this id."""
     group = find_group(root, parent(id))
     return group.apps.get(id) if group else None
 
 
 def find_pod(root: Group, id: str) -> Pod | None:
-    """The pod with this id."""
     group = find_group(root, parent(id))
     return group.pods.get(id) if group else None
 
 
 def put(root: Group, item: App | Pod | Group) -> Group:
-    """The tree with this app, pod or group, in place of an older one. Missing groups above it are created."""
+    """Return the tree with this app, pod or group added, or replaced if it exists. Missing parent groups are
+    created.
+    """
     if item.id == root.id and isinstance(item, Group):
         return item
+
     if parent(item.id) != root.id:
         step = child_of(root.id, item.id)
         if step is None:
             raise ValueError(f"{item.id} is not below {root.id}")
         below = put(root.groups.get(step) or Group(step, version=item.version), item)
         return _replace(root, groups={**root.groups, step: below})
+
     if isinstance(item, App):
         return _replace(root, apps={**root.apps, item.id: item})
     if isinstance(item, Pod):
@@ -147,7 +154,10 @@ def put(root: Group, item: App | Pod | Group) -> Group:
 
 
 def put_all(root: Group, specs: Iterable[RunSpec]) -> Group:
-    """The same for many apps and pods below `root`, without copying a group once for each of them."""
+    """Return the tree with all these apps and pods added or replaced. Missing parent groups are created.
+
+    Unlike repeated calls of `put`, this copies each group only once. Raise ValueError if an id is not below `root`.
+    """
     own_apps, own_pods = dict(root.apps), dict(root.pods)
     deeper: dict[str, list[RunSpec]] = {}
     for spec in specs:
@@ -160,6 +170,7 @@ def put_all(root: Group, specs: Iterable[RunSpec]) -> Group:
             own_apps[spec.id] = spec
         else:
             own_pods[spec.id] = spec
+
     changed = {
         id: put_all(root.groups.get(id) or Group(id, version=members[0].version), members)
         for id, members in deeper.items()
@@ -168,13 +179,19 @@ def put_all(root: Group, specs: Iterable[RunSpec]) -> Group:
 
 
 def touched(old: Group, new: Group) -> dict[str, tuple[RunSpec | None, RunSpec | None]]:
-    """The apps and pods that two trees do not share, by id, before and after. They may still be equal."""
+    """Return the old and the new definition of each app and pod that may differ between two trees, by id.
+
+    None stands for a definition that is missing from that tree. Definitions are compared by identity, so the two of a
+    pair may still be equal.
+    """
     before, after = dict(_unshared(old, new)), dict(_unshared(new, old))
     return {id: (before.get(id), after.get(id)) for id in sorted(before.keys() | after.keys())}
 
 
 def _unshared(group: Group, other: Group) -> Iterator[tuple[str, RunSpec]]:
-    """The apps and pods of a tree that are not the same objects in another tree."""
+    """Yield the id and the definition of each app and pod below `group` for which `other` does not hold the same
+    object.
+    """
     if group is not other:
         yield from ((id, app) for id, app in group.apps.items() if id not in other.apps or other.apps[id] is not app)
         yield from ((id, pod) for id, pod in group.pods.items() if id not in other.pods or other.pods[id] is not pod)
@@ -183,12 +200,12 @@ def _unshared(group: Group, other: Group) -> Iterator[tuple[str, RunSpec]]:
 
 
 def remove(root: Group, id: str) -> Group:
-    """The tree without the app, pod or group with this id."""
+    """Return the tree without the app, pod or group with this id. Removing the root leaves an empty group."""
     return Group(root.id) if id == root.id else remove_all(root, [id])
 
 
 def remove_all(root: Group, ids: Collection[str]) -> Group:
-    """The same for many ids below `root`, without copying a group once for each of them."""
+    """Return the tree without the apps, pods and groups with these ids, copying each group only once."""
     own, deeper = set[str](), dict[str, list[str]]()
     for id in ids:
         step = child_of(root.id, id)
@@ -198,6 +215,7 @@ def remove_all(root: Group, ids: Collection[str]) -> Group:
             deeper.setdefault(step, []).append(id)
     if not own and not deeper:
         return root
+
     groups = root.groups | {step: remove_all(root.groups[step], inside) for step, inside in deeper.items()}
     return _replace(root, apps=_without(root.apps, own), pods=_without(root.pods, own), groups=_without(groups, own))
 
@@ -206,18 +224,24 @@ def _without(items: dict[str, _Item], ids: set[str]) -> dict[str, _Item]:
     return {id: item for id, item in items.items() if id not in ids}
 
 
-# Dependencies. If a group depends on something, so does everything in it; and to depend on a group means to depend on
-# everything in it. Pods have no dependencies of their own.
+# Dependencies. If a group depends on something, so does everything in the group. To depend on a group means to depend
+# on everything in it. Pods cannot declare dependencies of their own.
 
 
 def dependencies(root: Group) -> dict[str, frozenset[str]]:
-    """For each app, the apps that it waits for. Unknown ids are ignored, as Marathon does."""
+    """Return, for each app and pod, the ids of the apps and pods that it must wait for.
+
+    This includes the dependencies that it inherits from its groups. A dependency on a group is expanded to everything
+    in that group. Unknown ids are ignored, as in the original Marathon.
+    """
     ids_of = {id: frozenset(app.dependencies) for id, app in apps(root).items()}
     ids_of.update((id, frozenset()) for id in pods(root))
     for group in walk(root):
         if group.dependencies:
             for id in (*apps(group), *pods(group)):
                 ids_of[id] |= frozenset(group.dependencies)
+
+    # Expand each target, and each distinct set of targets, only once.
     targets = {target for ids in ids_of.values() for target in ids}
     members = {target: _members(root, target) for target in targets}
     resolved = {ids: frozenset(other for target in ids for other in members[target]) for ids in set(ids_of.values())}
@@ -225,9 +249,10 @@ def dependencies(root: Group) -> dict[str, frozenset[str]]:
 
 
 def dependency_order(root: Group) -> list[tuple[str, ...]]:
-    """The ids of all apps in the order of their deployment; those that may be deployed together share a tuple.
+    """Return the ids of all apps and pods in batches, in the order in which they must be deployed.
 
-    Apps in a cycle are left out; `cycle` finds them.
+    The members of one batch may be deployed together. Apps that are in a dependency cycle, or wait for one, are left
+    out. `find_dependency_cycle` reports the cycles.
     """
     if not _has_dependencies(root):
         ids = tuple(run_specs(root))
@@ -236,12 +261,15 @@ def dependency_order(root: Group) -> list[tuple[str, ...]]:
 
 
 def cycle(root: Group) -> list[str]:
-    """The ids of apps that wait for each other, sorted; empty if all can be started."""
+    """Return the sorted ids of the apps that wait for each other, or an empty list if all apps can be started."""
     if not _has_dependencies(root):
         return []
+
     waits_for = dependencies(root)
     done = {id for together in _order(waits_for) for id in together}
     stuck = {id: waits_for[id] - done for id in waits_for.keys() - done}
+
+    # Drop the apps that merely wait for a cycle without being part of it.
     while free := stuck.keys() - {other for others in stuck.values() for other in others}:
         stuck = {id: others for id, others in stuck.items() if id not in free}
     return sorted(stuck)
@@ -253,11 +281,16 @@ def _has_dependencies(root: Group) -> bool:
 
 
 def _order(waits_for: dict[str, frozenset[str]]) -> list[tuple[str, ...]]:
+    """Return the ids in batches, so that each id comes in a later batch than all ids that it waits for.
+
+    This is Kahn's algorithm. Ids that are in a cycle, or wait for one, never become ready and are left out.
+    """
     missing = {id: len(others) for id, others in waits_for.items()}
     followers: dict[str, list[str]] = {}
     for id, others in waits_for.items():
         for other in others:
             followers.setdefault(other, []).append(id)
+
     order = []
     ready = tuple(id for id, count in missing.items() if not count)
     while ready:
@@ -272,7 +305,7 @@ def _order(waits_for: dict[str, frozenset[str]]) -> list[tuple[str, ...]]:
 
 
 def _members(root: Group, id: str) -> tuple[str, ...]:
-    """The apps and pods that a dependency on this id stands for."""
+    """Return the ids of the apps and pods that a dependency on this id stands for, or nothing if the id is unknown."""
     if find_spec(root, id):
         return (id,)
     group = find_group(root, id)

@@ -1,8 +1,11 @@
-"""Reads the definitions of groups and pods, and changes of groups.
+"""Parses the JSON with which clients define groups and pods, or update groups.
 
-In an update of a group, a list replaces the present one, and a list that is left out keeps it. Apps in a list are whole
-definitions, not changes. Ids are relative to the group. Source: Marathon's RAML (types/group.raml) and
-docs/application-groups.md.
+In an update of a group, a list such as `apps` replaces the current list, and a list that is left out stays as it is.
+Each app in a list is a whole definition, not a partial update. Ids are relative to the group. These rules come from the
+original Marathon's RAML (types/group.raml) and its docs/application-groups.md.
+
+A "form" is a struct that holds the JSON as the client sent it, with None for what was left out. JSON of the wrong shape
+raises InvalidJson, and values that break a rule raise ValidationError.
 """
 
 from __future__ import annotations
@@ -37,13 +40,13 @@ class _SchedulingForm(msgspec.Struct, frozen=True):
 
 
 class _DelayForm(msgspec.Struct, frozen=True):
-    """The part of a pod that says whether `maxLaunchDelay` is given."""
+    """Only the `maxLaunchDelay` of a pod. Unlike `Pod`, this form shows whether the client has set it."""
 
     scheduling: _SchedulingForm = _SchedulingForm()
 
 
 class GroupForm(msgspec.Struct, frozen=True):
-    """A group, or a change of one."""
+    """The JSON of a new group, or of an update to a group."""
 
     id: str | None = None
     apps: tuple[dict[str, Any], ...] | None = None
@@ -56,7 +59,10 @@ class GroupForm(msgspec.Struct, frozen=True):
 
 
 def parse_group(raw: object, *, base: str = ROOT, setup: Setup | None = None) -> Group:
-    """A new group. `base` is the group that its id is relative to. Raises InvalidJson, ValidationError."""
+    """Return the new group that the JSON defines. A relative id is resolved against the group `base`.
+
+    Raise InvalidJson or ValidationError if the definition is wrong.
+    """
     form = read(raw, GroupForm)
     if form.id is None:
         raise InvalidJson(Violation("/id", "error.path.missing"))
@@ -64,7 +70,10 @@ def parse_group(raw: object, *, base: str = ROOT, setup: Setup | None = None) ->
 
 
 def earlier_version(raw: object) -> str | None:
-    """The version that a change of a group goes back to, if it does. Raises InvalidJson, ValidationError."""
+    """Return the version to which an update rolls a group back, or None if the update is not a rollback.
+
+    Raise InvalidJson if the JSON cannot be read, and ValidationError if `version` comes with any field but `id`.
+    """
     form = read(raw, GroupForm)
     if form.version is not None and form != GroupForm(id=form.id, version=form.version):
         raise ValidationError(Violation("/version", "not allowed in conjunction with other properties."))
@@ -72,15 +81,17 @@ def earlier_version(raw: object) -> str | None:
 
 
 def update_group(root: Group, id: str, raw: object, *, setup: Setup | None = None) -> Group:
-    """The tree after a change of one of its groups, which is created if it does not exist.
+    """Return the tree after applying the update `raw` to the group `id`, which is created if it does not exist.
 
-    With `scaleBy` the instances of all apps in the group are multiplied, and nothing else changes. `version` is not
-    handled here: going back to a version needs the store. Raises InvalidJson, ValidationError.
+    An update with `scaleBy` multiplies the instances of all apps in the group, and changes nothing else. The field
+    `version` is not handled here, because a rollback needs the stored versions. Raise InvalidJson or ValidationError if
+    the update is wrong.
     """
     form = read(raw, GroupForm)
     old = find_group(root, id)
     if form.scaleBy is None:
         return put(root, _updated(old or Group(id), form, setup or Setup()))
+
     if form.apps or form.groups or form.pods or form.dependencies or form.enforceRole:
         raise ValidationError(Violation("/scaleBy", "not allowed in conjunction with other properties."))
     if old is None:
@@ -89,7 +100,10 @@ def update_group(root: Group, id: str, raw: object, *, setup: Setup | None = Non
 
 
 def scaled(group: Group, factor: float) -> Group:
-    """The group with `factor` times the instances, rounded up. Raises ValidationError if a number is too large."""
+    """Return the group with the instances of all apps in and below it multiplied by `factor`, and rounded up.
+
+    Raise ValidationError if the factor is negative or NaN, or if a result is too large.
+    """
     if not factor >= 0:
         raise ValidationError(Violation("/scaleBy", "must be at least 0"))
     if any(app.instances * factor > MAX_INT for app in group.apps.values()):
@@ -102,29 +116,39 @@ def scaled(group: Group, factor: float) -> Group:
 
 
 def _updated(old: Group, form: GroupForm, setup: Setup) -> Group:
+    """Return the group `old` with the apps, subgroups and dependencies that the form sets.
+
+    Pods in the form are only checked to be unchanged. All violations are collected and raised in one ValidationError.
+    """
     wrong = [*id_violations(old.id)] if old.id != ROOT else []
     wrong += refusals("group", {"enforceRole": form.enforceRole}, setup)
     _all(form.pods or (), "/pods", lambda raw: _unchanged_pod(old, raw, setup), wrong)
+
     fields: dict[str, Any] = {}
     if form.apps is not None:
         made = _all(form.apps, "/apps", lambda raw: _app(old, raw, setup), wrong)
         fields["apps"] = {app.id: app for app in made}
         if len(fields["apps"]) < len(made):
             wrong.append(Violation("/apps", "each id may be used only once"))
+
     if form.groups is not None:
         groups = _all(form.groups, "/groups", lambda raw: _group(old, raw, setup), wrong)
         fields["groups"] = {group.id: group for group in groups}
         if len(fields["groups"]) < len(groups):
             wrong.append(Violation("/groups", "each id may be used only once"))
+
     if form.dependencies is not None:
         fields["dependencies"] = tuple(sorted({absolute(id, old.id) for id in form.dependencies}))
         wrong.extend(dependency_violations(fields["dependencies"]))
+
     if wrong:
         raise ValidationError(*wrong)
     return _replace(old, **fields)
 
 
 def _app(group: Group, raw: Json, setup: Setup) -> App:
+    """Parse and check one entry of a group's `apps`. The app must be a direct child of the group."""
+
     def parse() -> App:
         return parse_app(raw, base=group.id, network_name=setup.network_name, present=group.apps)
 
@@ -135,7 +159,11 @@ def _app(group: Group, raw: Json, setup: Setup) -> App:
 
 
 def _unchanged_pod(group: Group, raw: Json, setup: Setup) -> None:
-    """An export lists a group's pods, or their statuses. They may be sent back, but a group does not change them."""
+    """Raise ValidationError unless this entry of a group's `pods` matches a pod that the group already has.
+
+    An exported group lists its pods, or their statuses with the definition under `spec`. Clients may send such an
+    export back, but cannot create or change pods that way.
+    """
     spec = raw.get("spec", raw)
     old = group.pods.get(absolute(str(raw.get("id")), group.id))
     if old is not None:
@@ -148,11 +176,13 @@ def _unchanged_pod(group: Group, raw: Json, setup: Setup) -> None:
 
 
 def _group(group: Group, raw: object, setup: Setup) -> Group:
+    """Return the subgroup that one entry of a group's `groups` creates or updates. It must be a direct child."""
     form = read(raw, GroupForm)
     if form.id is None:
         raise InvalidJson(Violation("/id", "error.path.missing"))
     if form.scaleBy is not None:
         raise ValidationError(Violation("/scaleBy", "is not allowed in a nested group"))
+
     id = absolute(form.id, group.id)
     if parent(id) != group.id:
         raise ValidationError(
@@ -164,7 +194,11 @@ def _group(group: Group, raw: object, setup: Setup) -> Group:
 def _all(
     items: tuple[dict[str, Any], ...], path: str, make: Callable[[Json], Made], wrong: list[Violation]
 ) -> list[Made]:
-    """Make all items. Errors name the place of each item."""
+    """Call `parse_item` on each entry of the list at `path`, and return the results for the valid entries.
+
+    The violations of invalid entries are appended to `violations`. If any entries cannot be read at all, one
+    InvalidJson is raised for all of them. In both cases the paths include the entry's position, as in `/apps(2)/id`.
+    """
     made, unreadable = [], list[Violation]()
     for i, raw in enumerate(items):
         try:
@@ -187,22 +221,24 @@ def _inside(violation: Violation, path: str) -> Violation:
 
 
 def parse_pod(raw: object, *, base: str = ROOT, network_name: str | None = None, old: Pod | None = None) -> Pod:
-    """A pod.
+    """Return the pod that the JSON defines, with its defaults filled in. Raise InvalidJson if it cannot be read.
 
-    `base` is the group that its id is relative to, `network_name` the network for container networks without a name.
-    Of the pod that it replaces, `old`, it keeps `maxLaunchDelay` unless it has one, as apps do. Raises InvalidJson.
+    A relative id is resolved against the group `base`. Container networks without a name get `network_name`. `old` is
+    the pod that this one replaces, if any. As for apps, its `maxLaunchDelay` is kept unless the JSON sets one.
     """
     given = {name: value for name, value in raw.items() if name != "versionInfo"} if isinstance(raw, dict) else raw
     pod = read(given, Pod)
     if old is not None and read(given, _DelayForm).scheduling.backoff.maxLaunchDelay is None:
         kept = _replace(pod.scheduling.backoff, maxLaunchDelay=old.scheduling.backoff.maxLaunchDelay)
         pod = _replace(pod, scheduling=_replace(pod.scheduling, backoff=kept))
+
     networks = tuple(
         _replace(network, name=network_name) if network.mode == "container" and not network.name else network
         for network in pod.networks or (Network(mode="host"),)
     )
     if pod.resident:
         pod = _replace(pod, scheduling=_resident(pod.scheduling))
+
     bridged = networks[0].mode == "container/bridge"
     return _replace(
         pod,
@@ -214,7 +250,7 @@ def parse_pod(raw: object, *, base: str = ROOT, network_name: str | None = None,
 
 
 def _resident(scheduling: Scheduling) -> Scheduling:
-    """Fill in the defaults for pods with persistent volumes."""
+    """Replace the ordinary defaults of `scheduling` by those for pods with persistent volumes."""
     if scheduling.unreachableStrategy == UnreachableStrategy():
         scheduling = _replace(scheduling, unreachableStrategy="disabled")
     if scheduling.upgrade == UpgradeStrategy():
@@ -228,4 +264,5 @@ def _container(container: PodContainer, bridged: bool) -> PodContainer:
 
 
 def _endpoint(endpoint: PodEndpoint, bridged: bool) -> PodEndpoint:
+    """Give an endpoint on a bridge network the host port 0, which means any free port, if it has none."""
     return _replace(endpoint, hostPort=0) if bridged and endpoint.hostPort is None else endpoint

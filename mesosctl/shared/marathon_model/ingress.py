@@ -1,7 +1,11 @@
-"""How apps are exposed by the ingress: marathon-lb's labels, and the routes that Marathon derives from them.
+"""Turns the `HAPROXY_` labels of an app into routes for the ingress, the cluster's HAProxy load balancer.
 
-Values become the configuration of a root process. The patterns below are allow-lists, which Marathon applies to labels
-and the ingress applies again when it decodes a route.
+The labels are those of marathon-lb, such as `HAPROXY_0_VHOST` for the host name of the app's first port. A "route" says
+how one port of an app is served. A "claim" is a host name with a path, or a service port, that only one app can have.
+The module also finds wrong labels, and claims that conflict with those of other apps.
+
+The values end up in the configuration of a process that runs as root. The patterns of the types below are therefore
+allow-lists. Marathon checks the labels against them, and the ingress checks again when it decodes a route.
 """
 
 from __future__ import annotations
@@ -25,32 +29,37 @@ Cidr = Annotated[str, Meta(pattern=r"\A[0-9a-f:.]{2,45}/[0-9]{1,3}\Z")]
 Word = Annotated[str, Meta(pattern=r"\A[A-Za-z0-9][A-Za-z0-9._-]{0,62}\Z")]
 PortNumber = Annotated[int, Meta(ge=1, le=65535)]
 BasicAuth = Annotated[
-    str,  # without `rounds=`, with which one app could occupy HAProxy
+    # The pattern does not allow `rounds=` in the hash, because one app could use it to keep HAProxy busy.
+    str,
     Meta(pattern=r"\A\w[\w .-]{0,62}(?a::\w[\w.@-]{0,62}:\$[156]\$[./0-9A-Za-z]{1,16}\$[./0-9A-Za-z]{22,86})\Z"),
 ]
 
 INTERNAL = "internal"
-"""The group of apps that only internal networks may reach. Apps without a group are in it."""
+"""The `HAPROXY_GROUP` of apps that only internal networks may reach. Apps without that label are in this group."""
 USUAL_GROUPS = frozenset({"external", INTERNAL})
 
 
 class IngressFacts(msgspec.Struct, frozen=True, kw_only=True):
-    """The settings of an ingress that decide which URLs it gives an app. The defaults stand for unknown ones."""
+    """The settings of an ingress that decide at which URLs it serves an app. The defaults apply if they are unknown."""
 
     public_groups: frozenset[str] = frozenset({"external"})
     has_https: bool = False
     http_port: int = 80
     https_port: int = 443
     service_ports: tuple[tuple[int, int], ...] = ((1, 65535),)
-    """The first and the last of each range."""
+    """The allowed ranges of service ports, each as its first and last port."""
     private_ports: bool = False
     """Whether a service port is public only if the port's own labels ask for that."""
     has_proxies: bool = False
-    """Whether it trusts load balancers in front of it, which may end TLS."""
+    """Whether the ingress trusts load balancers in front of it, which may terminate TLS."""
     certified: tuple[str, ...] | None = None
-    """The names of its certificates, with wildcards; None if they are unknown, or ordered as needed."""
+    """The host names of its certificates, which may have wildcards. None if they are unknown, or are obtained on
+    demand.
+    """
     is_reported: bool = False
-    """Whether these are the real settings. If not, the ingress may have groups that are not listed."""
+    """Whether these are the ingress's real settings, and not defaults. If not, it may serve groups that are not
+    listed.
+    """
 
     @property
     def groups(self) -> frozenset[str]:
@@ -62,21 +71,23 @@ class IngressFacts(msgspec.Struct, frozen=True, kw_only=True):
         return self.is_reported and not (self.has_https or self.has_proxies)
 
     def serves(self, route: IngressRoute) -> bool:
+        """Return whether the route belongs to one of the groups that this ingress serves."""
         return not self.groups.isdisjoint(route.groups or [INTERNAL])
 
     def is_public(self, route: IngressRoute) -> bool:
-        """Whether everybody may reach a route's host names. Otherwise only internal networks may."""
+        """Return whether everybody may reach a route's host names. Otherwise only internal networks may."""
         return not self.public_groups.isdisjoint(route.groups)
 
     def has_public_port(self, route: IngressRoute) -> bool:
-        """The same for its service port."""
+        """Return whether everybody may reach a route's service port."""
         return self.is_public(route) and (route.publishes_port or not self.private_ports)
 
     def allows(self, port: int) -> bool:
+        """Return whether a port is in the allowed ranges of service ports."""
         return any(first <= port <= last for first, last in self.service_ports)
 
     def urls(self, route: IngressRoute) -> Iterator[str]:
-        """Those of a route's host names."""
+        """Yield a URL for each combination of a route's host names and paths."""
         scheme, port, usual_port = ("https", self.https_port, 443) if self.has_https else ("http", self.http_port, 80)
         for host in route.hosts:
             authority = host if port == usual_port else f"{host}:{port}"
@@ -91,18 +102,21 @@ class Upstream(msgspec.Struct, frozen=True):
     host: str
     port: PortNumber
     state: Literal["ready", "unknown", "unreachable"] = "ready"
-    """`unknown`: its health is; a new leader has no results yet.
+    """Whether the task is known to be able to serve.
 
-    `unreachable`: it served until the master or Marathon lost sight of it. It is used only if there is no other.
+    `unknown` means that a new Marathon leader has no results of its health checks yet. `unreachable` means that the
+    task was serving until the master or Marathon lost contact with it. Such a task is used only if there is no other.
     """
 
 
 class IngressRoute(msgspec.Struct, frozen=True, omit_defaults=True):
-    """One port of an app."""
+    """How the ingress serves one port of an app. `_LABELS` shows which label sets which field."""
 
     app: Annotated[str, Meta(pattern=r"\A/[a-z0-9/.-]+\Z")]
     index: Annotated[int, Meta(ge=0)]
+    """The position of the port among the app's ports."""
     port: PortNumber | None = None
+    """The service port, on which the ingress listens for this route."""
     groups: tuple[Word, ...] = ()
     mode: Literal["tcp", "http"] = "tcp"
     hosts: Annotated[tuple[HostName, ...], Meta(max_length=50)] = ()
@@ -119,11 +133,11 @@ class IngressRoute(msgspec.Struct, frozen=True, omit_defaults=True):
     location_prefix: UrlPath | None = None
     deployment_group: Word | None = None
     timeout: Annotated[int, Meta(ge=1, le=86400)] | None = None
-    """Seconds that a task may be silent."""
+    """For how many seconds a task may send nothing."""
     protocol: Literal["http1", "h2"] = "http1"
-    """Towards tasks. `h2` is HTTP/2 without TLS, which gRPC needs."""
+    """The protocol between HAProxy and the tasks. `h2` is HTTP/2 without TLS, which gRPC needs."""
     publishes_port: bool = False
-    """Whether its labels ask for the service port itself; see `IngressFacts.private_ports`."""
+    """Whether the labels explicitly ask for the service port to be public. See `IngressFacts.private_ports`."""
     checked: bool = False
     """Whether Marathon's health checks connect to this port, so that HAProxy may do so too."""
     instances: int = 0
@@ -131,18 +145,23 @@ class IngressRoute(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def owner(self) -> tuple[str, str | None, int]:
-        """Blue and green versions of an app, in the same Marathon group, count as one."""
+        """The key that identifies who holds this route's claims: (app id, deployment group, port index).
+
+        For an app in a deployment group, the id is that of its parent group in Marathon. So the blue and the green
+        version of an app count as one owner.
+        """
         return (self.app.rpartition("/")[0] if self.deployment_group else self.app, self.deployment_group, self.index)
 
     @property
     def claims(self) -> set[IngressClaim]:
+        """The host names, each with each path, and the service port that this route needs for itself."""
         paths = [path.lower() for path in self.paths] or ["/"]
         claims = {IngressClaim(f"host name {host}", path) for host in self.hosts for path in paths}
         return claims | ({IngressClaim(f"port {self.port}")} if self.port else set())
 
 
 class IngressClaim(NamedTuple):
-    """Something that only one app can have."""
+    """Something that only one app can have, such as a host name with a path, or a service port."""
 
     name: str
     path: str = "/"
@@ -152,26 +171,31 @@ class IngressClaim(NamedTuple):
 
 
 class LabelFault(Enum):
-    # The label is ignored.
+    """The kinds of problem that a label can have."""
+
+    # With these faults, the label is ignored.
     NO_SUCH_PORT = auto()
     UNSUPPORTED = auto()
     NO_EFFECT = auto()
-    # The port is not served.
+    # With these faults, the whole port is not served.
     BAD_VALUE = auto()
     MAY_RESTRICT = auto()
+    """The label is not supported, and may be meant to restrict access."""
     UDP = auto()
 
 
 class LabelProblem(NamedTuple):
+    """A problem with one label of an app."""
+
     fault: LabelFault
     label: str
     reason: str
-    """Reads on from the label's name."""
+    """The rest of a sentence that begins with the label's name, such as "must be a port"."""
     port_index: int | None = None
 
     @property
     def ends_service(self) -> bool:
-        """Whether the port is not served because of it."""
+        """Whether this problem keeps the port from being served."""
         return self.fault in (LabelFault.BAD_VALUE, LabelFault.MAY_RESTRICT, LabelFault.UDP)
 
     @property
@@ -183,11 +207,11 @@ class LabelProblem(NamedTuple):
 
 
 class Exposure(NamedTuple):
-    """What an app's labels ask for."""
+    """The routes that an app's labels ask for, and the problems with those labels."""
 
     routes: tuple[IngressRoute, ...] = ()
     refused: tuple[IngressRoute, ...] = ()
-    """Routes with a wrong label. They are not served, but keep their names."""
+    """The routes that have a wrong label. They are not served, but no other app can take their host names and ports."""
     label_problems: tuple[LabelProblem, ...] = ()
 
     @property
@@ -202,6 +226,7 @@ def _is_true(text: str) -> bool:
 
 
 def _words(text: str) -> list[str]:
+    """Return the distinct words of a list that is separated by commas or spaces. Raise ValueError if there are none."""
     if not (words := text.replace(",", " ").split()):
         raise ValueError
     return list(dict.fromkeys(words))
@@ -216,7 +241,10 @@ def _protocol(text: str) -> str:
 
 
 def _login(text: str) -> str:
-    """No password matches a hash that has lost characters."""
+    """Return `REALM:USER:HASH` unchanged, or raise ValueError if the hash has the wrong length for its method.
+
+    No password would match a hash that has lost some characters.
+    """
     _, method, _, digest = text.split("$")
     if len(digest) != {"1": 22, "5": 43, "6": 86}.get(method):
         raise ValueError
@@ -247,14 +275,20 @@ _LABELS: dict[str, tuple[str, Callable[[str], Any], str]] = {
     "TIMEOUT": ("timeout", int, "a number of seconds from 1 to 86400"),
     "BACKEND_PROTOCOL": ("protocol", _protocol, "http1, h2 or grpc, all without TLS"),
 }
-"""By the end of a label's name: the field of the route, how to read the value, and what it must be."""
+"""The supported labels, by their suffix after `HAPROXY_0_`.
+
+Each entry has the field of `IngressRoute` that the label sets, the parser of its value, and a description of valid
+values for error messages.
+"""
 PORT_LABELS = (*_LABELS, "ENABLED")
 """The supported labels of a port, without `HAPROXY_0_`."""
 APP_LABELS = ("GROUP", "DEPLOYMENT_GROUP")
+"""The labels that can also be set for the whole app, as in `HAPROXY_GROUP`."""
 _IGNORED = "is not supported, and is ignored"
 _OF_SCRIPTS = re.compile(r"HAPROXY_(DEPLOYMENT_\w+|APP_ID)")
+"""Matches labels that are meant for deployment scripts. They are not reported as unsupported."""
 _PROTECTS = re.compile(r"BIND_|SSL_CERT|AUTH|USERLIST|ALLOWED|\b(deny|reject|tarpit|block|silent-drop)\b", re.I)
-"""Unsupported labels that may restrict access. Serving the app without them could expose it."""
+"""Matches the names and values of unsupported labels that may restrict access. Ignoring one could expose the app."""
 _OF_PORT = re.compile(r"HAPROXY_([0-9]{1,4})_(.*)", re.DOTALL)
 
 
@@ -263,14 +297,21 @@ def has_labels(app: App) -> bool:
 
 
 def labelled_ports(app: App) -> set[int]:
-    """The ports that an app asks for in place of its service ports."""
+    """Return the ports on which the ingress listens for an app with `HAPROXY_` labels, which can override its service
+    ports.
+    """
     return {route.port for route in _claimed(app) if route.port} if has_labels(app) else set()
 
 
 def exposure(app: App) -> Exposure:
-    """The routes of an app, without their upstreams."""
+    """Read an app's labels, and return a route for each enabled TCP port, together with the problems of the labels.
+
+    The routes have no upstreams yet. A port with a serious problem gets a refused route.
+    """
     if app.requirePorts and not has_labels(app):
-        return Exposure()  # its ports are host ports, which several apps may have
+        # The app's ports are host ports, which several apps may have in common, so they cannot serve as service ports.
+        return Exposure()
+
     labels_by_port, problems = _labels_by_port(app)
     routes, refused = list[IngressRoute](), list[IngressRoute]()
     service_ports, check_protocols = app.service_ports, _check_protocols(app)
@@ -281,6 +322,7 @@ def exposure(app: App) -> Exposure:
                 continue
         except ValueError:
             of_port.append(LabelProblem(LabelFault.BAD_VALUE, switch or "", f"must be {_BOOLEAN}", index))
+
         if "tcp" in port.protocol:
             fields = _route_fields(app, index, labels, of_port)
             fields["publishes_port"] = _publishes_port(app, index, labels)
@@ -290,12 +332,15 @@ def exposure(app: App) -> Exposure:
         elif labels:
             last_label = [*labels.values()][-1]
             of_port.append(LabelProblem(LabelFault.UDP, last_label, "is for a port with UDP only", index))
+
         problems += sorted(of_port, key=lambda problem: problem.ends_service)
     return Exposure(tuple(routes), tuple(refused), tuple(problems))
 
 
 def pod_problems(pod: Pod) -> list[str]:
-    """marathon-lb has no conventions for pods, so their labels have no meaning."""
+    """Return a warning if a pod has `HAPROXY_` labels. They have no meaning, because marathon-lb defines none for
+    pods.
+    """
     labels = [pod.labels, *(container.labels for container in pod.containers), *(port.labels for port in pod.endpoints)]
     if any(name.startswith("HAPROXY_") for names in labels for name in names):
         return ["its HAPROXY_ labels are ignored: the ingress serves apps, not pods"]
@@ -303,11 +348,16 @@ def pod_problems(pod: Pod) -> list[str]:
 
 
 def shown_label(name: str) -> str:
+    """Return a label's name in a form that is safe to print: shortened, and with `?` for unusual characters."""
     return re.sub(r"[^\w.-]", "?", name[:80])
 
 
 def _labels_by_port(app: App) -> tuple[list[dict[str, str]], list[LabelProblem]]:
-    """For each port the names of its labels by their ends, and the problems of labels that belong to no port."""
+    """Return the labels of each port of an app, and the problems of the labels that belong to no port.
+
+    A port's labels are a mapping from suffix to full name, such as `{"VHOST": "HAPROXY_0_VHOST"}`. A label for the
+    whole app applies to each port that has no such label of its own.
+    """
     of_app = {end: f"HAPROXY_{end}" for end in APP_LABELS if f"HAPROXY_{end}" in app.labels}
     by_port, problems = [dict(of_app) for _ in app.ports], []
     for name in sorted(name for name in app.labels if name.startswith("HAPROXY_")):
@@ -325,7 +375,7 @@ def _labels_by_port(app: App) -> tuple[list[dict[str, str]], list[LabelProblem]]
 
 
 def _check_protocols(app: App) -> dict[int, set[str]]:
-    """The protocols of the health checks, by the index of their port."""
+    """Return the protocols of the app's health checks, by the index of the port that they check."""
     protocols: dict[int, set[str]] = {}
     for check in app.healthChecks:
         if check.port is None:
@@ -334,13 +384,17 @@ def _check_protocols(app: App) -> dict[int, set[str]]:
 
 
 def _route_fields(app: App, index: int, labels: dict[str, str], problems: list[LabelProblem]) -> dict[str, Any]:
-    """The fields of a route that the labels of its port set. Adds to `problems`."""
+    """Parse the labels of one port, and return the fields of `IngressRoute` that they set.
+
+    `labels` maps each label's suffix to its full name. Wrong and unsupported labels are appended to `problems`.
+    """
     fields: dict[str, Any] = {}
     for end, name in labels.items():
         value = app.labels[name].strip()
         if end in _LABELS:
             field, parse, expected = _LABELS[end]
             try:
+                # Converting a dummy route checks the value against the allow-list of the field's type.
                 checked = msgspec.convert({"app": "/a", "index": 0, field: parse(value)}, IngressRoute)
                 fields[field] = getattr(checked, field)
             except (ValueError, msgspec.ValidationError):
@@ -352,6 +406,7 @@ def _route_fields(app: App, index: int, labels: dict[str, str], problems: list[L
             problems.append(LabelProblem(LabelFault.MAY_RESTRICT, name, reason, index))
         else:
             problems.append(LabelProblem(LabelFault.UNSUPPORTED, name, _IGNORED, index))
+
     if _needs_http(fields) and fields.get("mode") == "tcp":
         reason = "must be http for host names, paths, passwords and HTTP/2"
         problems.append(LabelProblem(LabelFault.BAD_VALUE, labels["MODE"], reason, index))
@@ -361,11 +416,17 @@ def _route_fields(app: App, index: int, labels: dict[str, str], problems: list[L
 
 
 def _needs_http(fields: dict[str, Any]) -> bool:
+    """Return whether these fields of a route work only in HAProxy's HTTP mode."""
     return not fields.keys().isdisjoint({"hosts", "auth", "strip_prefix", "location_prefix", "protocol"})
 
 
 def _publishes_port(app: App, index: int, labels: dict[str, str]) -> bool:
-    """A port with a host name is asked for at that name. `HAPROXY_GROUP` is a port's own label if there is no other."""
+    """Return whether the labels of a port explicitly ask for its service port to be public.
+
+    A `PORT` label always does. Otherwise a port with a host name is meant to be reached only by that name. A port
+    without one needs a `GROUP` label of its own. The app-wide `HAPROXY_GROUP` counts as that if the app has only one
+    port.
+    """
     if "PORT" in labels:
         return True
     if "VHOST" in labels or "GROUP" not in labels:
@@ -374,7 +435,7 @@ def _publishes_port(app: App, index: int, labels: dict[str, str]) -> bool:
 
 
 def _without_effect(route: IngressRoute, labels: dict[str, str]) -> Iterator[LabelProblem]:
-    """Valid labels that the other labels of their port make pointless."""
+    """Yield a problem for each valid label that has no effect, given the other labels of its port."""
     needing_host_name = {
         "PATH": route.paths,
         "BACKEND_WEIGHT": route.weight,
@@ -385,20 +446,23 @@ def _without_effect(route: IngressRoute, labels: dict[str, str]) -> Iterator[Lab
         if is_set and end in labels and "VHOST" not in labels:
             reason = f"is ignored without HAPROXY_{route.index}_VHOST"
             yield LabelProblem(LabelFault.NO_EFFECT, labels[end], reason, route.index)
+
     if route.sticky and route.mode == "tcp":
         reason = f"is ignored in the mode tcp; set HAPROXY_{route.index}_MODE to http, or _BALANCE to source"
         yield LabelProblem(LabelFault.NO_EFFECT, labels["STICKY"], reason, route.index)
+
     if route.strip_prefix and route.paths and not any(_overlap(route.strip_prefix, path) for path in route.paths):
         reason = f"is ignored: no path of HAPROXY_{route.index}_PATH begins with it"
         yield LabelProblem(LabelFault.NO_EFFECT, labels["HTTP_BACKEND_PROXYPASS_PATH"], reason, route.index)
 
 
 def _overlap(prefix: str, other: str) -> bool:
-    """Whether a path can begin with both."""
+    """Return whether some URL path can begin with both prefixes, ignoring case."""
     return prefix.lower().startswith(other.lower()) or other.lower().startswith(prefix.lower().rstrip("/"))
 
 
 def _route(app: App, index: int, service_port: int, check_protocols: set[str], fields: dict[str, Any]) -> IngressRoute:
+    """Return the route of one port, with the `fields` that its labels set and with defaults for the others."""
     defaults: dict[str, Any] = {
         "port": service_port or None,
         "mode": "http" if _needs_http(fields) or check_protocols & {"HTTP", "MESOS_HTTP"} else "tcp",
@@ -409,14 +473,16 @@ def _route(app: App, index: int, service_port: int, check_protocols: set[str], f
 
 
 def _claimed(app: App) -> tuple[IngressRoute, ...]:
+    """Return all routes of an app that hold claims, which includes the refused ones."""
     exposed = exposure(app)
     return exposed.routes + exposed.refused
 
 
 def new_outages(changed: Iterable[tuple[App | None, App]]) -> Iterator[tuple[str, str]]:
-    """The ids of changed apps (old and new) in which a wrong label would end the service of a port, with the reason.
+    """Yield (app id, reason) for each wrong label with which a change would stop a port from being served.
 
-    Other groups than the usual ones may belong to a load balancer that supports more labels.
+    `changed` has the old and the new definition of each app. Only ports in the groups `external` and `internal` count.
+    Another group may belong to a different load balancer, which supports more labels.
     """
     for old, new in changed:
         if old and old.labels != new.labels and (after := exposure(new)).refused:
@@ -430,20 +496,26 @@ def new_outages(changed: Iterable[tuple[App | None, App]]) -> Iterator[tuple[str
 def new_conflicts(
     changed: Iterable[tuple[App | None, App]], apps: Iterable[App], is_own: Callable[[str], bool]
 ) -> Iterator[tuple[str, str]]:
-    """The ids of changed apps (old and new) that newly claim what one of `apps` has, with the reason.
+    """Yield (app id, reason) for each claim that a change adds although another of `apps` holds it.
 
-    Apps can share a host name by its paths, and a deployment group, only if the caller may change both (`is_own`).
+    `changed` has the old and the new definition of each app. `is_own` says whether the user may change the app with a
+    given id. Two apps can share a host name (with different paths) or a deployment group only if the user may change
+    both.
     """
     wishes = [wish for old, new in changed for wish in _new_claims(old, new)]
     if not wishes:
         return
-    holders: dict[IngressClaim, dict[object, str]] = {}  # the first app of each owner
+
+    # For each claim, the first app of each owner that holds it.
+    holders: dict[IngressClaim, dict[object, str]] = {}
+    # For each claimed name, whatever the path, the first claim and app that the user may not change.
     foreign: dict[str, tuple[IngressClaim, str]] = {}
     for route in (route for app in apps for route in _claimed(app)):
         for claim in _with_group(route):
             holders.setdefault(claim, {}).setdefault(route.owner, route.app)
             if not is_own(route.app):
                 foreign.setdefault(claim.name, (claim, route.app))
+
     for claim, route in sorted(wishes, key=lambda wish: wish[0]):
         rivals = (app for owner, app in holders.get(claim, {}).items() if owner != route.owner and app != route.app)
         if rival := next(rivals, None):
@@ -454,11 +526,15 @@ def new_conflicts(
 
 
 def _new_claims(old: App | None, new: App) -> Iterator[tuple[IngressClaim, IngressRoute]]:
+    """Yield each claim of the new definition, with its route, that the old definition did not hold as the same
+    owner.
+    """
     held = {(claim, route.owner) for route in (_claimed(old) if old else ()) for claim in _with_group(route)}
     for route in _claimed(new):
         yield from ((claim, route) for claim in _with_group(route) if (claim, route.owner) not in held)
 
 
 def _with_group(route: IngressRoute) -> set[IngressClaim]:
+    """Return a route's claims, plus a claim to its deployment group if it has one."""
     parent, group, index = route.owner
     return route.claims | ({IngressClaim(f"deployment group {parent}/{group}", f":{index}")} if group else set())

@@ -1,4 +1,8 @@
-"""Jobs and their schedules, with the fields of Metronome's API. A job's task is described by an app (`app_form`)."""
+"""The definitions of jobs, which are tasks that run to completion, on demand or on a cron schedule.
+
+The structs have the fields of the API of Metronome, the job scheduler of DC/OS. To check and launch a job's task with
+the same code as for apps, `make_app_form` and `make_job_app` translate a job into an equivalent app.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +31,7 @@ class UcrImage(msgspec.Struct, frozen=True):
 
 
 class Ucr(msgspec.Struct, frozen=True):
-    """An image for the Mesos containerizer."""
+    """An image for the Mesos containerizer, which DC/OS calls the Universal Container Runtime (UCR)."""
 
     image: UcrImage
     privileged: bool = False
@@ -57,7 +61,7 @@ class Restart(msgspec.Struct, frozen=True):
 
 
 class JobTask(msgspec.Struct, frozen=True):
-    """The field `run` of a job."""
+    """What a job runs, with which resources and where. This is the field `run` of a job."""
 
     cpus: float
     mem: float
@@ -90,12 +94,14 @@ class JobSchedule(msgspec.Struct, frozen=True):
 
 
 class JobSpec(msgspec.Struct, frozen=True):
+    """The definition of a job."""
+
     id: str
     run: JobTask
     description: str = ""
     labels: dict[str, str] = {}
     schedules: tuple[JobSchedule, ...] = ()
-    """At most one."""
+    """The job's schedules, of which there is at most one."""
 
     @property
     def schedule(self) -> JobSchedule | None:
@@ -104,23 +110,23 @@ class JobSpec(msgspec.Struct, frozen=True):
 
 
 def job_path(id: str) -> str:
-    """A job's place in the tree of groups: `shop.dump` is `/shop/dump`."""
+    """Return a job's place in the tree of groups: the job `shop.dump` is at `/shop/dump`."""
     return "/" + id.replace(".", "/")
 
 
 def job_json(value: JobSpec | JobSchedule) -> dict[str, Any]:
-    """As clients read it."""
+    """Return a job or a schedule as JSON for clients, without the fields that are None."""
     shown: dict[str, Any] = _without_nulls(value)
     return shown
 
 
 def job_app(job: JobSpec) -> App:
-    """The app whose instance would be this job's task. The job must have been admitted."""
+    """Return the app whose instance would be this job's task. The job must already have passed `admit_job`."""
     return parse_app(app_form(job))
 
 
 def app_form(job: JobSpec) -> dict[str, Any]:
-    """The JSON of that app."""
+    """Return the JSON of the app that is equivalent to a job's task."""
     run = _without_nulls(job.run)
     same = "cpus mem disk gpus cmd args user env secrets networks taskKillGracePeriodSeconds"
     form = {name: run[name] for name in same.split() if name in run}
@@ -129,18 +135,21 @@ def app_form(job: JobSpec) -> dict[str, Any]:
         [constraint.attribute, "IS" if constraint.operator == "EQ" else constraint.operator, constraint.value]
         for constraint in job.run.placement.constraints
     ]
+
     container = {"type": "MESOS", "volumes": run["volumes"], "portMappings": []}
     if job.run.docker:
         container |= {"type": "DOCKER", "docker": run["docker"]}
     elif ucr := job.run.ucr:
         image = {"image": ucr.image.id, "forcePullImage": ucr.image.forcePull, "privileged": ucr.privileged}
         container[ucr.image.kind] = image
+
     if job.run.docker or job.run.ucr or job.run.volumes or job.run.networks:
         form["container"] = container
     return form
 
 
 def _without_nulls(value: object) -> Any:
+    """Return a value as plain dicts and lists, without the fields that are None at any depth."""
     if isinstance(value, msgspec.Struct):
         value = msgspec.to_builtins(value)
     if isinstance(value, dict):

@@ -1,4 +1,8 @@
-"""Decides whether Marathon takes a job. Its task must pass as an app; a field that would have no effect is refused."""
+"""Decides whether Marathon accepts ("admits") the definition of a job or a schedule.
+
+A job's task is translated into an app, and must pass the checks for apps. The violations of that app are then reported
+with the job's field names. Jobs have a few rules of their own too, and a field that would have no effect is refused.
+"""
 
 from __future__ import annotations
 
@@ -20,6 +24,7 @@ from mesosctl.shared.marathon_model.validation_limits import excess
 
 _LONGEST_ID = 198
 _READ_ONLY = re.compile(r"/(activeRuns|history|historySummary|nextRunAt|schedules\(\d+\)/nextRunAt)")
+"""Matches the fields that Marathon adds when it shows a job. A client may send them back."""
 _REFUSED = {"/dependencies": "dependencies between jobs are not supported; run the steps in one command"}
 _MINIMA = {"cpus": 0.01, "mem": 32, "maxLaunchDelay": 1}
 _PLACES = {
@@ -30,33 +35,42 @@ _PLACES = {
     "/constraints": "/run/placement/constraints",
     "/labels": "/labels",
 }
-"""Fields of an app, and where a job has them. The others are below `run`."""
+"""The path in a job for each of these paths in an app. All other fields of the app are directly below `/run`."""
 _NO_COMMAND = Violation("/run", "needs either cmd or args, or an image")
 _replace = msgspec.structs.replace
 
 
 def admit_job(raw: object, setup: Setup, old: JobSpec | None = None) -> JobSpec:
-    """Raises InvalidJson and ValidationError. The caller checks the cron line and the time zone."""
+    """Parse and check the JSON of a job, and return the job if it is acceptable.
+
+    `old` is the stored job that it would replace, if any. Raise InvalidJson if the JSON cannot be read, or
+    ValidationError with everything that is wrong. The cron expression and the time zone are left for the caller to
+    check.
+    """
     job = read(raw, JobSpec)
     if too_large := excess(job, setup.limits, old):
         raise ValidationError(*too_large)
+
     violations = [*_unknown(raw, msgspec.to_builtins(job), ""), *_violations(job)]
     form = app_form(job)
     parse = partial(parse_app, form, network_name=setup.network_name)
     try:
         admit("app", form, parse, setup, job_app(old) if old else None)
     except (InvalidJson, ValidationError) as error:
-        # A job has its own rules for ids, and stricter minima.
+        # A job has its own rules for ids, and stricter minimums, so do not report those fields a second time.
         named = {"/run/id", *(violation.path for violation in violations)}
         violations += [violation for violation in in_job(job, error.violations) if violation.path not in named]
     if violations:
         raise ValidationError(*violations)
-    # The name of the default network is stored, because the next leader may have another.
+
+    # Store the name of the default network in the job, because the next Marathon leader may have another default.
     return _replace(job, run=_replace(job.run, networks=parse().networks)) if job.run.networks else job
 
 
 def admit_schedule(raw: object) -> JobSchedule:
-    """The same for a schedule."""
+    """Parse and check the JSON of a schedule, and return the schedule. Raise InvalidJson or ValidationError if it is
+    wrong.
+    """
     schedule = read(raw, JobSchedule)
     if violations := [*_unknown(raw, msgspec.to_builtins(schedule), ""), *_schedule_violations(schedule, "")]:
         raise ValidationError(*violations)
@@ -64,7 +78,7 @@ def admit_schedule(raw: object) -> JobSchedule:
 
 
 def in_job(job: JobSpec, violations: Iterable[Violation]) -> list[Violation]:
-    """Violations of a job's app, with the paths of the job."""
+    """Return the violations of a job's equivalent app, with their paths changed to those of the job's own fields."""
     return [
         _NO_COMMAND if violation == NO_COMMAND else _replace(violation, path=job_field(job, violation.path))
         for violation in violations
@@ -72,13 +86,14 @@ def in_job(job: JobSpec, violations: Iterable[Violation]) -> list[Violation]:
 
 
 def job_field(job: JobSpec, app_field: str) -> str:
-    """Where a job has this field of its app."""
+    """Return the path in the job that corresponds to the path `app_field` in its equivalent app."""
     prefix = next((prefix for prefix in _PLACES if app_field.startswith(prefix)), "")
     place = _PLACES.get(prefix, "/run").format(image="ucr" if job.run.ucr else "docker")
     return (place + app_field.removeprefix(prefix)).rstrip("/")
 
 
 def _violations(job: JobSpec) -> Iterator[Violation]:
+    """Yield the violations of the rules that apply only to jobs, and not to apps."""
     if len(job.id) > _LONGEST_ID or not all(map(NAME.fullmatch, job.id.split("."))):
         rule = "must be names of lower-case letters, digits and inner dashes, separated by dots"
         yield Violation("/id", f"{rule}, with at most {_LONGEST_ID} characters")
@@ -99,7 +114,11 @@ def _schedule_violations(schedule: JobSchedule, path: str) -> Iterator[Violation
 
 
 def _unknown(raw: object, known: object, path: str) -> Iterator[Violation]:
-    """The fields of `raw` that were lost when it was read."""
+    """Yield a violation for each field of the client's JSON that parsing has dropped.
+
+    `raw` is what the client sent, and `known` is the parsed struct, converted back to JSON. Both are at `path` in the
+    definition. Nulls, comments and read-only fields may be dropped.
+    """
     if isinstance(raw, list) and isinstance(known, list | tuple):
         for index, (item, known_item) in enumerate(zip(raw, known, strict=True)):
             yield from _unknown(item, known_item, f"{path}({index})")

@@ -1,8 +1,8 @@
-"""Reads JSON that clients send into structs.
+"""Converts the JSON that clients send to Marathon into msgspec structs, which are called "forms" here.
 
-Only types are checked, and the case of enumerated values does not matter. An error names the place, with the keys that
-Marathon's JSON library uses (`error.path.missing`, `error.expected.jsnumber`). As there, null means that a field was
-left out, and unknown fields are ignored.
+Only the types of values are checked, and enumerated values may be written in any case. The behaviour follows the JSON
+library of the original Marathon: null means that a field was left out, and unknown fields are ignored. An error has the
+path of the field and one of that library's keys, such as `error.path.missing` or `error.expected.jsnumber`.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from mesosctl.shared.marathon_model.errors import InvalidJson, Violation
 Read = TypeVar("Read", bound=msgspec.Struct)
 
 _DEEPEST = 200
-"""Levels of lists and objects: enough for as many groups as fit into an id."""
+"""How deeply lists and objects may be nested. This is enough for as many nested groups as fit into an id."""
 
 _EXPECTED = {
     "int": "error.expected.jsnumber",
@@ -29,34 +29,46 @@ _EXPECTED = {
     "array": "error.expected.jsarray",
     "object": "error.expected.jsobject",
 }
+"""Marathon's error key for each type that msgspec may report as expected."""
 _MESSAGE = re.compile(r"(?P<what>.*?)(?: - at `(?P<where>[^`]*)`)?")
 
 
 def read(raw: object, form: type[Read]) -> Read:
-    """JSON as this form. Raises InvalidJson with the first error in each field."""
+    """Convert decoded JSON into a struct of the type `form`.
+
+    Raise InvalidJson with the first error in each top-level field.
+    """
     tidy, wrong = _enumerations(form).corrected(_tidy(raw)), dict[str, Violation]()
+
+    # msgspec stops at the first error. To find the others, remove the faulty top-level field and try again.
     while True:
         try:
             made = msgspec.convert(tidy, form)
             break
         except msgspec.ValidationError as error:
             violation = _place(str(error))
+
         field = re.split(r"[/(]", violation.path)[1]
         wrong.setdefault(field, violation)
         if not isinstance(tidy, dict) or field not in tidy:
             break
         tidy = {name: value for name, value in tidy.items() if name != field}
+
     if wrong:
         raise InvalidJson(*wrong.values())
     return made
 
 
 class _Enumerations:
-    """The enumerated values that a form has, and where. Forms do not contain themselves."""
+    """A tree that records which enumerated (`Literal`) values a type accepts, and in which fields and list items.
+
+    It is used to correct the case of such values. It is false if the type has none. No form contains itself, so
+    building the tree ends.
+    """
 
     def __init__(self, *kinds: msgspec.inspect.Type) -> None:
         self._words: dict[str, str] = {}
-        """By their spelling in small letters."""
+        """The values that are accepted at this level, by their lower-case spelling."""
         self._fields: dict[str, _Enumerations] = {}
         self._items: _Enumerations | None = None
         for kind in kinds:
@@ -72,7 +84,10 @@ class _Enumerations:
         return bool(self._words or self._fields or self._items)
 
     def corrected(self, value: object) -> object:
-        """The value in the form's spelling. Lists and objects are changed in place."""
+        """Return the JSON value with each enumerated value spelled as the form spells it.
+
+        Lists and objects are changed in place.
+        """
         if isinstance(value, str):
             return self._words.get(value.lower(), value)
         if isinstance(value, dict):
@@ -84,6 +99,7 @@ class _Enumerations:
 
 
 def _in_type(kind: msgspec.inspect.Type) -> _Enumerations:
+    """Return the enumerated values of a type, or of all its members if it is a union."""
     return _Enumerations(*(kind.types if isinstance(kind, msgspec.inspect.UnionType) else (kind,)))
 
 
@@ -93,7 +109,7 @@ def _enumerations(form: type) -> _Enumerations:
 
 
 def _tidy(value: object, depth: int = 0) -> object:
-    """Without nulls in objects, and with 2.0 as 2."""
+    """Return a copy of the JSON without null fields, and with whole floats such as 2.0 as integers."""
     if depth > _DEEPEST:
         raise InvalidJson(Violation("/", "is nested too deeply"))
     if isinstance(value, dict):
@@ -104,11 +120,15 @@ def _tidy(value: object, depth: int = 0) -> object:
 
 
 def _place(message: str) -> Violation:
-    """msgspec's message in Marathon's words."""
+    """Turn an error message of msgspec into a violation with Marathon's style of path and its error key.
+
+    For example, the location `$.ports[0].name` becomes `/ports(0)/name`.
+    """
     parsed = _MESSAGE.fullmatch(message)
     assert parsed is not None
     what, where = parsed["what"], parsed["where"] or "$"
     path = re.sub(r"\[(\d+)\]", r"(\1)", where.removeprefix("$").replace("[...]", "")).replace(".", "/")
+
     if missing := re.fullmatch(r"Object missing required field `(.*)`", what):
         return Violation(f"{path}/{missing[1]}", "error.path.missing")
     if expected := re.match(r"Expected `(\w+)[^`]*`, got", what):

@@ -1,4 +1,9 @@
-"""Refuses a change that takes what another app is reached by. `is_own` says which ids the caller may change."""
+"""Finds the changes that would take away a host name, service port, DNS name or VIP from another app.
+
+Marathon refuses such changes, and the preview of a change reports them. Both functions compare the tree of groups
+before the change (`old`) with the one after it (`new`). `is_own` says whether the user may change the app with a given
+id. Two apps can share a name only if the user may change both.
+"""
 
 from __future__ import annotations
 
@@ -14,16 +19,22 @@ from mesosctl.shared.marathon_model.names import taken_names
 
 
 def ingress_conflicts(old: Group, new: Group, *, is_own: Callable[[str], bool], has_ingress: bool) -> list[Violation]:
-    """Host names and service ports of other apps, and wrong labels that would take an app off the ingress."""
+    """Return a violation for each host name or service port that the change would take from another app.
+
+    If the cluster has an ingress (its load balancer), also report wrong labels that would stop it from serving an app,
+    and apps that would lose a name to another app of their blue-green deployment group.
+    """
     changed = [
         (before if isinstance(before, App) else None, after)
         for before, after in touched(old, new).values()
         if isinstance(after, App)
     ]
+
     taken = dict.fromkeys(new_conflicts(changed, apps(new).values(), is_own))
     outages = dict.fromkeys(new_outages(changed) if has_ingress else ())
     if has_ingress and any(group_names(app) for _, app in changed):
         taken |= dict.fromkeys(new_rivalries(apps(old).values(), apps(new).values()))
+
     return [
         Violation("/labels", f"{id} cannot be exposed: {reason}", code, id=id)
         for code, reasons in ((Code.NAME_TAKEN, taken), (Code.INVALID, outages))
@@ -32,7 +43,7 @@ def ingress_conflicts(old: Group, new: Group, *, is_own: Callable[[str], bool], 
 
 
 def dns_conflicts(old: Group, new: Group, *, is_own: Callable[[str], bool]) -> list[Violation]:
-    """DNS names and VIPs of other apps."""
+    """Return a violation for each DNS name or VIP that the change would take from another app or pod."""
     changed = [(before, after) for before, after in touched(old, new).values() if after is not None]
     return [
         Violation("/id", f"{id} cannot have the name {name}: it belongs to {holder}", Code.NAME_TAKEN, id=id)

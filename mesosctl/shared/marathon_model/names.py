@@ -1,7 +1,11 @@
-"""The DNS names of apps and pods, as mesos-dns forms them, their VIPs, and which of them owns a contested name.
+"""Computes the DNS names and VIPs of apps and pods, and decides which app gets a name that several ask for.
 
-Names become the configuration of unbound and HAProxy. The patterns of the structs are allow-lists, which an agent's
-host applies again when it decodes them.
+DNS names are formed as in mesos-dns: the app `/shop/web` is `web-shop.marathon.mesos`. A VIP is a load-balanced name
+and port, which a port of an app asks for with a label such as `VIP_0=/shop/db:5432`. An app's "top group" is the first
+segment of its id, here `/shop`.
+
+The structs are Marathon's answer to `/v2/names`, from which each agent's host configures unbound and HAProxy. The
+patterns of their types are therefore allow-lists, which that host checks again when it decodes the answer.
 """
 
 from __future__ import annotations
@@ -26,19 +30,19 @@ DOMAIN = "marathon.mesos"
 VIP_DOMAIN = "marathon.l4lb.thisdcos.directory"
 
 _MENTION = re.compile(r"\.mesos(?![\w-]|\.\w)|\.thisdcos\.directory")
-"""The end of a name in one of the cluster's zones. `org.apache.mesos.Main` has none."""
+"""Matches the end of a name in one of the cluster's DNS zones. It does not match `org.apache.mesos.Main`."""
 _LABEL = r"[a-z0-9](?:[a-z0-9_-]{0,61}[a-z0-9])?"
 _LONGEST = 150
-"""Leaves room for a port's name and the domain in the 253 characters of a name."""
+"""The longest name without its domain. It leaves room for a port's name and the domain in the 253 characters of DNS."""
 _NAME = re.compile(rf"\A{_LABEL}(?:\.{_LABEL})*\Z")
 DnsLabel = Annotated[str, Meta(pattern=rf"\A{_LABEL}\Z")]
 RelativeName = Annotated[str, Meta(pattern=_NAME.pattern, max_length=_LONGEST)]
 _LONGEST_LABEL = 63
 _LONGEST_TOP_GROUP = 24
-"""Characters of the top group that a shortened name keeps."""
+"""How many characters of the top group a shortened name keeps."""
 _TASK_NAME = re.compile(r"(?P<app>.+)-[13-9a-km-uw-z]{5}-s[0-9]+")
 _KEPT_IN_TASK_NAME = 35
-"""So many characters of an app's name are never cut off in the names of its tasks."""
+"""How many characters of an app's name are always kept when the name of one of its tasks is shortened."""
 _Z_BASE_32 = str.maketrans("ABCDEFGHIJKLMNOPQRSTUVWXYZ234567", "ybndrfg8ejkmcpqxot1uwisza345h769")
 
 
@@ -49,12 +53,16 @@ class TaskPort(msgspec.Struct, frozen=True, array_like=True):
 
 
 class NamedTask(msgspec.Struct, frozen=True):
+    """A task with its own DNS label, and the host and ports at which it is reached."""
+
     name: DnsLabel
     host: str
     ports: tuple[TaskPort, ...] = ()
 
 
 class VipRoute(msgspec.Struct, frozen=True):
+    """A VIP, with the tasks to which HAProxy forwards its connections."""
+
     name: RelativeName
     port: PortNumber
     checked: bool = False
@@ -64,7 +72,7 @@ class VipRoute(msgspec.Struct, frozen=True):
 
 
 class NamedApp(msgspec.Struct, frozen=True, omit_defaults=True):
-    """An app or a pod in `/v2/names`."""
+    """The names, tasks and VIPs of one app or pod in `/v2/names`."""
 
     names: tuple[RelativeName, ...] = ()
     tasks: tuple[NamedTask, ...] = ()
@@ -73,30 +81,34 @@ class NamedApp(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class NamesAnswer(msgspec.Struct):
-    """`/v2/names?after=DIGEST`."""
+    """Marathon's answer to `GET /v2/names?after=DIGEST`."""
 
     digest: str
     apps: dict[str, msgspec.Raw]
-    """Each a `NamedApp`, or null if it was removed."""
+    """The encoded `NamedApp` of each app and pod, or null for one that was removed."""
     complete: bool
-    """False: only those that have changed since the caller's digest."""
+    """Whether `apps` has all apps. If not, it has only those that have changed since the digest in the request."""
     blank: bool
-    """Marathon has no state at all."""
+    """Whether Marathon has no state at all."""
     master: tuple[str, PortNumber] | None
+    """The host and the port of the leading master."""
     marathon: tuple[str, PortNumber] | None
-    """The host and the port of each leader."""
+    """The host and the port of the leading Marathon."""
 
 
 class VipLabel(NamedTuple):
+    """A valid VIP label of a port."""
+
     name: str
+    """The path without its slashes, such as `shopdb`."""
     port: int
     path: str
-    """As written, in lower case: `/shop/db`."""
+    """The path as the label has it, in lower case, such as `/shop/db`."""
     port_index: int
 
 
 class VipFault(NamedTuple):
-    """A label that gives no VIP."""
+    """A VIP label that is invalid or unsupported, with the reason."""
 
     label: str
     port_index: int
@@ -109,13 +121,16 @@ class VipFault(NamedTuple):
 
 
 class NameClaim(NamedTuple):
-    """A name that an app asks for. Only claims with equal `sharing` can have the same name."""
+    """A DNS name or VIP that an app asks for."""
 
     name: str
     app: str
     sharing: tuple[str, ...]
+    """A key that says with whom the name can be shared. Two claims can have the same name only if their keys are
+    equal.
+    """
     is_foreign: bool = False
-    """A VIP whose path is outside the app's top group."""
+    """Whether this is a VIP whose path is outside the app's top group."""
 
 
 def ports_of(spec: RunSpec) -> tuple[PortDefinition | PortMapping | PodEndpoint, ...]:
@@ -123,7 +138,7 @@ def ports_of(spec: RunSpec) -> tuple[PortDefinition | PortMapping | PodEndpoint,
 
 
 def port_field(spec: RunSpec, index: int) -> str:
-    """The place of the port with this index."""
+    """Return the path, for error messages, of the field that defines the port with this index."""
     if isinstance(spec, App):
         return f"/portDefinitions({index})" if spec.network == "host" else f"/container/portMappings({index})"
     for number, container in enumerate(spec.containers):
@@ -134,15 +149,20 @@ def port_field(spec: RunSpec, index: int) -> str:
 
 
 def label(text: str) -> str:
-    """`web.shop` as `web-shop`, cut off if it is too long; "" if nothing is left."""
+    """Turn a text into one DNS label, such as `web.shop` into `web-shop`.
+
+    The label is truncated if it is too long. It is empty if the text has no usable characters.
+    """
     return _dashed(text)[:_LONGEST_LABEL].rstrip("-")
 
 
 def _dashed(text: str) -> str:
+    """Return the text in lower case, with dashes for dots and underscores, and without other special characters."""
     return re.sub(r"[^a-z0-9-]", "", re.sub(r"[._]", "-", text.lower())).strip("-")
 
 
 def _dotted(id: str) -> str:
+    """Return the segments of an id in reverse order, joined by dots: `/shop/web` becomes `web.shop`."""
     return ".".join(reversed(id.strip("/").split("/")))
 
 
@@ -151,20 +171,21 @@ def _is_name(text: str) -> bool:
 
 
 def _digest(text: str, length: int) -> str:
+    """Return the first `length` characters of the text's SHA-1 hash in z-base-32."""
     digest = hashlib.sha1(text.encode(), usedforsecurity=False).digest()
     return base64.b32encode(digest).decode()[:length].translate(_Z_BASE_32)
 
 
 def is_shortened(id: str) -> bool:
-    """Whether an id is too long for one label of a DNS name."""
+    """Return whether an id is too long for one label of a DNS name."""
     return len(id) - 1 > _LONGEST_LABEL
 
 
 def app_names(id: str) -> tuple[str, ...]:
-    """`/shop/web` is `web-shop` and `web.shop`.
+    """Return the DNS names of an id, without the domain: `/shop/web` has `web-shop` and `web.shop`.
 
-    A name that must be shortened still ends with its top group, so that it cannot be one of another group's, and gets
-    a hash of the id, so that it stays unique: `web-of-a-long-na-HASH-shop`.
+    If the name with dashes is too long, it is shortened as in `web-of-a-long-na-HASH-shop`. The hash of the id keeps it
+    unique. It still ends with the top group, so that it cannot be a name of another top group.
     """
     dashed = _dashed(_dotted(id))
     if is_shortened(id):
@@ -175,35 +196,45 @@ def app_names(id: str) -> tuple[str, ...]:
 
 
 def keeps_cut_name(spec: RunSpec) -> bool:
-    """Whether a release before 0.4 has stored it, and given it a name that was simply cut off."""
+    """Return whether an app or a pod with a long id also keeps the truncated name that it got before mesosctl 0.4.
+
+    Those releases simply cut a long name off, and added no hash.
+    """
     is_stored = bool(spec.version)
     return is_shortened(spec.id) and is_stored and not (spec.versionInfo and spec.versionInfo.hashedName)
 
 
 def names_of(spec: RunSpec) -> tuple[str, ...]:
-    """The names that an app or a pod asks for."""
+    """Return the DNS names that an app or a pod asks for, without the domain."""
     cut = (label(_dotted(spec.id)),) if keeps_cut_name(spec) else ()
     return (*cut, *app_names(spec.id))
 
 
 @functools.lru_cache(maxsize=2**16)
 def task_name(app_id: str, task_id: str, agent_id: str) -> str:
-    """`web-shop-HASH-s0`."""
+    """Return the DNS label of a task, such as `web-shop-HASH-s0`.
+
+    It consists of the app's name, a hash of the task's id, and the last part of the agent's id.
+    """
     end = f"-{_digest(task_id, 5)}-{label(agent_id.rpartition('-')[2])[:20]}"
     return label(label(_dotted(app_id))[: _LONGEST_LABEL - len(end)] + end)
 
 
 def vip_labels(spec: RunSpec) -> tuple[list[VipLabel], list[str]]:
-    """The VIPs of an app or a pod, and the reasons why other labels give none."""
+    """Return the valid VIPs of an app or a pod, and a message for each of its invalid VIP labels."""
     read = list(_read_vips(spec))
     return [vip for vip in read if isinstance(vip, VipLabel)], [str(vip) for vip in read if isinstance(vip, VipFault)]
 
 
 def uses_names(spec: RunSpec) -> bool:
-    """Whether an app or a pod has a VIP, or mentions one of the cluster's names, as in its command or environment."""
+    """Return whether an app or a pod depends on the cluster's DNS names.
+
+    It does if it has a VIP, or if it mentions one of those names, for example in its command or environment.
+    """
     vips, _ = vip_labels(spec)
     fields = msgspec.to_builtins(spec)
-    for unrelated in ("id", "dependencies", "constraints", "scheduling"):  # ids and hosts may look like our names
+    # Skip the fields that hold ids and host names, which may happen to look like the cluster's DNS names.
+    for unrelated in ("id", "dependencies", "constraints", "scheduling"):
         fields.pop(unrelated, None)
     return bool(vips) or _mentions_a_name(fields)
 
@@ -221,6 +252,7 @@ def vip_faults(spec: RunSpec) -> Iterator[VipFault]:
 
 
 def _read_vips(spec: RunSpec) -> Iterator[VipLabel | VipFault]:
+    """Yield a `VipLabel` or a `VipFault` for each label of a port whose key begins with `VIP`."""
     for index, port in enumerate(ports_of(spec)):
         for key in sorted(key for key in port.labels if key.upper().startswith("VIP")):
             path, _, number = port.labels[key].strip().lower().rpartition(":")
@@ -236,9 +268,10 @@ def _read_vips(spec: RunSpec) -> Iterator[VipLabel | VipFault]:
 
 
 def foreign_vips(old: RunSpec | None, new: RunSpec, is_own: Callable[[str], bool]) -> Iterator[VipLabel]:
-    """The VIPs that a change adds although their paths are outside the caller's groups.
+    """Yield the VIPs that a change adds although their paths are outside the groups that the user may change.
 
-    `shopdb` in the app `/shop/db` is only another way to write `/shop/db`.
+    `is_own` says whether the user may change a path. The app's own id without slashes is always allowed: for the app
+    `/shop/db`, `shopdb` is only another way to write `/shop/db`.
     """
     held = {vip.name for vip in vip_labels(old)[0]} if old else set()
     for vip in vip_labels(new)[0]:
@@ -247,7 +280,10 @@ def foreign_vips(old: RunSpec | None, new: RunSpec, is_own: Callable[[str], bool
 
 
 def claims(spec: RunSpec) -> set[NameClaim]:
-    """Apps of one group can share a VIP, for example a blue and a green version."""
+    """Return the claims of an app or a pod to its DNS names and VIPs.
+
+    A DNS name belongs to one app. A VIP can be shared by apps of the same group, such as a blue and a green version.
+    """
     top = f"/{spec.id.split('/')[1]}"
     return {NameClaim(f"{name}.{DOMAIN}", spec.id, (spec.id,)) for name in names_of(spec)} | {
         NameClaim(
@@ -261,14 +297,18 @@ def claims(spec: RunSpec) -> set[NameClaim]:
 
 
 def lost_names(specs: Iterable[RunSpec]) -> dict[str, dict[str, str]]:
-    """By app, the names that it does not get, each with the app that does.
+    """Decide who gets each name that several apps claim, and return the losers as {app id: {name: id of the winner}}.
 
-    This settles conflicts from before the cluster had names. It depends on definitions alone, so neither a new version
-    nor a new leader moves a name: `/shop/web` has `web-shop` before `/web-shop` does.
+    Such conflicts date from before the cluster had DNS names. The result depends only on the definitions, so a name
+    does not move when an app gets a new version or Marathon gets a new leader.
+
+    A VIP inside the app's own top group wins over a foreign one. After that the deeper id wins, so `/shop/web` gets
+    `web-shop` before `/web-shop` does. No app gets a name that could be that of a task in another top group.
     """
     holders, lost = dict[str, NameClaim](), dict[str, dict[str, str]]()
     every = list(specs)
     wishes, task_owners = (claim for spec in every for claim in claims(spec)), _task_owners(every)
+
     for claim in sorted(wishes, key=lambda wish: (wish.is_foreign, -wish.app.count("/"), wish.app, wish)):
         if owner := _task_owner(claim, task_owners):
             lost.setdefault(claim.app, {})[claim.name] = owner
@@ -282,20 +322,25 @@ def lost_names(specs: Iterable[RunSpec]) -> dict[str, dict[str, str]]:
 def taken_names(
     changed: Iterable[tuple[RunSpec | None, RunSpec]], specs: Iterable[RunSpec], is_own: Callable[[str], bool]
 ) -> Iterator[tuple[str, str, str]]:
-    """The changed apps (old and new) that newly claim a name of one of `specs`: id, name, and that other's id.
+    """Yield (app id, name, id of the holder) for each name that a change claims although another of `specs` has it.
 
-    Apps can share a VIP only if the caller may change both (`is_own`).
+    `changed` has the old and the new definition of each app. `is_own` says whether the user may change the app with a
+    given id. Two apps can share a VIP only if the user may change both.
     """
     wishes = [claim for old, new in changed for claim in sorted(claims(new) - (claims(old) if old else set()))]
     if not wishes:
         return
+
     every = list(specs)
-    holders: dict[str, dict[tuple[str, ...], str]] = {}  # by name, the first app of each way to share it
+    # For each name, the first app with each sharing key.
+    holders: dict[str, dict[tuple[str, ...], str]] = {}
+    # For each name, the first app that has it and that the user may not change.
     foreign: dict[str, str] = {}
     for claim in (claim for spec in every for claim in sorted(claims(spec))):
         holders.setdefault(claim.name, {}).setdefault(claim.sharing, claim.app)
         if not is_own(claim.app):
             foreign.setdefault(claim.name, claim.app)
+
     task_owners = _task_owners(every)
     for wish in wishes:
         rivals = (app for sharing, app in holders.get(wish.name, {}).items() if sharing != wish.sharing)
@@ -305,12 +350,15 @@ def taken_names(
 
 
 def _task_owners(specs: Iterable[RunSpec]) -> dict[str, str]:
-    """The ids of apps and pods, by the beginning of their tasks' names."""
+    """Return the ids of apps and pods, by the prefix with which the DNS names of their tasks begin."""
     return {label(_dotted(spec.id))[:_KEPT_IN_TASK_NAME].rstrip("-"): spec.id for spec in specs}
 
 
 def _task_owner(claim: NameClaim, owners: dict[str, str]) -> str | None:
-    """The app in another top group whose task could have this name."""
+    """Return the id of an app in another top group whose task could have the claimed name, or None.
+
+    `owners` is the result of `_index_by_task_prefix`.
+    """
     match = _TASK_NAME.fullmatch(claim.name.removesuffix(f".{DOMAIN}"))
     owner = owners.get(match["app"][:_KEPT_IN_TASK_NAME].rstrip("-")) if match else None
     return owner if owner and owner.split("/")[1] != claim.app.split("/")[1] else None

@@ -1,4 +1,8 @@
-"""What can be wrong with the names service of a host: the codes in its `status.json`, which the toolkit reads."""
+"""The problems that the names service of a host can report.
+
+The names service provides the cluster's DNS names and VIPs (load-balanced addresses of apps), with unbound and HAProxy.
+It writes its problems to its `status.json`, each with a code and a message. mesosctl's commands read that file.
+"""
 
 from __future__ import annotations
 
@@ -7,40 +11,61 @@ from enum import StrEnum
 from typing import Any, NamedTuple
 
 PROBE_NAME = "probe.l4lb.thisdcos.directory"
-"""A VIP that HAProxy answers itself, so that VIPs can be tried without an app. It exists if any other does."""
+"""A VIP that HAProxy answers itself, so that VIPs can be tested without an app. It exists whenever any other VIP
+does.
+"""
 
 
 class NamesTrouble(StrEnum):
+    """The code of a problem in `status.json`."""
+
     ROUTE = "route"
+    """The routes to the resolver and the VIPs cannot be restored."""
     RESOLVER = "resolver"
+    """The DNS resolver does not answer."""
     VIPS = "vips"
+    """The VIPs do not answer."""
     BRIDGE = "bridge"
     """Docker's default bridge has containers, but the host has no route to them."""
     FIREWALL = "firewall"
+    """A firewall keeps containers from reaching the resolver."""
     CONTAINER_VIPS = "container-vips"
+    """Containers can reach the resolver, but not the VIPs."""
     RESOLV_CONF = "resolv-conf"
+    """The configured resolv.conf does not exist."""
     SYSTEMD_RESOLVED = "systemd-resolved"
     """systemd-resolved is running, but our domains cannot be registered with it."""
     UPDATE = "update"
+    """HAProxy or unbound could not be given the current names."""
     FILES = "files"
+    """The host's DNS configuration or the service's settings could not be read or applied."""
     DISK = "disk"
+    """The service cannot write to its work directory."""
     MARATHON = "marathon"
-    """It gets no current names from Marathon, and serves the last ones."""
+    """The service gets no current names from Marathon, and serves the last ones that it got."""
     UNRESOLVED_HOST = "unresolved-host"
+    """The name of a host cannot be resolved."""
     TASKS = "tasks"
     """HAProxy cannot connect to healthy tasks of a VIP."""
     UNSPECIFIED = "unspecified"
-    """Releases before 0.4 have no codes."""
+    """The problem was reported by a release before 0.4, which had no codes."""
 
 
 class NamesFinding(NamedTuple):
+    """One problem that the names service reports."""
+
     code: str
-    """A `NamesTrouble`, perhaps of a later release."""
+    """The value of a `NamesTrouble`. It is a plain string, because a later release may report codes that are unknown
+    here.
+    """
     message: str
 
 
 def findings_of(status: Mapping[str, Any]) -> tuple[NamesFinding, ...]:
-    """The gravest first. Releases before 0.4 report only that one."""
+    """Return the problems in a decoded `status.json`, the most serious first.
+
+    Releases before 0.4 report only their most serious problem, in the field `trouble`.
+    """
     if "findings" in status:
         return tuple(NamesFinding(finding["code"], finding["message"]) for finding in status["findings"])
     code = status.get("trouble_code") or NamesTrouble.UNSPECIFIED
@@ -48,5 +73,5 @@ def findings_of(status: Mapping[str, Any]) -> tuple[NamesFinding, ...]:
 
 
 def may_lack_marathon(code: str) -> bool:
-    """Whether a trouble may end by itself once Marathon answers."""
+    """Return whether a problem with this code may go away by itself once Marathon answers."""
     return code in (NamesTrouble.MARATHON, NamesTrouble.UNSPECIFIED)

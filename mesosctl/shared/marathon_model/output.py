@@ -1,7 +1,8 @@
-"""Writes apps, pods and groups as JSON for clients.
+"""Converts apps, pods and groups to the JSON that Marathon's API returns to clients.
 
-Fields without a value are left out, and so are those that are empty by default, except those that Marathon always
-writes. A number without a fraction is written as an integer. Tests compare the result with answers of Marathon 1.5.
+A field is left out if it is None, or if it is empty and its default is empty too. The exceptions are the fields that
+the original Marathon always writes. A number without a fraction is written as an integer. Tests compare the result with
+answers of Marathon 1.5.
 """
 
 from __future__ import annotations
@@ -44,17 +45,17 @@ _ALWAYS: dict[type[msgspec.Struct], frozenset[str]] = {
 
 
 def app_json(app: App) -> Json:
-    """The app as in `GET /v2/apps/{id}`, without the state of its instances."""
+    """Return the app as in `GET /v2/apps/{id}`, without the state of its instances."""
     return _struct(app)
 
 
 def pod_json(pod: Pod) -> Json:
-    """The pod as in `GET /v2/pods/{id}`."""
+    """Return the pod as in `GET /v2/pods/{id}`."""
     return _struct(msgspec.structs.replace(pod, versionInfo=None))
 
 
 def group_json(group: Group) -> Json:
-    """The group as in `GET /v2/groups/{id}`, with everything in it."""
+    """Return the group as in `GET /v2/groups/{id}`, with everything in it."""
     return {
         "id": group.id,
         "dependencies": list(group.dependencies),
@@ -66,6 +67,10 @@ def group_json(group: Group) -> Json:
 
 
 def _value(value: object) -> object:
+    """Return the JSON form of any value in a definition.
+
+    A constraint becomes a list. A few structs lose fields that are redundant, or that are only for Marathon's own use.
+    """
     kind = type(value)
     if kind in _PLAIN:
         return value
@@ -73,6 +78,7 @@ def _value(value: object) -> object:
         return int(value) if value.is_integer() else value
     if isinstance(value, Constraint):
         return [value.fieldName, value.operator] + ([] if value.value is None else [value.value])
+
     if isinstance(value, msgspec.Struct):
         made = _struct(value)
         if isinstance(value, AppHealthCheck) and value.ipProtocol == "IPv4":
@@ -84,6 +90,7 @@ def _value(value: object) -> object:
             if not value.neverRoot:
                 del made["neverRoot"]
         return made
+
     if isinstance(value, tuple):
         return [_value(item) for item in value]
     if isinstance(value, dict):
@@ -92,6 +99,7 @@ def _value(value: object) -> object:
 
 
 def _struct(struct: msgspec.Struct) -> Json:
+    """Return the fields of a struct as JSON, without those that are None or that may be left out when empty."""
     implied = _implied_if_empty(type(struct))
     made = {}
     for name, value in zip(struct.__struct_fields__, msgspec.structs.astuple(struct), strict=True):
@@ -102,8 +110,11 @@ def _struct(struct: msgspec.Struct) -> Json:
 
 @cache
 def _implied_if_empty(kind: type[msgspec.Struct]) -> frozenset[str]:
-    """The fields that may be left out if they are empty. Any other would have its default when a client sends the
-    definition back, and that would restart the tasks."""
+    """Return the names of the fields of a struct type that may be left out if they are empty.
+
+    Only a field whose default is empty qualifies. Any other would get its default when a client sends the definition
+    back, and that change would restart the tasks.
+    """
     defaults = {
         field.name: field.default if field.default_factory is msgspec.NODEFAULT else field.default_factory()
         for field in msgspec.structs.fields(kind)

@@ -1,10 +1,17 @@
-"""Labels that mesosctl's commands set for Marathon to read."""
+"""The names of labels that mesosctl's commands put on apps, to pass information to Marathon and to later commands."""
 
 NEVER_ROOT = "MESOSCTL_NEVER_ROOT"
-"""Asks for the mark that a `deploy` login's containers get. An admin who restores such an app would otherwise make it
-root. The mark outlasts the change that removes the label."""
+"""Asks Marathon to set the app's `neverRoot` mark, which keeps its tasks from running as root.
+
+Marathon sets that mark by itself on Docker apps to which a user with the role `deploy` gives a volume or a `user`.
+Without this label, such an app would run as root after an admin has restored it from a backup. The mark survives the
+change that removes the label again.
+"""
 
 SUSPENDED = "MESOSCTL_SUSPENDED_BY"
-"""Tells an app that a failed first release or a restore has left without instances from one that was scaled to 0."""
+"""Marks an app that has no instances because its first release failed, or because it is being restored.
+
+The label distinguishes such an app from one that a user has scaled to 0.
+"""
 BY_RESTORE = "restore"
-"""Its value while an app waits for the data of a backup."""
+"""The value of the label `SUSPENDED` while an app waits for its data to be restored from a backup."""
