@@ -80,18 +80,18 @@ class Group(msgspec.Struct, frozen=True):
 def walk(group: Group) -> Iterator[Group]:
     """Yield the group and all groups below it, parents first."""
     yield group
-    for below in group.groups.values():
-        yield from walk(below)
+    for subgroup in group.groups.values():
+        yield from walk(subgroup)
 
 
 def apps(group: Group) -> dict[str, App]:
     """Return all apps in the group and below it, by id."""
-    return {id: app for below in walk(group) for id, app in below.apps.items()}
+    return {id: app for subgroup in walk(group) for id, app in subgroup.apps.items()}
 
 
 def pods(group: Group) -> dict[str, Pod]:
     """Return all pods in the group and below it, by id."""
-    return {id: pod for below in walk(group) for id, pod in below.pods.items()}
+    return {id: pod for subgroup in walk(group) for id, pod in subgroup.pods.items()}
 
 
 def run_specs(group: Group) -> dict[str, RunSpec]:
@@ -114,11 +114,11 @@ def with_instances(spec: RunSpec, count: int) -> RunSpec:
 def find_group(root: Group, id: str) -> Group | None:
     """Return the group with this id, which may be `root` itself, or None."""
     while root.id != id:
-        step = child_of(root.id, id)
-        below = root.groups.get(step) if step else None
-        if below is None:
+        child_id = child_of(root.id, id)
+        subgroup = root.groups.get(child_id) if child_id else None
+        if subgroup is None:
             return None
-        root = below
+        root = subgroup
     return root
 
 
@@ -140,11 +140,11 @@ def put(root: Group, item: App | Pod | Group) -> Group:
         return item
 
     if parent(item.id) != root.id:
-        step = child_of(root.id, item.id)
-        if step is None:
+        child_id = child_of(root.id, item.id)
+        if child_id is None:
             raise ValueError(f"{item.id} is not below {root.id}")
-        below = put(root.groups.get(step) or Group(step, version=item.version), item)
-        return _replace(root, groups={**root.groups, step: below})
+        subgroup = put(root.groups.get(child_id) or Group(child_id, version=item.version), item)
+        return _replace(root, groups={**root.groups, child_id: subgroup})
 
     if isinstance(item, App):
         return _replace(root, apps={**root.apps, item.id: item})
@@ -159,23 +159,23 @@ def put_all(root: Group, specs: Iterable[RunSpec]) -> Group:
     Unlike repeated calls of `put`, this copies each group only once. Raise ValueError if an id is not below `root`.
     """
     own_apps, own_pods = dict(root.apps), dict(root.pods)
-    deeper: dict[str, list[RunSpec]] = {}
+    specs_by_subgroup: dict[str, list[RunSpec]] = {}
     for spec in specs:
-        step = child_of(root.id, spec.id)
-        if step is None:
+        child_id = child_of(root.id, spec.id)
+        if child_id is None:
             raise ValueError(f"{spec.id} is not below {root.id}")
-        if step != spec.id:
-            deeper.setdefault(step, []).append(spec)
+        if child_id != spec.id:
+            specs_by_subgroup.setdefault(child_id, []).append(spec)
         elif isinstance(spec, App):
             own_apps[spec.id] = spec
         else:
             own_pods[spec.id] = spec
 
-    changed = {
+    changed_groups = {
         id: put_all(root.groups.get(id) or Group(id, version=members[0].version), members)
-        for id, members in deeper.items()
+        for id, members in specs_by_subgroup.items()
     }
-    return _replace(root, apps=own_apps, pods=own_pods, groups=root.groups | changed)
+    return _replace(root, apps=own_apps, pods=own_pods, groups=root.groups | changed_groups)
 
 
 def touched(old: Group, new: Group) -> dict[str, tuple[RunSpec | None, RunSpec | None]]:
@@ -206,18 +206,25 @@ def remove(root: Group, id: str) -> Group:
 
 def remove_all(root: Group, ids: Collection[str]) -> Group:
     """Return the tree without the apps, pods and groups with these ids, copying each group only once."""
-    own, deeper = set[str](), dict[str, list[str]]()
+    direct_ids, ids_by_subgroup = set[str](), dict[str, list[str]]()
     for id in ids:
-        step = child_of(root.id, id)
-        if step == id:
-            own.add(id)
-        elif step and step in root.groups:
-            deeper.setdefault(step, []).append(id)
-    if not own and not deeper:
+        child_id = child_of(root.id, id)
+        if child_id == id:
+            direct_ids.add(id)
+        elif child_id and child_id in root.groups:
+            ids_by_subgroup.setdefault(child_id, []).append(id)
+    if not direct_ids and not ids_by_subgroup:
         return root
 
-    groups = root.groups | {step: remove_all(root.groups[step], inside) for step, inside in deeper.items()}
-    return _replace(root, apps=_without(root.apps, own), pods=_without(root.pods, own), groups=_without(groups, own))
+    groups = root.groups | {
+        child_id: remove_all(root.groups[child_id], inner_ids) for child_id, inner_ids in ids_by_subgroup.items()
+    }
+    return _replace(
+        root,
+        apps=_without(root.apps, direct_ids),
+        pods=_without(root.pods, direct_ids),
+        groups=_without(groups, direct_ids),
+    )
 
 
 def _without(items: dict[str, _Item], ids: set[str]) -> dict[str, _Item]:
@@ -234,18 +241,20 @@ def dependencies(root: Group) -> dict[str, frozenset[str]]:
     This includes the dependencies that it inherits from its groups. A dependency on a group is expanded to everything
     in that group. Unknown ids are ignored, as in the original Marathon.
     """
-    ids_of = {id: frozenset(app.dependencies) for id, app in apps(root).items()}
-    ids_of.update((id, frozenset()) for id in pods(root))
+    declared_by_id = {id: frozenset(app.dependencies) for id, app in apps(root).items()}
+    declared_by_id.update((id, frozenset()) for id in pods(root))
     for group in walk(root):
         if group.dependencies:
             for id in (*apps(group), *pods(group)):
-                ids_of[id] |= frozenset(group.dependencies)
+                declared_by_id[id] |= frozenset(group.dependencies)
 
     # Expand each target, and each distinct set of targets, only once.
-    targets = {target for ids in ids_of.values() for target in ids}
+    targets = {target for ids in declared_by_id.values() for target in ids}
     members = {target: _members(root, target) for target in targets}
-    resolved = {ids: frozenset(other for target in ids for other in members[target]) for ids in set(ids_of.values())}
-    return {id: resolved[ids] for id, ids in ids_of.items()}
+    resolved = {
+        ids: frozenset(other for target in ids for other in members[target]) for ids in set(declared_by_id.values())
+    }
+    return {id: resolved[ids] for id, ids in declared_by_id.items()}
 
 
 def dependency_order(root: Group) -> list[tuple[str, ...]]:
@@ -266,12 +275,12 @@ def cycle(root: Group) -> list[str]:
         return []
 
     waits_for = dependencies(root)
-    done = {id for together in _order(waits_for) for id in together}
-    stuck = {id: waits_for[id] - done for id in waits_for.keys() - done}
+    startable = {id for batch in _order(waits_for) for id in batch}
+    stuck = {id: waits_for[id] - startable for id in waits_for.keys() - startable}
 
     # Drop the apps that merely wait for a cycle without being part of it.
-    while free := stuck.keys() - {other for others in stuck.values() for other in others}:
-        stuck = {id: others for id, others in stuck.items() if id not in free}
+    while not_waited_for := stuck.keys() - {other for others in stuck.values() for other in others}:
+        stuck = {id: others for id, others in stuck.items() if id not in not_waited_for}
     return sorted(stuck)
 
 
@@ -285,20 +294,20 @@ def _order(waits_for: dict[str, frozenset[str]]) -> list[tuple[str, ...]]:
 
     This is Kahn's algorithm. Ids that are in a cycle, or wait for one, never become ready and are left out.
     """
-    missing = {id: len(others) for id, others in waits_for.items()}
+    unmet_counts = {id: len(others) for id, others in waits_for.items()}
     followers: dict[str, list[str]] = {}
     for id, others in waits_for.items():
         for other in others:
             followers.setdefault(other, []).append(id)
 
     order = []
-    ready = tuple(id for id, count in missing.items() if not count)
+    ready = tuple(id for id, count in unmet_counts.items() if not count)
     while ready:
         order.append(ready)
         freed = []
         for follower in (follower for id in ready for follower in followers.get(id, ())):
-            missing[follower] -= 1
-            if not missing[follower]:
+            unmet_counts[follower] -= 1
+            if not unmet_counts[follower]:
                 freed.append(follower)
         ready = tuple(freed)
     return order

@@ -92,7 +92,8 @@ def update_group(root: Group, id: str, raw: object, *, setup: Setup | None = Non
     if form.scaleBy is None:
         return put(root, _updated(old or Group(id), form, setup or Setup()))
 
-    if form.apps or form.groups or form.pods or form.dependencies or form.enforceRole:
+    has_other_changes = form.apps or form.groups or form.pods or form.dependencies or form.enforceRole
+    if has_other_changes:
         raise ValidationError(Violation("/scaleBy", "not allowed in conjunction with other properties."))
     if old is None:
         raise ValidationError(Violation("/scaleBy", f"there is no group {id}"))
@@ -111,7 +112,7 @@ def scaled(group: Group, factor: float) -> Group:
     return _replace(
         group,
         apps={id: _replace(app, instances=math.ceil(app.instances * factor)) for id, app in group.apps.items()},
-        groups={id: scaled(below, factor) for id, below in group.groups.items()},
+        groups={id: scaled(subgroup, factor) for id, subgroup in group.groups.items()},
     )
 
 
@@ -120,29 +121,29 @@ def _updated(old: Group, form: GroupForm, setup: Setup) -> Group:
 
     Pods in the form are only checked to be unchanged. All violations are collected and raised in one ValidationError.
     """
-    wrong = [*id_violations(old.id)] if old.id != ROOT else []
-    wrong += refusals("group", {"enforceRole": form.enforceRole}, setup)
-    _all(form.pods or (), "/pods", lambda raw: _unchanged_pod(old, raw, setup), wrong)
+    violations = [*id_violations(old.id)] if old.id != ROOT else []
+    violations += refusals("group", {"enforceRole": form.enforceRole}, setup)
+    _all(form.pods or (), "/pods", lambda raw: _unchanged_pod(old, raw, setup), violations)
 
     fields: dict[str, Any] = {}
     if form.apps is not None:
-        made = _all(form.apps, "/apps", lambda raw: _app(old, raw, setup), wrong)
-        fields["apps"] = {app.id: app for app in made}
-        if len(fields["apps"]) < len(made):
-            wrong.append(Violation("/apps", "each id may be used only once"))
+        new_apps = _all(form.apps, "/apps", lambda raw: _app(old, raw, setup), violations)
+        fields["apps"] = {app.id: app for app in new_apps}
+        if len(fields["apps"]) < len(new_apps):
+            violations.append(Violation("/apps", "each id may be used only once"))
 
     if form.groups is not None:
-        groups = _all(form.groups, "/groups", lambda raw: _group(old, raw, setup), wrong)
+        groups = _all(form.groups, "/groups", lambda raw: _group(old, raw, setup), violations)
         fields["groups"] = {group.id: group for group in groups}
         if len(fields["groups"]) < len(groups):
-            wrong.append(Violation("/groups", "each id may be used only once"))
+            violations.append(Violation("/groups", "each id may be used only once"))
 
     if form.dependencies is not None:
         fields["dependencies"] = tuple(sorted({absolute(id, old.id) for id in form.dependencies}))
-        wrong.extend(dependency_violations(fields["dependencies"]))
+        violations.extend(dependency_violations(fields["dependencies"]))
 
-    if wrong:
-        raise ValidationError(*wrong)
+    if violations:
+        raise ValidationError(*violations)
     return _replace(old, **fields)
 
 
@@ -192,24 +193,24 @@ def _group(group: Group, raw: object, setup: Setup) -> Group:
 
 
 def _all(
-    items: tuple[dict[str, Any], ...], path: str, make: Callable[[Json], Made], wrong: list[Violation]
+    items: tuple[dict[str, Any], ...], path: str, parse_item: Callable[[Json], Made], violations: list[Violation]
 ) -> list[Made]:
     """Call `parse_item` on each entry of the list at `path`, and return the results for the valid entries.
 
     The violations of invalid entries are appended to `violations`. If any entries cannot be read at all, one
     InvalidJson is raised for all of them. In both cases the paths include the entry's position, as in `/apps(2)/id`.
     """
-    made, unreadable = [], list[Violation]()
+    parsed, unreadable = [], list[Violation]()
     for i, raw in enumerate(items):
         try:
-            made.append(make(raw))
+            parsed.append(parse_item(raw))
         except ValidationError as error:
-            wrong.extend(_inside(violation, f"{path}({i})") for violation in error.violations)
+            violations.extend(_inside(violation, f"{path}({i})") for violation in error.violations)
         except InvalidJson as error:
             unreadable.extend(_inside(detail, f"{path}({i})") for detail in error.violations)
     if unreadable:
         raise InvalidJson(*unreadable)
-    return made
+    return parsed
 
 
 def _strange(id: str, group: Group) -> Violation:
@@ -226,16 +227,17 @@ def parse_pod(raw: object, *, base: str = ROOT, network_name: str | None = None,
     A relative id is resolved against the group `base`. Container networks without a name get `network_name`. `old` is
     the pod that this one replaces, if any. As for apps, its `maxLaunchDelay` is kept unless the JSON sets one.
     """
-    given = {name: value for name, value in raw.items() if name != "versionInfo"} if isinstance(raw, dict) else raw
-    pod = read(given, Pod)
-    if old is not None and read(given, _DelayForm).scheduling.backoff.maxLaunchDelay is None:
-        kept = _replace(pod.scheduling.backoff, maxLaunchDelay=old.scheduling.backoff.maxLaunchDelay)
-        pod = _replace(pod, scheduling=_replace(pod.scheduling, backoff=kept))
+    pod_fields = {name: value for name, value in raw.items() if name != "versionInfo"} if isinstance(raw, dict) else raw
+    pod = read(pod_fields, Pod)
+    if old is not None and read(pod_fields, _DelayForm).scheduling.backoff.maxLaunchDelay is None:
+        backoff = _replace(pod.scheduling.backoff, maxLaunchDelay=old.scheduling.backoff.maxLaunchDelay)
+        pod = _replace(pod, scheduling=_replace(pod.scheduling, backoff=backoff))
 
-    networks = tuple(
-        _replace(network, name=network_name) if network.mode == "container" and not network.name else network
-        for network in pod.networks or (Network(mode="host"),)
-    )
+    networks: list[Network] = []
+    for network in pod.networks or (Network(mode="host"),):
+        needs_name = network.mode == "container" and not network.name
+        networks.append(_replace(network, name=network_name) if needs_name else network)
+
     if pod.resident:
         pod = _replace(pod, scheduling=_resident(pod.scheduling))
 
@@ -244,7 +246,7 @@ def parse_pod(raw: object, *, base: str = ROOT, network_name: str | None = None,
         pod,
         id=absolute(pod.id, base),
         version="",
-        networks=networks,
+        networks=tuple(networks),
         containers=tuple(_container(container, bridged) for container in pod.containers),
     )
 

@@ -316,24 +316,27 @@ def exposure(app: App) -> Exposure:
     routes, refused = list[IngressRoute](), list[IngressRoute]()
     service_ports, check_protocols = app.service_ports, _check_protocols(app)
     for index, (port, labels) in enumerate(zip(app.ports, labels_by_port, strict=True)):
-        switch, of_port = labels.pop("ENABLED", None), list[LabelProblem]()
+        enabled_label, port_problems = labels.pop("ENABLED", None), list[LabelProblem]()
         try:
-            if switch and not _is_true(app.labels[switch].strip()):
+            if enabled_label and not _is_true(app.labels[enabled_label].strip()):
                 continue
         except ValueError:
-            of_port.append(LabelProblem(LabelFault.BAD_VALUE, switch or "", f"must be {_BOOLEAN}", index))
+            port_problems.append(LabelProblem(LabelFault.BAD_VALUE, enabled_label or "", f"must be {_BOOLEAN}", index))
 
         if "tcp" in port.protocol:
-            fields = _route_fields(app, index, labels, of_port)
+            fields = _route_fields(app, index, labels, port_problems)
             fields["publishes_port"] = _publishes_port(app, index, labels)
             route = _route(app, index, service_ports[index], check_protocols.get(index, set()), fields)
-            of_port += _without_effect(route, labels)
-            (refused if any(problem.ends_service for problem in of_port) else routes).append(route)
+            port_problems += _without_effect(route, labels)
+            if any(problem.ends_service for problem in port_problems):
+                refused.append(route)
+            else:
+                routes.append(route)
         elif labels:
             last_label = [*labels.values()][-1]
-            of_port.append(LabelProblem(LabelFault.UDP, last_label, "is for a port with UDP only", index))
+            port_problems.append(LabelProblem(LabelFault.UDP, last_label, "is for a port with UDP only", index))
 
-        problems += sorted(of_port, key=lambda problem: problem.ends_service)
+        problems += sorted(port_problems, key=lambda problem: problem.ends_service)
     return Exposure(tuple(routes), tuple(refused), tuple(problems))
 
 
@@ -358,8 +361,8 @@ def _labels_by_port(app: App) -> tuple[list[dict[str, str]], list[LabelProblem]]
     A port's labels are a mapping from suffix to full name, such as `{"VHOST": "HAPROXY_0_VHOST"}`. A label for the
     whole app applies to each port that has no such label of its own.
     """
-    of_app = {end: f"HAPROXY_{end}" for end in APP_LABELS if f"HAPROXY_{end}" in app.labels}
-    by_port, problems = [dict(of_app) for _ in app.ports], []
+    app_wide_labels = {suffix: f"HAPROXY_{suffix}" for suffix in APP_LABELS if f"HAPROXY_{suffix}" in app.labels}
+    by_port, problems = [dict(app_wide_labels) for _ in app.ports], []
     for name in sorted(name for name in app.labels if name.startswith("HAPROXY_")):
         if match := _OF_PORT.fullmatch(name):
             if int(match[1]) < len(by_port):
@@ -367,9 +370,9 @@ def _labels_by_port(app: App) -> tuple[list[dict[str, str]], list[LabelProblem]]
             else:
                 reason = f"is ignored: the app has no port with the index {match[1]}"
                 problems.append(LabelProblem(LabelFault.NO_SUCH_PORT, name, reason))
-        elif name in of_app.values() and not by_port:
+        elif name in app_wide_labels.values() and not by_port:
             problems.append(LabelProblem(LabelFault.NO_EFFECT, name, "is ignored: the app has no port"))
-        elif name not in of_app.values() and not _OF_SCRIPTS.fullmatch(name):
+        elif name not in app_wide_labels.values() and not _OF_SCRIPTS.fullmatch(name):
             problems.append(LabelProblem(LabelFault.UNSUPPORTED, name, _IGNORED))
     return by_port, problems
 
@@ -389,19 +392,19 @@ def _route_fields(app: App, index: int, labels: dict[str, str], problems: list[L
     `labels` maps each label's suffix to its full name. Wrong and unsupported labels are appended to `problems`.
     """
     fields: dict[str, Any] = {}
-    for end, name in labels.items():
+    for suffix, name in labels.items():
         value = app.labels[name].strip()
-        if end in _LABELS:
-            field, parse, expected = _LABELS[end]
+        if suffix in _LABELS:
+            field, parse, expected = _LABELS[suffix]
             try:
                 # Converting a dummy route checks the value against the allow-list of the field's type.
-                checked = msgspec.convert({"app": "/a", "index": 0, field: parse(value)}, IngressRoute)
-                fields[field] = getattr(checked, field)
+                trial_route = msgspec.convert({"app": "/a", "index": 0, field: parse(value)}, IngressRoute)
+                fields[field] = getattr(trial_route, field)
             except (ValueError, msgspec.ValidationError):
                 problems.append(LabelProblem(LabelFault.BAD_VALUE, name, f"must be {expected}", index))
-        elif (end, value) in (("BIND_ADDR", "*"), ("BIND_ADDR", "0.0.0.0")):
+        elif (suffix, value) in (("BIND_ADDR", "*"), ("BIND_ADDR", "0.0.0.0")):
             continue
-        elif _PROTECTS.search(f"{end} {value}"):
+        elif _PROTECTS.search(f"{suffix} {value}"):
             reason = "is not supported, and may restrict access; remove it"
             problems.append(LabelProblem(LabelFault.MAY_RESTRICT, name, reason, index))
         else:
@@ -442,10 +445,10 @@ def _without_effect(route: IngressRoute, labels: dict[str, str]) -> Iterator[Lab
         "REDIRECT_TO_HTTPS": route.redirects,
         "USE_HSTS": route.hsts,
     }
-    for end, is_set in needing_host_name.items():
-        if is_set and end in labels and "VHOST" not in labels:
+    for suffix, is_set in needing_host_name.items():
+        if is_set and suffix in labels and "VHOST" not in labels:
             reason = f"is ignored without HAPROXY_{route.index}_VHOST"
-            yield LabelProblem(LabelFault.NO_EFFECT, labels[end], reason, route.index)
+            yield LabelProblem(LabelFault.NO_EFFECT, labels[suffix], reason, route.index)
 
     if route.sticky and route.mode == "tcp":
         reason = f"is ignored in the mode tcp; set HAPROXY_{route.index}_MODE to http, or _BALANCE to source"
@@ -485,11 +488,13 @@ def new_outages(changed: Iterable[tuple[App | None, App]]) -> Iterator[tuple[str
     Another group may belong to a different load balancer, which supports more labels.
     """
     for old, new in changed:
-        if old and old.labels != new.labels and (after := exposure(new)).refused:
-            served = {route.index for route in exposure(old).routes}
-            ended = {route.index for route in after.refused if USUAL_GROUPS.intersection(route.groups or [INTERNAL])}
-            for problem in after.label_problems:
-                if problem.ends_service and problem.port_index in served and problem.port_index in ended:
+        if old and old.labels != new.labels and (new_exposure := exposure(new)).refused:
+            served_before = {route.index for route in exposure(old).routes}
+            refused_now = {
+                route.index for route in new_exposure.refused if USUAL_GROUPS.intersection(route.groups or [INTERNAL])
+            }
+            for problem in new_exposure.label_problems:
+                if problem.ends_service and problem.port_index in served_before and problem.port_index in refused_now:
                     yield new.id, problem.sentence
 
 
@@ -502,26 +507,26 @@ def new_conflicts(
     given id. Two apps can share a host name (with different paths) or a deployment group only if the user may change
     both.
     """
-    wishes = [wish for old, new in changed for wish in _new_claims(old, new)]
-    if not wishes:
+    new_claims = [new_claim for old, new in changed for new_claim in _new_claims(old, new)]
+    if not new_claims:
         return
 
     # For each claim, the first app of each owner that holds it.
     holders: dict[IngressClaim, dict[object, str]] = {}
     # For each claimed name, whatever the path, the first claim and app that the user may not change.
-    foreign: dict[str, tuple[IngressClaim, str]] = {}
+    foreign_by_name: dict[str, tuple[IngressClaim, str]] = {}
     for route in (route for app in apps for route in _claimed(app)):
         for claim in _with_group(route):
             holders.setdefault(claim, {}).setdefault(route.owner, route.app)
             if not is_own(route.app):
-                foreign.setdefault(claim.name, (claim, route.app))
+                foreign_by_name.setdefault(claim.name, (claim, route.app))
 
-    for claim, route in sorted(wishes, key=lambda wish: wish[0]):
+    for claim, route in sorted(new_claims, key=lambda new_claim: new_claim[0]):
         rivals = (app for owner, app in holders.get(claim, {}).items() if owner != route.owner and app != route.app)
         if rival := next(rivals, None):
             yield route.app, f"{claim} belongs to {rival}"
-        elif claim.name in foreign and foreign[claim.name][1] != route.app:
-            held, holder = foreign[claim.name]
+        elif claim.name in foreign_by_name and foreign_by_name[claim.name][1] != route.app:
+            held, holder = foreign_by_name[claim.name]
             yield route.app, f"{held} belongs to {holder}"
 
 

@@ -128,8 +128,8 @@ def job_app(job: JobSpec) -> App:
 def app_form(job: JobSpec) -> dict[str, Any]:
     """Return the JSON of the app that is equivalent to a job's task."""
     run = _without_nulls(job.run)
-    same = "cpus mem disk gpus cmd args user env secrets networks taskKillGracePeriodSeconds"
-    form = {name: run[name] for name in same.split() if name in run}
+    common_fields = "cpus mem disk gpus cmd args user env secrets networks taskKillGracePeriodSeconds"
+    form = {name: run[name] for name in common_fields.split() if name in run}
     form |= {"id": job_path(job.id), "labels": job.labels, "fetch": run["artifacts"], "portDefinitions": []}
     form["constraints"] = [
         [constraint.attribute, "IS" if constraint.operator == "EQ" else constraint.operator, constraint.value]
@@ -143,7 +143,8 @@ def app_form(job: JobSpec) -> dict[str, Any]:
         image = {"image": ucr.image.id, "forcePullImage": ucr.image.forcePull, "privileged": ucr.privileged}
         container[ucr.image.kind] = image
 
-    if job.run.docker or job.run.ucr or job.run.volumes or job.run.networks:
+    needs_container = job.run.docker or job.run.ucr or job.run.volumes or job.run.networks
+    if needs_container:
         form["container"] = container
     return form
 

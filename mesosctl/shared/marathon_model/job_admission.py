@@ -58,8 +58,8 @@ def admit_job(raw: object, setup: Setup, old: JobSpec | None = None) -> JobSpec:
         admit("app", form, parse, setup, job_app(old) if old else None)
     except (InvalidJson, ValidationError) as error:
         # A job has its own rules for ids, and stricter minimums, so do not report those fields a second time.
-        named = {"/run/id", *(violation.path for violation in violations)}
-        violations += [violation for violation in in_job(job, error.violations) if violation.path not in named]
+        reported_paths = {"/run/id", *(violation.path for violation in violations)}
+        violations += [violation for violation in in_job(job, error.violations) if violation.path not in reported_paths]
     if violations:
         raise ValidationError(*violations)
 
@@ -88,8 +88,8 @@ def in_job(job: JobSpec, violations: Iterable[Violation]) -> list[Violation]:
 def job_field(job: JobSpec, app_field: str) -> str:
     """Return the path in the job that corresponds to the path `app_field` in its equivalent app."""
     prefix = next((prefix for prefix in _PLACES if app_field.startswith(prefix)), "")
-    place = _PLACES.get(prefix, "/run").format(image="ucr" if job.run.ucr else "docker")
-    return (place + app_field.removeprefix(prefix)).rstrip("/")
+    job_prefix = _PLACES.get(prefix, "/run").format(image="ucr" if job.run.ucr else "docker")
+    return (job_prefix + app_field.removeprefix(prefix)).rstrip("/")
 
 
 def _violations(job: JobSpec) -> Iterator[Violation]:
@@ -124,10 +124,10 @@ def _unknown(raw: object, known: object, path: str) -> Iterator[Violation]:
             yield from _unknown(item, known_item, f"{path}({index})")
     elif isinstance(raw, dict) and isinstance(known, dict):
         for name, value in raw.items():
-            place = f"{path}/{name}"
+            field_path = f"{path}/{name}"
             if name in known:
-                yield from _unknown(value, known[name], place)
-            elif place in _REFUSED:
-                yield from [Violation(place, _REFUSED[place])] if value else ()
-            elif value is not None and not name.startswith(COMMENTS) and not _READ_ONLY.fullmatch(place):
-                yield Violation(place, "is not a known field", Code.UNKNOWN_FIELD, job_field_advice(name, known))
+                yield from _unknown(value, known[name], field_path)
+            elif field_path in _REFUSED:
+                yield from [Violation(field_path, _REFUSED[field_path])] if value else ()
+            elif value is not None and not name.startswith(COMMENTS) and not _READ_ONLY.fullmatch(field_path):
+                yield Violation(field_path, "is not a known field", Code.UNKNOWN_FIELD, job_field_advice(name, known))

@@ -38,25 +38,25 @@ def read(raw: object, form: type[Read]) -> Read:
 
     Raise InvalidJson with the first error in each top-level field.
     """
-    tidy, wrong = _enumerations(form).corrected(_tidy(raw)), dict[str, Violation]()
+    normalized, errors_by_field = _enumerations(form).corrected(_tidy(raw)), dict[str, Violation]()
 
     # msgspec stops at the first error. To find the others, remove the faulty top-level field and try again.
     while True:
         try:
-            made = msgspec.convert(tidy, form)
+            struct = msgspec.convert(normalized, form)
             break
         except msgspec.ValidationError as error:
             violation = _place(str(error))
 
         field = re.split(r"[/(]", violation.path)[1]
-        wrong.setdefault(field, violation)
-        if not isinstance(tidy, dict) or field not in tidy:
+        errors_by_field.setdefault(field, violation)
+        if not isinstance(normalized, dict) or field not in normalized:
             break
-        tidy = {name: value for name, value in tidy.items() if name != field}
+        normalized = {name: value for name, value in normalized.items() if name != field}
 
-    if wrong:
-        raise InvalidJson(*wrong.values())
-    return made
+    if errors_by_field:
+        raise InvalidJson(*errors_by_field.values())
+    return struct
 
 
 class _Enumerations:

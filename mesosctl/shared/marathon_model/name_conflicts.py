@@ -24,11 +24,10 @@ def ingress_conflicts(old: Group, new: Group, *, is_own: Callable[[str], bool], 
     If the cluster has an ingress (its load balancer), also report wrong labels that would stop it from serving an app,
     and apps that would lose a name to another app of their blue-green deployment group.
     """
-    changed = [
-        (before if isinstance(before, App) else None, after)
-        for before, after in touched(old, new).values()
-        if isinstance(after, App)
-    ]
+    changed: list[tuple[App | None, App]] = []
+    for before, after in touched(old, new).values():
+        if isinstance(after, App):
+            changed.append((before if isinstance(before, App) else None, after))
 
     taken = dict.fromkeys(new_conflicts(changed, apps(new).values(), is_own))
     outages = dict.fromkeys(new_outages(changed) if has_ingress else ())

@@ -190,8 +190,8 @@ def app_names(id: str) -> tuple[str, ...]:
     dashed = _dashed(_dotted(id))
     if is_shortened(id):
         top_group = _dashed(id.split("/")[1])[-_LONGEST_TOP_GROUP:].lstrip("-") if parent(id) != ROOT else ""
-        end = f"-{_digest(id, 10)}-{top_group}".rstrip("-")
-        dashed = dashed[: _LONGEST_LABEL - len(end)].rstrip("-") + end
+        suffix = f"-{_digest(id, 10)}-{top_group}".rstrip("-")
+        dashed = dashed[: _LONGEST_LABEL - len(suffix)].rstrip("-") + suffix
     return tuple(filter(_is_name, dict.fromkeys((dashed, _dotted(id)))))
 
 
@@ -206,8 +206,8 @@ def keeps_cut_name(spec: RunSpec) -> bool:
 
 def names_of(spec: RunSpec) -> tuple[str, ...]:
     """Return the DNS names that an app or a pod asks for, without the domain."""
-    cut = (label(_dotted(spec.id)),) if keeps_cut_name(spec) else ()
-    return (*cut, *app_names(spec.id))
+    truncated_names = (label(_dotted(spec.id)),) if keeps_cut_name(spec) else ()
+    return (*truncated_names, *app_names(spec.id))
 
 
 @functools.lru_cache(maxsize=2**16)
@@ -216,14 +216,16 @@ def task_name(app_id: str, task_id: str, agent_id: str) -> str:
 
     It consists of the app's name, a hash of the task's id, and the last part of the agent's id.
     """
-    end = f"-{_digest(task_id, 5)}-{label(agent_id.rpartition('-')[2])[:20]}"
-    return label(label(_dotted(app_id))[: _LONGEST_LABEL - len(end)] + end)
+    suffix = f"-{_digest(task_id, 5)}-{label(agent_id.rpartition('-')[2])[:20]}"
+    return label(label(_dotted(app_id))[: _LONGEST_LABEL - len(suffix)] + suffix)
 
 
 def vip_labels(spec: RunSpec) -> tuple[list[VipLabel], list[str]]:
     """Return the valid VIPs of an app or a pod, and a message for each of its invalid VIP labels."""
-    read = list(_read_vips(spec))
-    return [vip for vip in read if isinstance(vip, VipLabel)], [str(vip) for vip in read if isinstance(vip, VipFault)]
+    parsed = list(_read_vips(spec))
+    return [vip for vip in parsed if isinstance(vip, VipLabel)], [
+        str(vip) for vip in parsed if isinstance(vip, VipFault)
+    ]
 
 
 def uses_names(spec: RunSpec) -> bool:
@@ -257,7 +259,9 @@ def _read_vips(spec: RunSpec) -> Iterator[VipLabel | VipFault]:
         for key in sorted(key for key in port.labels if key.upper().startswith("VIP")):
             path, _, number = port.labels[key].strip().lower().rpartition(":")
             name = path.replace("/", "")
-            if re.fullmatch(r"[0-9.]+|\[?[0-9a-f]*:[0-9a-f:.]*\]?", path):
+
+            is_ip_address = re.fullmatch(r"[0-9.]+|\[?[0-9a-f]*:[0-9a-f:.]*\]?", path)
+            if is_ip_address:
                 yield VipFault(key, index, "fixed addresses are not supported; use a name, such as /shop/db:5432")
             elif not (_is_name(name) and re.fullmatch(r"[0-9]{1,5}", number) and 0 < int(number) < 2**16):
                 yield VipFault(key, index, "it must be a name and a port, such as /shop/db:5432")
@@ -273,9 +277,9 @@ def foreign_vips(old: RunSpec | None, new: RunSpec, is_own: Callable[[str], bool
     `is_own` says whether the user may change a path. The app's own id without slashes is always allowed: for the app
     `/shop/db`, `shopdb` is only another way to write `/shop/db`.
     """
-    held = {vip.name for vip in vip_labels(old)[0]} if old else set()
+    old_names = {vip.name for vip in vip_labels(old)[0]} if old else set()
     for vip in vip_labels(new)[0]:
-        if vip.name not in held and not is_own(vip.path) and vip.name != new.id.replace("/", ""):
+        if vip.name not in old_names and not is_own(vip.path) and vip.name != new.id.replace("/", ""):
             yield vip
 
 
@@ -284,16 +288,14 @@ def claims(spec: RunSpec) -> set[NameClaim]:
 
     A DNS name belongs to one app. A VIP can be shared by apps of the same group, such as a blue and a green version.
     """
-    top = f"/{spec.id.split('/')[1]}"
-    return {NameClaim(f"{name}.{DOMAIN}", spec.id, (spec.id,)) for name in names_of(spec)} | {
-        NameClaim(
-            f"{vip.name}.{VIP_DOMAIN}",
-            spec.id,
-            (parent(spec.id), vip.path),
-            vip.path != top and not below(top, vip.path),
-        )
-        for vip in vip_labels(spec)[0]
-    }
+    top_group = f"/{spec.id.split('/')[1]}"
+    dns_claims = {NameClaim(f"{name}.{DOMAIN}", spec.id, (spec.id,)) for name in names_of(spec)}
+
+    vip_claims: set[NameClaim] = set()
+    for vip in vip_labels(spec)[0]:
+        is_foreign = vip.path != top_group and not below(top_group, vip.path)
+        vip_claims.add(NameClaim(f"{vip.name}.{VIP_DOMAIN}", spec.id, (parent(spec.id), vip.path), is_foreign))
+    return dns_claims | vip_claims
 
 
 def lost_names(specs: Iterable[RunSpec]) -> dict[str, dict[str, str]]:
@@ -306,10 +308,12 @@ def lost_names(specs: Iterable[RunSpec]) -> dict[str, dict[str, str]]:
     `web-shop` before `/web-shop` does. No app gets a name that could be that of a task in another top group.
     """
     holders, lost = dict[str, NameClaim](), dict[str, dict[str, str]]()
-    every = list(specs)
-    wishes, task_owners = (claim for spec in every for claim in claims(spec)), _task_owners(every)
+    all_specs = list(specs)
+    all_claims, task_owners = (claim for spec in all_specs for claim in claims(spec)), _task_owners(all_specs)
 
-    for claim in sorted(wishes, key=lambda wish: (wish.is_foreign, -wish.app.count("/"), wish.app, wish)):
+    for claim in sorted(
+        all_claims, key=lambda candidate: (candidate.is_foreign, -candidate.app.count("/"), candidate.app, candidate)
+    ):
         if owner := _task_owner(claim, task_owners):
             lost.setdefault(claim.app, {})[claim.name] = owner
             continue
@@ -327,26 +331,26 @@ def taken_names(
     `changed` has the old and the new definition of each app. `is_own` says whether the user may change the app with a
     given id. Two apps can share a VIP only if the user may change both.
     """
-    wishes = [claim for old, new in changed for claim in sorted(claims(new) - (claims(old) if old else set()))]
-    if not wishes:
+    new_claims = [claim for old, new in changed for claim in sorted(claims(new) - (claims(old) if old else set()))]
+    if not new_claims:
         return
 
-    every = list(specs)
+    all_specs = list(specs)
     # For each name, the first app with each sharing key.
     holders: dict[str, dict[tuple[str, ...], str]] = {}
     # For each name, the first app that has it and that the user may not change.
-    foreign: dict[str, str] = {}
-    for claim in (claim for spec in every for claim in sorted(claims(spec))):
+    foreign_holders: dict[str, str] = {}
+    for claim in (claim for spec in all_specs for claim in sorted(claims(spec))):
         holders.setdefault(claim.name, {}).setdefault(claim.sharing, claim.app)
         if not is_own(claim.app):
-            foreign.setdefault(claim.name, claim.app)
+            foreign_holders.setdefault(claim.name, claim.app)
 
-    task_owners = _task_owners(every)
-    for wish in wishes:
-        rivals = (app for sharing, app in holders.get(wish.name, {}).items() if sharing != wish.sharing)
-        candidates = chain(rivals, (foreign.get(wish.name), _task_owner(wish, task_owners)))
-        if holder := next((app for app in candidates if app and app != wish.app), None):
-            yield wish.app, wish.name, holder
+    task_owners = _task_owners(all_specs)
+    for new_claim in new_claims:
+        rivals = (app for sharing, app in holders.get(new_claim.name, {}).items() if sharing != new_claim.sharing)
+        candidates = chain(rivals, (foreign_holders.get(new_claim.name), _task_owner(new_claim, task_owners)))
+        if holder := next((app for app in candidates if app and app != new_claim.app), None):
+            yield new_claim.app, new_claim.name, holder
 
 
 def _task_owners(specs: Iterable[RunSpec]) -> dict[str, str]:

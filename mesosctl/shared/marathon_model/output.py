@@ -61,7 +61,7 @@ def group_json(group: Group) -> Json:
         "dependencies": list(group.dependencies),
         "version": group.version,
         "apps": [app_json(app) for app in group.apps.values()],
-        "groups": [group_json(below) for below in group.groups.values()],
+        "groups": [group_json(subgroup) for subgroup in group.groups.values()],
         "pods": [pod_json(pod) for pod in group.pods.values()],
     }
 
@@ -80,16 +80,16 @@ def _value(value: object) -> object:
         return [value.fieldName, value.operator] + ([] if value.value is None else [value.value])
 
     if isinstance(value, msgspec.Struct):
-        made = _struct(value)
+        fields = _struct(value)
         if isinstance(value, AppHealthCheck) and value.ipProtocol == "IPv4":
-            del made["ipProtocol"]
+            del fields["ipProtocol"]
         elif isinstance(value, HttpCheck | TcpCheck) and value.port is not None:
-            del made["portIndex"]
+            del fields["portIndex"]
         elif isinstance(value, AppVersionInfo):
-            del made["hashedName"], made["statesStrategy"]
+            del fields["hashedName"], fields["statesStrategy"]
             if not value.neverRoot:
-                del made["neverRoot"]
-        return made
+                del fields["neverRoot"]
+        return fields
 
     if isinstance(value, tuple):
         return [_value(item) for item in value]
@@ -100,12 +100,12 @@ def _value(value: object) -> object:
 
 def _struct(struct: msgspec.Struct) -> Json:
     """Return the fields of a struct as JSON, without those that are None or that may be left out when empty."""
-    implied = _implied_if_empty(type(struct))
-    made = {}
+    omittable = _implied_if_empty(type(struct))
+    fields = {}
     for name, value in zip(struct.__struct_fields__, msgspec.structs.astuple(struct), strict=True):
-        if value or (value is not None and name not in implied):
-            made[name] = _value(value)
-    return made
+        if value or (value is not None and name not in omittable):
+            fields[name] = _value(value)
+    return fields
 
 
 @cache
