@@ -194,7 +194,9 @@ def _end_as(status: int) -> None:
     """End this process in the way that the wait status describes: with the same exit code, or by the same signal."""
     code = os.waitstatus_to_exitcode(status)
     if code < 0:
-        signal.signal(-code, signal.SIG_DFL)
+        # SIGKILL has no handler to reset, and the attempt would raise OSError.
+        if -code != signal.SIGKILL:
+            signal.signal(-code, signal.SIG_DFL)
         os.kill(os.getpid(), -code)
     os._exit(code)
 
