@@ -1,4 +1,5 @@
-"""Schedulers on libmesos' driver, which most frameworks for Mesos use: Spark, Chronos, Jenkins, Aurora …
+"""Lets the Mesos master serve schedulers that use the driver of libmesos, Apache Mesos' C++ library, instead of HTTP.
 
-Their calls become those of the HTTP API, and the events of the master become messages to them.
+Most frameworks for Mesos do, such as Spark, Chronos, Jenkins and Aurora. This package translates their messages into
+calls of the HTTP scheduler API, and the master's events into messages to them. Begin with `receiver.py`.
 """

@@ -1,4 +1,9 @@
-"""Reads the messages of libmesos' scheduler driver as calls of the HTTP API."""
+"""Translates the messages of libmesos' scheduler driver into calls of the Mesos master's HTTP scheduler API.
+
+The driver is part of Apache Mesos' C++ library, and sends protobuf messages that are identified by a name.
+`receiver.py` passes each one to `read_driver_message`. Newer drivers send mostly `Call` messages. Older ones have a
+message type for each request, and `older.py` translates most of those.
+"""
 
 from __future__ import annotations
 
@@ -16,18 +21,23 @@ _KINDS: tuple[type[WireMessage], ...] = (
     messages.DeactivateFrameworkMessage,
     *CALLS,
 )
-"""The messages besides `Call`."""
+"""The message types that drivers send besides `Call`."""
 _BY_NAME = {messages.INTERNAL + kind.__name__: kind for kind in _KINDS}
 
 
 class DriverSubscription(NamedTuple):
+    """A driver's request to register, as a SUBSCRIBE call."""
+
     call: Call
     force: bool
-    """Whether the driver takes the framework over from another one."""
+    """Whether the driver may take the framework over from another scheduler."""
 
 
 async def read(name: str, body: bytes) -> DriverSubscription | Call | messages.DeactivateFrameworkMessage | None:
-    """Return what a message asks for, or None if its name is not known. Raises DecodeError."""
+    """Decode a message, and return the subscription, call or deactivation that it asks for.
+
+    Return None if the message's name is unknown. Raises DecodeError if its body is malformed.
+    """
     if name == messages.CALL:
         return await _read_call(body)
     if (kind := _BY_NAME.get(name)) is None:
@@ -44,6 +54,9 @@ async def read(name: str, body: bytes) -> DriverSubscription | Call | messages.D
 
 
 async def _read_call(body: bytes) -> DriverSubscription | Call:
+    """Decode a `Call` message. A SUBSCRIBE is decoded specially, because only the driver's version of it has
+    `force`.
+    """
     head = await read_as(messages.SubscribeCall, body)
     if head.type is not Call.Type.SUBSCRIBE or head.subscribe is None:
         return await read_as(Call, body)
@@ -53,7 +66,7 @@ async def _read_call(body: bytes) -> DriverSubscription | Call:
 
 
 def _subscription(subscribe: Call.Subscribe, *, force: bool) -> DriverSubscription:
-    """A framework that brings an id along was registered before."""
+    """Wrap a registration in a SUBSCRIBE call. If the framework has an id from an earlier one, the call carries it."""
     known = subscribe.framework_info.id
     framework_id = known if known and known.value else None
     return DriverSubscription(Call(type=Call.Type.SUBSCRIBE, framework_id=framework_id, subscribe=subscribe), force)

@@ -1,4 +1,8 @@
-"""Translates the events of a master into the messages that libmesos' scheduler driver reads."""
+"""Translates the Mesos master's scheduler events into the messages that libmesos' scheduler driver understands.
+
+The master produces the events of the HTTP scheduler API. Schedulers that use Apache Mesos' C++ library speak an older
+protocol, in which an address is called a `pid`. `stream.py` sends them the messages that are built here.
+"""
 
 from __future__ import annotations
 
@@ -11,15 +15,22 @@ from mesosctl.runtime.protocol.wire import WireMessage
 
 
 def message_for(event: Event, framework_id: FrameworkID, master: str) -> WireMessage | None:
-    """Return the message, or None for an event that drivers do not know. `master`: its address."""
+    """Return the driver's message for an event, or None if drivers have no such message.
+
+    `master` is this master's own address, to which the driver will send its replies.
+    """
     if event.offers:
-        # Drivers send messages for executors to these addresses. The master passes them on.
+        # A driver sends messages for executors to the address that came with the offer, normally the agent's. Give it
+        # the master's address instead, as the master forwards these messages.
         pids = (master,) * len(event.offers.offers)
         return messages.ResourceOffersMessage(offers=event.offers.offers, pids=pids)
+
     if event.rescind:
         return messages.RescindResourceOfferMessage(offer_id=event.rescind.offer_id)
+
     if event.update:
         return _update(event.update.status, framework_id, master)
+
     if event.message:
         return messages.ExecutorToFrameworkMessage(
             agent_id=event.message.agent_id,
@@ -27,22 +38,27 @@ def message_for(event: Event, framework_id: FrameworkID, master: str) -> WireMes
             executor_id=event.message.executor_id,
             data=event.message.data,
         )
+
     if event.failure:
         return _failure(event.failure, framework_id)
+
     if event.error:
         return messages.FrameworkErrorMessage(message=event.error.message)
     return None
 
 
 def greeting(framework_id: FrameworkID, master: MasterInfo, *, again: bool) -> WireMessage:
-    """The answer to a subscription. `again`: of a driver that knows that it was registered."""
+    """Return the answer to a driver's registration. Set `again` if the driver knows that it was registered before."""
     if again:
         return messages.FrameworkReregisteredMessage(framework_id=framework_id, master_info=master)
     return messages.FrameworkRegisteredMessage(framework_id=framework_id, master_info=master)
 
 
 def _update(status: TaskStatus, framework_id: FrameworkID, master: str) -> WireMessage:
-    """Drivers acknowledge an update that has both a uuid and an address."""
+    """Return the message for a task's status update.
+
+    A driver acknowledges an update only if it has both a uuid and an address, so the address is set with the uuid.
+    """
     update = messages.StatusUpdateContent(
         framework_id=framework_id,
         status=status,
@@ -55,6 +71,7 @@ def _update(status: TaskStatus, framework_id: FrameworkID, master: str) -> WireM
 
 
 def _failure(failure: Event.Failure, framework_id: FrameworkID) -> WireMessage | None:
+    """Return the message for a lost agent or an exited executor, or None if the event names no agent."""
     if failure.agent_id is None:
         return None
     if failure.executor_id is None:

@@ -1,4 +1,14 @@
-"""The login of libmesos' drivers: CRAM-MD5 (RFC 2195), in which the secret itself is never sent."""
+"""Authenticates schedulers that use libmesos' driver, the client in Apache Mesos' C++ library, to the Mesos master.
+
+Drivers log in with CRAM-MD5 (RFC 2195), in which the secret itself is never sent:
+
+1. The driver asks to authenticate, and the master connects back and lists its mechanisms.
+2. The driver chooses CRAM-MD5, and the master sends a random challenge.
+3. The driver answers with its principal (user name) and an HMAC of the challenge, keyed with its secret.
+
+The master then remembers the principal for the scheduler's address (`Pid`), and `receiver.py` looks it up for each
+later message.
+"""
 
 from __future__ import annotations
 
@@ -23,14 +33,18 @@ log = logging.getLogger(__name__)
 
 MECHANISM = "CRAM-MD5"
 LOGIN_SECONDS = 15.0
+"""The time that a driver has to complete its login."""
 MAX_SESSIONS = 1000
 MAX_REMEMBERED = 10_000
-"""Drivers whose principals are remembered."""
+"""The most drivers whose principal is remembered. Beyond that, the oldest login is forgotten."""
 _PREFIX = messages.INTERNAL + "Authenticat"
+"""The common beginning of the names of all authentication messages."""
 
 
 class _Session:
-    """One login. `scheduler` gets the principal."""
+    """A login in progress. `scheduler` is the address that is being authenticated, and `peer` the sender's IP
+    address.
+    """
 
     def __init__(self, scheduler: Pid, peer: str, link: Link, timeout: TimerHandle) -> None:
         self.scheduler = scheduler
@@ -41,23 +55,27 @@ class _Session:
 
 
 class DriverLogins:
+    """Runs the logins of drivers, and remembers which principal each scheduler has logged in as."""
+
     def __init__(self, dialer: Dialer, logins: Logins, audit: AuditLog) -> None:
         self._dialer = dialer
         self._logins = logins
         self._audit = audit
         self._sessions: dict[str, _Session] = {}
         self._principals: dict[Pid, tuple[str, str]] = {}
-        """With the IP address from which the driver has logged in."""
+        """For each scheduler that has logged in, its principal and the IP address from which it did so."""
         self._count = 0
 
     @staticmethod
     def handles(message: Incoming) -> bool:
+        """Check whether a message is part of a login."""
         return message.name.startswith(_PREFIX)
 
     def principal(self, message: Incoming) -> str | None:
-        """Return the principal of the scheduler that has sent a message; None if it has not logged in.
+        """Return the principal of a message's sender, or None if it has not logged in or may no longer be a framework.
 
-        Anyone can name a driver as the sender, so the message must come from the same IP address as the login.
+        Anyone can put a driver's address into a message as the sender, so the message must also come from the same IP
+        address as the login.
         """
         principal, peer = self._principals.get(message.sender, (None, ""))
         return principal if principal and peer == message.peer and self.is_framework(principal) else None
@@ -68,11 +86,12 @@ class DriverLogins:
         return login is not None and may_use(login, SCHEDULER_ROUTE)
 
     async def receive(self, message: Incoming) -> None:
-        """Raises DecodeError."""
+        """Handle the next message of a login, and send the answer. Raises DecodeError if it is malformed."""
         kind = message.name.removeprefix(messages.INTERNAL)
         if kind == messages.AuthenticateMessage.__name__:
             await self._begin(message)
             return
+
         session = self._sessions.get(message.receiver)
         if session is None or session.link.peer != message.sender:
             log.warning("Ignoring %s from %s: its login has ended", message.name, message.sender)
@@ -88,14 +107,17 @@ class DriverLogins:
             self._decide(message.receiver, session, answer.data)
 
     async def _begin(self, message: Incoming) -> None:
+        """Start a login: connect back to the driver, and send it the supported mechanisms."""
         asked = await read_as(messages.AuthenticateMessage, message.body)
         try:
             scheduler = parse_pid(asked.pid)
         except ValueError as error:
             raise DecodeError(str(error)) from None
+
         if len(self._sessions) >= MAX_SESSIONS:
             log.warning("Ignoring the login of %s: %d others are still in progress", scheduler, MAX_SESSIONS)
             return
+
         self._count += 1
         session_id = f"crammd5-authenticator-session({self._count})"
         try:
@@ -103,8 +125,10 @@ class DriverLogins:
         except OSError as error:
             log.warning("A framework cannot log in: this master %s", error)
             return
+
         timeout = get_running_loop().call_later(LOGIN_SECONDS, self._end, session_id)
         self._sessions[session_id] = _Session(scheduler, message.peer, link, timeout)
+
         if not self._logins.is_configured:
             log.warning(
                 "Refusing the login of the framework at %s: this master has no credentials. Set --credentials, or"
@@ -116,24 +140,31 @@ class DriverLogins:
         link.send(messages.AuthenticationMechanismsMessage((MECHANISM,)))
 
     def _decide(self, session_id: str, session: _Session, answer: bytes) -> None:
+        """Check the driver's answer to the challenge, which is `principal digest`, and end the login with the
+        result.
+        """
         name, _, digest = answer.rpartition(b" ")
         principal = name.decode(errors="replace")
         known = self._logins.passwords.get(principal, ()) if self.is_framework(principal) else ()
         answers = [hmac.new(secret.encode(), session.challenge, "md5").hexdigest().encode() for secret in known]
+
         if not session.challenge or not any(hmac.compare_digest(expected, digest.lower()) for expected in answers):
             log.warning("Refusing the framework at %s: wrong secret for '%s'", session.scheduler, principal[:200])
             login = principal if self._logins.get(principal) else None
             self._audit.record(login, session.peer, "AUTHENTICATE", str(session.scheduler), "refused", proven=False)
             self._end(session_id, messages.AuthenticationFailedMessage())
             return
+
         self._principals.pop(session.scheduler, None)
         self._principals[session.scheduler] = principal, session.peer
         if len(self._principals) > MAX_REMEMBERED:
             del self._principals[next(iter(self._principals))]
+
         log.info("The framework at %s has logged in as '%s'", session.scheduler, principal)
         self._end(session_id, messages.AuthenticationCompletedMessage())
 
     def _end(self, session_id: str, last: WireMessage | None = None) -> None:
+        """Forget a login in progress and close its connection, after sending the `last` message if there is one."""
         if session := self._sessions.pop(session_id, None):
             session.timeout.cancel()
             if last is not None:
@@ -142,5 +173,5 @@ class DriverLogins:
 
 
 def challenge() -> bytes:
-    """Return a text that was never used before."""
+    """Return a new random challenge."""
     return f"<{secrets.token_hex(16)}@mesos>".encode()

@@ -1,4 +1,8 @@
-"""The messages of drivers before Mesos 0.24 as calls: each is one of them under another name."""
+"""Translates the older messages of libmesos' scheduler driver into calls of the Mesos HTTP scheduler API.
+
+Before Mesos 0.24, the driver in Apache's C++ library had a message type for each request. Each corresponds to one
+`Call`. `calls.py` looks up the translation in `CALLS`.
+"""
 
 from __future__ import annotations
 
@@ -14,6 +18,7 @@ _Type = Call.Type
 
 
 def _launch(message: messages.LaunchTasksMessage) -> Call:
+    """Return an ACCEPT call that launches the tasks, or a DECLINE call if there are none."""
     if not message.tasks:
         decline = Call.Decline(offer_ids=message.offer_ids, filters=message.filters)
         return Call(type=_Type.DECLINE, framework_id=message.framework_id, decline=decline)
@@ -53,4 +58,4 @@ CALLS: Mapping[type[WireMessage], Callable[[Any], Call]] = {
     messages.StatusUpdateAcknowledgementMessage: _acknowledge,
     messages.FrameworkToExecutorMessage: _send,
 }
-"""By the kind of the message. Newer drivers send some of them, too."""
+"""The function that translates each message type. Newer drivers still send some of these messages."""

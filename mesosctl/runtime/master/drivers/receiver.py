@@ -1,7 +1,12 @@
-"""Handles the messages of schedulers on libmesos' driver: registration, failover and calls.
+"""Handles the messages that schedulers on libmesos' driver send to the Mesos master: registration, failover and calls.
 
-A driver does not learn that its connection to the master works in one direction only, nor that a master was restarted.
-So the master answers its next call with an error, which ends the driver; its framework then starts a new one.
+The driver is the client in Apache Mesos' C++ library. Its protocol uses two one-way connections. The driver's messages
+arrive on one, and the master opens the other, the *link*, to the driver's address (`Pid`). This module checks each
+message and passes it to the master's core as a call of the HTTP scheduler API.
+
+A driver does not notice if the link breaks while its own connection still works, nor if its master restarts without
+ZooKeeper. So the master may answer its next call with an error message. An error stops a driver, and its framework can
+then start a new one.
 """
 
 from __future__ import annotations
@@ -38,6 +43,7 @@ from mesosctl.runtime.protocol.wire import WireMessage
 log = logging.getLogger(__name__)
 
 PROCESS = "master"
+"""The id in the master's address, `master@ip:port`."""
 _SENT: tuple[type[WireMessage], ...] = (
     messages.FrameworkRegisteredMessage,
     messages.FrameworkReregisteredMessage,
@@ -49,11 +55,11 @@ _SENT: tuple[type[WireMessage], ...] = (
     messages.ExitedExecutorMessage,
     messages.FrameworkErrorMessage,
 )
-"""The messages that the master sends to drivers. The codec is prepared for them before the first one."""
+"""The messages that the master sends to drivers. Their protobuf codecs are prepared before the first is needed."""
 _MAX_TELLING = 100
-"""Connections that are being opened to report an error. If there are more, drivers get no report."""
+"""The most connections that may be opening at once just to report an error. Further errors are only logged."""
 _HTTP_ONLY = frozenset({Call.Type.ACKNOWLEDGE_OPERATION_STATUS, Call.Type.RECONCILE_OPERATIONS})
-"""Calls whose answers a driver could not read."""
+"""The calls that are refused because a driver could not read their answers."""
 
 
 class Drivers:
@@ -70,9 +76,9 @@ class Drivers:
         requires_login: bool = False,
         is_alone: bool = False,
     ) -> None:
-        """`leads`: whether this master is the leader.
+        """`leads` returns whether this master is the leader.
 
-        `is_alone`: drivers do not find this master in ZooKeeper.
+        Set `is_alone` if this is the only master, which drivers do not find through ZooKeeper.
         """
         self._server = server
         self._master = server.master
@@ -86,16 +92,23 @@ class Drivers:
         self._telling: set[asyncio.Task[None]] = set()
 
     async def receive(self, message: Incoming) -> bool:
+        """Handle a message from a driver, and return whether its sender is authenticated or does not need to be."""
         await self._handle(message)
         return not self._requires_login or self._logins.principal(message) is not None
 
     async def _handle(self, message: Incoming) -> None:
+        """Decode a message and handle it as a login step, a registration, a deactivation or a call.
+
+        A message that is malformed or refused is logged and ignored, because the protocol has no way to answer it.
+        """
         if not self._leads():
             log.warning("Ignoring %s from %s: this master is not the leader", message.name, message.sender)
             return
+
         self._server.guard()
         for kind in _SENT:
             await prepare(kind, MediaType.PROTOBUF)
+
         try:
             if self._logins.handles(message):
                 await self._logins.receive(message)
@@ -115,33 +128,47 @@ class Drivers:
             log.warning("Ignoring %s from %s: %s", message.name, message.sender, text)
 
     async def _subscribe(self, message: Incoming, call: Call, *, force: bool) -> None:
-        assert call.subscribe  # the call is complete
+        """Handle a driver's registration: check its credentials and the limits, and then connect to it.
+
+        A driver that fails the checks gets an error message.
+        """
+        # Every SUBSCRIBE call that is built for a driver has this field.
+        assert call.subscribe
         info, sender = call.subscribe.framework_info, message.sender
+
         present = self._present(sender)
         if present and call.framework_id is None:
-            present.greet(again=False)  # the driver repeats its request until it is answered
+            # The driver repeats its request until it gets an answer, so only answer it again.
+            present.greet(again=False)
             return
         if present and present.framework_id != call.framework_id:
             log.warning("Ignoring framework '%s' at %s: another framework is registered there", info.name, sender)
             return
+
         principal = self._logins.principal(message)
         if self._requires_login and principal is None:
             self._audit.record(None, message.peer, "SUBSCRIBE", info.name, "refused")
             self._tell(message, info, "Framework is not authenticated")
             return
+
         try:
             check_limits(call, self._master.state.options.limits)
             call = with_principal(call, principal)
         except Refusal as refusal:
             self._tell(message, info, refusal.text)
             return
+
         if await self._admits(message, call):
             await self._connect(message, call, info, principal, force=force)
 
     async def _connect(
         self, message: Incoming, call: Call, info: FrameworkInfo, principal: str | None, *, force: bool
     ) -> None:
-        """Open the connection to a driver whose subscription is admitted, and subscribe it."""
+        """Open the link to a driver whose registration has passed the checks, and subscribe its framework.
+
+        A framework that belongs to another scheduler is taken over only with `force`. Without it, the driver gets an
+        error.
+        """
         sender = message.sender
         stream_id = str(uuid.uuid4())
         try:
@@ -149,6 +176,7 @@ class Drivers:
         except OSError as error:
             log.warning("Refusing framework '%s': this master %s", info.name, error)
             return
+
         known = self._master.state.frameworks.get(call.framework_id.value) if call.framework_id else None
         is_same = known is not None and known.pid == str(sender)
         if known and not (known.recovered or is_same or force):
@@ -159,50 +187,65 @@ class Drivers:
         stream = DriverStream(stream_id, link, self._master.state.options.info, again=is_same and not force)
         self._server.schedulers[stream_id] = self._streams[sender] = stream
         self._master.subscribe(stream_id, call, str(sender))
+
         self._audit.record(principal, message.peer, "SUBSCRIBE", info.name, "done" if link.is_open else "refused")
         if principal:
             self._end_when_revoked(link, info.name, principal)
 
     def _end_when_revoked(self, link: Link, framework: str, principal: str) -> None:
+        """Check every `WATCH_SECONDS` that the principal may still run frameworks, and stop the driver once it may
+        not.
+        """
         if link.is_open and self._logins.is_framework(principal):
             asyncio.get_running_loop().call_later(WATCH_SECONDS, self._end_when_revoked, link, framework, principal)
         elif link.is_open:
             self._fail(link, framework, f"The login '{principal}' was revoked")
 
     async def _call(self, message: Incoming, call: Call) -> None:
+        """Check a driver's call other than SUBSCRIBE, and pass it to the master's core. Raises Refusal if it is
+        invalid.
+        """
         check_call(call)
         check_limits(call, self._master.state.options.limits)
         if call.type in _HTTP_ONLY:
             raise Refusal(501, f"{call.type} is only supported over HTTP")
+
         if not await self._admits(message, call):
             return
+
         is_last = call.type is Call.Type.TEARDOWN
         if not is_last and await self._is_lost(message, call.framework_id):
             return
+
         if framework := self._framework(message, call.framework_id, is_last=is_last):
             try:
                 self._master.call(framework, call)
                 if is_last:
                     self._audit.record(self._logins.principal(message), message.peer, "TEARDOWN", framework.id, "done")
             except Refusal as refusal:
+                # An invalid UPDATE_FRAMEWORK stops the driver. Other refusals are only logged.
                 if call.type is not Call.Type.UPDATE_FRAMEWORK:
                     raise
                 self._tell(message, framework.info, refusal.text)
 
     async def _is_lost(self, message: Incoming, framework_id: FrameworkID | None) -> bool:
-        """Help a driver that does not know that its master was restarted, which it notices only with ZooKeeper.
+        """Handle a call for a framework that may have been removed, or lost in a restart that its driver did not
+        notice.
 
-        Its framework is subscribed again if agents have reported it. If it is gone, the driver gets an error, and this
-        returns True.
+        A driver notices a restart of the master only through ZooKeeper. If agents have reported its framework to this
+        master, the framework is subscribed again. If the framework is gone, the driver gets an error. Return True in
+        that case, so that the call is dropped.
         """
         state = self._master.state
         known = framework_id.value if framework_id else ""
         framework = state.frameworks.get(known)
+
         if framework and framework.recovered:
             if not self._requires_login or self._logins.principal(message):
                 again = Call(framework_id, Call.Type.SUBSCRIBE, subscribe=Call.Subscribe(framework.info))
                 await self._subscribe(message, again, force=False)
             return False
+
         removed = state.completed.get(known)
         if removed and removed.pid == str(message.sender):
             self._tell(message, removed.info, "Framework has been removed")
@@ -215,20 +258,23 @@ class Drivers:
     def _framework(
         self, message: Incoming, framework_id: FrameworkID | None, *, is_last: bool = False
     ) -> Framework | None:
-        """Return the framework whose scheduler has sent a message. Raises Refusal if there is none.
+        """Return the framework with this id, after checking that the message comes from its scheduler.
 
-        None: its scheduler does not know that it was disconnected, and gets an error. `is_last`: the driver may have
-        closed its connections since it sent the message.
+        Raises Refusal if it does not, or if the framework is unknown. If the scheduler has been disconnected without
+        knowing it, send it an error and return None. Set `is_last` for a TEARDOWN, which needs no open link because the
+        driver may have closed its connections since sending it.
         """
         framework = self._master.state.frameworks.get(framework_id.value if framework_id else "")
         if framework is None:
             raise Refusal(400, "Framework cannot be found")
+
         principal = self._logins.principal(message)
         if self._requires_login and (principal is None or principal != framework.info.principal):
             self._audit.record(principal, message.peer, message.name, framework.id, "refused")
             raise Refusal(401, "The sender has not logged in")
         if framework.pid != str(message.sender) and not (is_last and framework.recovered):
             raise Refusal(400, f"The sender is not the scheduler of framework {framework.id}")
+
         stream = self._present(message.sender)
         if is_last or (stream and stream.id == framework.stream):
             return framework
@@ -236,7 +282,10 @@ class Drivers:
         return None
 
     async def _admits(self, message: Incoming, call: Call) -> bool:
-        """Wait for the turn of a call if there are rate limits. If too many are waiting, the driver is ended."""
+        """Wait until the rate limits allow a call, and return True.
+
+        If too many calls are waiting, send the driver an error, which stops it, and return False.
+        """
         try:
             if delay := self._master.delay(call):
                 await asyncio.sleep(delay)
@@ -247,7 +296,9 @@ class Drivers:
         return True
 
     def _tell(self, message: Incoming, info: FrameworkInfo, error: str) -> None:
-        """Send an error to a driver that has no link. It ends the driver."""
+        """Open a new connection to a message's sender in the background, and send it an error, which stops the
+        driver.
+        """
         if len(self._telling) >= _MAX_TELLING:
             log.warning("Refusing framework '%s' at %s: %s", info.name, message.sender, error)
             return
@@ -268,7 +319,7 @@ class Drivers:
         link.close()
 
     def _present(self, sender: Pid) -> DriverStream | None:
-        """Return the stream of a driver that is registered."""
+        """Return the stream of the driver at this address if it is registered and its link is open, or else None."""
         stream = self._streams.get(sender)
         return stream if stream and stream.framework_id and stream.link.is_open else None
 

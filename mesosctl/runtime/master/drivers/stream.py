@@ -1,4 +1,9 @@
-"""The connection to a scheduler on libmesos' driver."""
+"""Sends the Mesos master's events to one scheduler that uses libmesos' driver instead of the HTTP API.
+
+The driver is the client in Apache Mesos' C++ library, and the *link* is the master's connection to it. `DriverStream`
+has the same methods as the event stream of an HTTP scheduler (`server.SchedulerStream`), so the master's core treats
+both alike.
+"""
 
 from __future__ import annotations
 
@@ -13,10 +18,10 @@ from mesosctl.runtime.protocol.scheduler import Event
 
 
 class DriverStream:
-    """Sends the events of one subscription over a link."""
+    """Translates the events of one subscription into the driver's messages, and sends them over a link."""
 
     def __init__(self, stream_id: str, link: Link, master: MasterInfo, *, again: bool) -> None:
-        """`again`: the driver knows that it was registered."""
+        """Set `again` if the driver knows that it was registered before, and so expects to hear "reregistered"."""
         self.id = stream_id
         self.link = link
         self.framework_id: FrameworkID | None = None
@@ -31,12 +36,15 @@ class DriverStream:
         self.link.send(greeting(self.framework_id, self._master, again=again))
 
     def replace(self, offer_ids: Iterable[str]) -> None:
-        """Rescind these offers, and say nothing more: the driver has subscribed again, over another link."""
+        """Rescind these offers and ignore all later events, because the driver has subscribed again over another
+        link.
+        """
         for offer_id in offer_ids:
             self.link.send(RescindResourceOfferMessage(offer_id=OfferID(offer_id)))
         self._is_replaced = True
 
     def tell(self, event: Event) -> None:
+        """Send an event to the driver, unless drivers have no message for it."""
         if self._is_replaced:
             return
         if event.subscribed:

@@ -1,4 +1,9 @@
-"""Answers calls that drain, deactivate or reactivate an agent, or mark it gone."""
+"""Answers the calls of the Mesos master's operator API that drain, deactivate or reactivate an agent, or mark it gone.
+
+`api.py` looks up the function for a call in `FUNCTIONS`, after checking that the call has its arguments. Each function
+checks the caller's permission and commits the change that `master/draining.py` prepares. Awaiting its result gives the
+HTTP status once the change is durable.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +16,7 @@ from mesosctl.runtime.protocol.master import Call
 
 
 def drain(context: MasterContext, call: Call) -> Awaitable[int]:
+    """Stop offering an agent and kill its tasks, with their grace period cut to the call's maximum."""
     given = call.drain_agent
     assert given  # the call is complete
     context.permit.require("drain_agents")
@@ -21,6 +27,7 @@ def drain(context: MasterContext, call: Call) -> Awaitable[int]:
 
 
 def deactivate(context: MasterContext, call: Call) -> Awaitable[int]:
+    """Stop offering an agent, but leave its tasks running."""
     given = call.deactivate_agent
     assert given  # the call is complete
     context.permit.require("deactivate_agents")
@@ -28,6 +35,7 @@ def deactivate(context: MasterContext, call: Call) -> Awaitable[int]:
 
 
 def reactivate(context: MasterContext, call: Call) -> Awaitable[int]:
+    """Offer a deactivated or drained agent again."""
     given = call.reactivate_agent
     assert given  # the call is complete
     context.permit.require("reactivate_agents")
@@ -35,6 +43,7 @@ def reactivate(context: MasterContext, call: Call) -> Awaitable[int]:
 
 
 def mark_gone(context: MasterContext, call: Call) -> Awaitable[int]:
+    """Remove an agent that will never come back, and report its tasks as gone."""
     given = call.mark_agent_gone
     assert given  # the call is complete
     context.permit.require("mark_agents_gone")

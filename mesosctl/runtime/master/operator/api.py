@@ -1,6 +1,6 @@
-"""Serves POST `/api/v1`: reads a call, runs the function for its type, and writes the answer.
+"""Serves `POST /api/v1`, the Mesos master's operator API: reads a call, runs its function, and writes the answer.
 
-Status codes and messages are those of Apache Mesos (src/master/http.cpp, src/master/validation.cpp).
+Status codes and error messages are those of Apache Mesos (src/master/http.cpp, src/master/validation.cpp).
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ FUNCTIONS: Mapping[Call.Type, Function] = {
     **maintenance.FUNCTIONS,
     **agents.FUNCTIONS,
 }
-"""The function for each type of call. Each module of this package has a table `FUNCTIONS` with its part."""
+"""The function that answers each type of call, collected from the modules of this package."""
 
 
 class MasterOperatorApi:
@@ -42,14 +42,21 @@ class MasterOperatorApi:
         return [web.post("/api/v1", self.handle)]
 
     async def handle(self, request: web.Request) -> web.StreamResponse:
+        """Decode, authorize and validate an operator's call, and answer it.
+
+        SUBSCRIBE is answered with a stream of events that lasts until the client disconnects.
+        """
         media = request_media(request.headers.get(hdrs.CONTENT_TYPE))
         call = await read_message(request, Call, media)
         admit_call(request, call, call.type)
         if problem := problem_of_call(call, call.type):
             raise Refusal(400, f"Failed to validate master::Call: {problem}")
+
         accepted = response_media(request.headers.get(hdrs.ACCEPT))
         context = self._context.of(permit_of(request))
+        # `read_body` runs the check in a thread if the body is large.
         await read_body(request, lambda _: check_limits(call, context.master.state.options.limits))
+
         if call.type is Call.Type.SUBSCRIBE:
             return await context.subscribers.serve(request, accepted, partial(reads.whole, context), context.permit)
         function = FUNCTIONS.get(call.type) if call.type else None

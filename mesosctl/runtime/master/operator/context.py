@@ -1,4 +1,8 @@
-"""Arguments and results of the functions that answer operators' calls."""
+"""Defines what the functions that answer the calls of the Mesos master's operator API receive and return.
+
+Each such function gets a `MasterContext` and the call. Those that change durable state do so through
+`MasterContext.commit`.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,7 @@ from mesosctl.runtime.protocol.master import Call, Response
 
 @dataclass(frozen=True)
 class MasterContext:
-    """The master and its surroundings, and what the caller may do."""
+    """The master, the services that operator calls need, and the permissions of the caller."""
 
     master: Master
     flags: Mapping[str, str]
@@ -32,7 +36,7 @@ class MasterContext:
     permit: Permit = ANYTHING
     """What the caller may do."""
     changes: asyncio.Lock = field(default_factory=asyncio.Lock)
-    """Held by `commit`."""
+    """Held during `commit`, and shared by the contexts of all requests."""
 
     @property
     def visible(self) -> State:
@@ -40,14 +44,14 @@ class MasterContext:
         return visible(self.master.state, self.permit)
 
     def of(self, permit: Permit) -> MasterContext:
-        """Return the context of one request."""
+        """Return a copy of this context for one request, with its caller's permissions."""
         return replace(self, permit=permit)
 
     async def commit(self, decide: Callable[[], RegistryChange]) -> int:
-        """Make a change, wait until it is durable and in effect, and return the status of the answer.
+        """Commit the change that `decide` returns, wait until it is durable and in effect, and return HTTP status 200.
 
-        Changes are made one at a time, so that `decide` sees the result of those before. A change is completed even if
-        its client disconnects.
+        Changes are made one at a time, so that `decide` sees the result of the earlier ones. A change is completed even
+        if its client disconnects.
         """
         async with self.changes:
             done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -57,6 +61,9 @@ class MasterContext:
 
 
 Answer = Response | int
-"""A message, or the status (200, 202) of an empty answer."""
+"""A response message, or the HTTP status (200 or 202) of an empty response."""
 Function = Callable[[MasterContext, Call], Answer | Awaitable[Answer]]
-"""Gets a call whose own field is set, unless its type has none. Raises Refusal."""
+"""A function that answers a call, or raises Refusal.
+
+If the call's type has a field for its arguments, `api.py` has checked that it is set.
+"""

@@ -1,4 +1,9 @@
-"""Answers calls about maintenance."""
+"""Answers the calls of the Mesos master's operator API that read or change the maintenance schedule.
+
+`api.py` looks up the function for a call in `FUNCTIONS`. The helpers that take plain arguments instead of a call also
+serve the older endpoints (`older.py`). All of them check the caller's permission, and leave the work to
+`master/maintenance.py`. Awaiting the result of a change gives the HTTP status once the change is durable.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +24,7 @@ def get_schedule(context: MasterContext, call: Call) -> Response:
 
 
 def visible_schedule(context: MasterContext) -> Schedule:
+    """Return the maintenance schedule, or an empty one if the caller may not see it."""
     return context.master.maintenance.schedule() if context.permit.allows("get_maintenance_schedules") else Schedule()
 
 
@@ -28,13 +34,15 @@ def get_status(context: MasterContext, call: Call) -> Response:
 
 
 def visible_status(context: MasterContext) -> ClusterStatus:
+    """Return the draining and the down machines, or an empty status if the caller may not see them."""
     allowed = context.permit.allows("get_maintenance_statuses")
     return context.master.maintenance.status() if allowed else ClusterStatus()
 
 
 def update_schedule(context: MasterContext, call: Call) -> Awaitable[int]:
     given = call.update_maintenance_schedule
-    assert given  # the call is complete
+    # `api.py` has checked this.
+    assert given
     return update(context, given.schedule)
 
 
@@ -48,6 +56,7 @@ def start(context: MasterContext, call: Call) -> Awaitable[int]:
 
 
 def start_machines(context: MasterContext, machines: tuple[MachineID, ...]) -> Awaitable[int]:
+    """Start the maintenance of machines: take them down and remove their agents."""
     context.permit.require("start_maintenances")
     return context.commit(partial(context.master.maintenance.start, machines))
 
@@ -57,6 +66,7 @@ def stop(context: MasterContext, call: Call) -> Awaitable[int]:
 
 
 def stop_machines(context: MasterContext, machines: tuple[MachineID, ...]) -> Awaitable[int]:
+    """End the maintenance of machines: let their agents register again, and remove the machines from the schedule."""
     context.permit.require("stop_maintenances")
     return context.commit(partial(context.master.maintenance.stop, machines))
 

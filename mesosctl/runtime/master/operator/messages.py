@@ -1,4 +1,9 @@
-"""Turns the records of the master into messages of the operator API."""
+"""Converts the Mesos master's records of tasks, executors, agents and frameworks into messages of the operator API.
+
+`reads.py` uses them for responses, and `subscribers.py` for events. Reservations have two formats: an old, *simple* one
+with a single `role`, and the *refined* one with a list of reservations. Frameworks may use either, but operators never
+get the simple format alone.
+"""
 
 from __future__ import annotations
 
@@ -34,6 +39,7 @@ def task_message(task: MasterTask) -> wire.Task:
 
 
 def executor_message(executor: MasterExecutor) -> Response.GetExecutors.Executor:
+    """Return the message for an executor, with its secret values hidden."""
     info = redacted(executor.info)
     if _is_simple(info.resources):
         info = msgspec.structs.replace(info, resources=executor.resources.messages())
@@ -59,6 +65,7 @@ def agent_message(agent: RegisteredAgent) -> Response.GetAgents.Agent:
 
 
 def framework_message(framework: Framework, state: State) -> Response.GetFrameworks.Framework:
+    """Return the full message for a framework, including its offers, inverse offers and resources."""
     held = framework.offers.values()
     return Response.GetFrameworks.Framework(
         framework_info=framework.info,
@@ -81,7 +88,10 @@ def framework_message(framework: Framework, state: State) -> Response.GetFramewo
 
 
 def _offer_message(framework: Framework, offered: tuple[MasterOffer, RegisteredAgent]) -> offers.Offer:
-    """Make the message of an offer. Unlike frameworks, operators always see allocations and refined reservations."""
+    """Return the message for an offer as operators see it.
+
+    Unlike frameworks, they always get the role to which it is allocated, and refined reservations.
+    """
     offer, agent = offered
     return msgspec.structs.replace(
         offer_message(offer, framework, agent),
@@ -91,7 +101,7 @@ def _offer_message(framework: Framework, offered: tuple[MasterOffer, RegisteredA
 
 
 def changed_framework_message(framework: Framework) -> Response.GetFrameworks.Framework:
-    """Make the message of a framework in an event."""
+    """Return the message for a framework in an event, which leaves out its offers and resources."""
     return Response.GetFrameworks.Framework(
         framework_info=framework.info,
         active=framework.active,
@@ -104,7 +114,7 @@ def changed_framework_message(framework: Framework) -> Response.GetFrameworks.Fr
 
 
 def _is_simple(resources: Iterable[Resource]) -> bool:
-    """Check for the format of frameworks without refined reservations, which operators never see."""
+    """Check whether resources use the simple format for reservations, and so must be converted for operators."""
     return any(resource.role is not None for resource in resources)
 
 

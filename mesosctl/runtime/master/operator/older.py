@@ -1,6 +1,8 @@
-"""Serves the older endpoints that make changes: `/quota`, `/weights`, `/reserve`, `/teardown` and others.
+"""Serves the Mesos master's endpoints that predate the operator API: `/quota`, `/weights`, `/reserve` and others.
 
-Some take JSON, some a form with JSON values. They use the functions that answer the corresponding calls.
+Some take a JSON body, and some a URL-encoded form whose values are JSON. Each handler parses its request, and then uses
+the same function as the corresponding call of `POST /api/v1`. Handlers that make a change return the HTTP status of an
+empty response. The routes of `/set-aside` are listed here too.
 """
 
 from __future__ import annotations
@@ -39,6 +41,8 @@ Form = Mapping[str, str]
 
 
 def routes(context: MasterContext) -> list[web.RouteDef]:
+    """Return the routes. Each handler gets a context with the permissions of its request's caller."""
+
     def get(path: str, read: Callable[[MasterContext], object]) -> web.RouteDef:
         async def handle(request: web.Request) -> web.StreamResponse:
             return json_response(request, read(context.of(permit_of(request))))
@@ -91,7 +95,11 @@ async def _update_weights(context: MasterContext, request: web.Request) -> int:
 
 
 async def _json(request: web.Request, convert: Callable[[object], T], unreadable: str, invalid: str) -> T:
-    """Read the body. Raises Refusal (400) with one of the two messages, in which `{}` stands for the body."""
+    """Parse a request's JSON body, and return the result of `convert` for it.
+
+    Raises Refusal (400) with the message `unreadable` if the body is not JSON, or with `invalid` if `convert` fails. In
+    both messages, `{}` stands for the body.
+    """
 
     def read(body: bytes) -> T:
         words = unreadable
@@ -106,7 +114,7 @@ async def _json(request: web.Request, convert: Callable[[object], T], unreadable
 
 
 def _audited(request: web.Request, given: T) -> T:
-    """Add what the body is about to the audit line."""
+    """Add the ids, roles and hosts in a request's parsed `arguments` to its audit log entry, and return `arguments`."""
     describe(request, target=f"{request.path} {audit_object(given)}".strip())
     return given
 
@@ -119,6 +127,7 @@ async def _update_schedule(context: MasterContext, request: web.Request) -> int:
 async def _machines(
     act: Callable[[MasterContext, tuple[MachineID, ...]], Awaitable[int]], context: MasterContext, request: web.Request
 ) -> int:
+    """Read a JSON list of machines from the request, and take them down or bring them up with `act`."""
     return await act(
         context, _audited(request, await read_body(request, lambda body: messages(MachineID, parse(body))))
     )
@@ -130,6 +139,8 @@ async def _teardown(context: MasterContext, request: web.Request) -> int:
 
 
 async def _operation(make: Callable[[Form], Offer.Operation], context: MasterContext, request: web.Request) -> int:
+    """Perform the operation that `make` builds from the request's form, on the agent in its field `slaveId`."""
+
     def read(body: bytes) -> tuple[AgentID, Offer.Operation]:
         form = _form(body)
         agent_id, operation = AgentID(_value(form, "slaveId")), make(form)
@@ -168,6 +179,9 @@ def _value(form: Form, name: str) -> str:
 
 
 def _resources(form: Form, name: str) -> tuple[Resource, ...]:
+    """Return the resources in a form field that holds a JSON array. Raises Refusal (400) if it is missing or
+    invalid.
+    """
     try:
         return messages(Resource, parse(_value(form, name).encode()))
     except DecodeError as error:

@@ -1,4 +1,10 @@
-"""Answers calls about quota and weights."""
+"""Answers the calls of the Mesos master's operator API that read or change the quota and the weights of roles.
+
+`api.py` looks up the function for a call in `FUNCTIONS`. The helpers that take plain arguments instead of a call also
+serve the older endpoints (`older.py`). All of them check the caller's permission, and leave the work to
+`master/quota.py` and `master/weights.py`. Awaiting the result of a change gives the HTTP status once the change is
+durable.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +22,7 @@ def get_quota(context: MasterContext, call: Call) -> Response:
 
 
 def visible_quotas(context: MasterContext) -> QuotaStatus:
+    """Return the quota of the roles that the caller may see."""
     status = context.master.quotas.status()
 
     def allowed(each: QuotaInfo | QuotaConfig) -> bool:
@@ -31,7 +38,8 @@ def update_quota(context: MasterContext, call: Call) -> Awaitable[int]:
 
 
 def set_quota(context: MasterContext, call: Call) -> Awaitable[int]:
-    assert call.set_quota  # the call is complete
+    # `api.py` has checked this.
+    assert call.set_quota
     return set_one(context, call.set_quota.quota_request)
 
 
@@ -41,18 +49,19 @@ def set_one(context: MasterContext, request: QuotaRequest) -> Awaitable[int]:
 
 
 def remove_quota(context: MasterContext, call: Call) -> Awaitable[int]:
-    assert call.remove_quota  # the call is complete
+    # `api.py` has checked this.
+    assert call.remove_quota
     return remove_one(context, call.remove_quota.role)
 
 
 def remove_one(context: MasterContext, role: str, path: str | None = None) -> Awaitable[int]:
-    """Remove the quota of a role. `path`: that of the older endpoint, if it was used."""
+    """Remove the quota of a role. The older endpoint passes its `path`, which appears in error messages."""
     context.permit.require("update_quotas", [role])
     return context.commit(partial(context.master.quotas.remove, role, path))
 
 
 def get_weights(context: MasterContext, call: Call) -> Response:
-    """The answer has no field `get_weights` if there are no weights."""
+    """Answer GET_WEIGHTS. If there are no weights to show, the response leaves out its field `get_weights`."""
     infos = visible_weights(context)
     return Response(type=Response.Type.GET_WEIGHTS, get_weights=Response.GetWeights(infos) if infos else None)
 

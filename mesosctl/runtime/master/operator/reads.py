@@ -1,4 +1,9 @@
-"""Answers calls that read the state of a master, GET_STATE, GET_TASKS and so on, and TEARDOWN."""
+"""Answers the calls of the Mesos master's operator API that read its state, such as GET_STATE, and also TEARDOWN.
+
+`api.py` looks up the function for a call in `FUNCTIONS`. Responses are built from `context.visible`, the part of the
+state that the caller may see. Long lists are made with `listed`, which builds their entries only when the response is
+encoded.
+"""
 
 from __future__ import annotations
 
@@ -39,6 +44,7 @@ def get_state(context: MasterContext, call: Call) -> Response:
 
 
 def get_roles(context: MasterContext, call: Call) -> Response:
+    """Answer GET_ROLES with the weight, frameworks and resources of each role that the caller may see."""
     roles = tuple(
         Role(
             name=role.name,
@@ -59,17 +65,22 @@ def get_master(context: MasterContext, call: Call) -> Response:
 
 
 def get_operations(context: MasterContext, call: Call) -> Response:
-    """List the operations whose status is not acknowledged. Others do not exist: they finish at once."""
+    """Answer GET_OPERATIONS with the operations whose status has not been acknowledged.
+
+    The master knows no others, because every operation finishes at once.
+    """
     operations = CommonResponse.GetOperations(context.master.operations.all())
     return Response(type=_Type.GET_OPERATIONS, get_operations=operations)
 
 
 def teardown(context: MasterContext, call: Call) -> int:
-    assert call.teardown is not None  # the call is complete
+    # `api.py` has checked this.
+    assert call.teardown is not None
     return end_framework(context, call.teardown.framework_id.value)
 
 
 def end_framework(context: MasterContext, framework_id: str) -> int:
+    """Remove a framework and kill its tasks, if the caller may do so, and return the HTTP status."""
     if framework := context.master.state.frameworks.get(framework_id):
         context.permit.require("teardown_frameworks", [framework.info.principal or ""])
     context.master.teardown(framework_id)
@@ -77,6 +88,7 @@ def end_framework(context: MasterContext, framework_id: str) -> int:
 
 
 def whole(context: MasterContext) -> Response.GetState:
+    """Return all the tasks, executors, frameworks and agents that the caller may see."""
     state = context.visible
     return Response.GetState(
         get_tasks=tasks(state),
@@ -106,6 +118,7 @@ def executors(state: State) -> Response.GetExecutors:
 
 
 def tasks(state: State) -> Response.GetTasks:
+    """Return the running and unreachable tasks, and the completed tasks of both current and removed frameworks."""
     living = state.frameworks.values()
     everyone = (*living, *state.completed.values())
     return Response.GetTasks(
@@ -118,6 +131,7 @@ def tasks(state: State) -> Response.GetTasks:
 
 
 def _scalars(resources: Resources) -> tuple[Resource, ...]:
+    """Return one plain scalar resource for each name, with the total amount."""
     amounts = sorted(resources.quantities().floats().items())
     return tuple(Resource(name=name, type=Value.Type.SCALAR, scalar=Value.Scalar(amount)) for name, amount in amounts)
 

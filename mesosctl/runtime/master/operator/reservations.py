@@ -1,4 +1,9 @@
-"""Answers calls that make or remove reservations and persistent volumes on an agent."""
+"""Answers the calls of the Mesos master's operator API that change reservations and persistent volumes on an agent.
+
+`api.py` looks up the function for a call in `FUNCTIONS`, after checking that the call has its arguments. Each function
+turns its call into the offer operation that a framework would use for the same purpose, and passes that to
+`perform_operation`.
+"""
 
 from __future__ import annotations
 
@@ -60,6 +65,11 @@ def shrink_volume(context: MasterContext, call: Call) -> int:
 
 
 def perform(context: MasterContext, agent_id: AgentID, operation: Offer.Operation) -> int:
+    """Perform an operation on an agent, and return the HTTP status.
+
+    Raises Refusal if the caller lacks a permission, if new reservations or volumes name a principal other than the
+    caller's, or if the operation is not possible.
+    """
     for action, value in needed(operation):
         context.permit.require(action, [value])
     if problem := problem_of_maker(operation, context.permit.principal):

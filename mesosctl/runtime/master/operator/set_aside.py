@@ -1,4 +1,8 @@
-"""`/set-aside`: the records of the registry that the master cannot read. `DELETE` with `?record=` removes one."""
+"""Serves the Mesos master's `/set-aside`, which lists and deletes the stored records that the master cannot read.
+
+When a new leader cannot decode a record of the registry, its durable storage, it *sets the record aside*: it ignores
+the record but keeps it. GET lists such records, and DELETE with `?record=ID` removes one. The routes are in `older.py`.
+"""
 
 from __future__ import annotations
 
@@ -15,6 +19,9 @@ def unreadable_records(context: MasterContext) -> object:
 
 
 async def delete_record(context: MasterContext, request: web.Request) -> int:
+    """Delete the unreadable record that the query names, and return the HTTP status. Raises Refusal (404) if
+    unknown.
+    """
     key = request.query.get("record", "")
 
     def decide() -> RegistryChange:

@@ -1,4 +1,8 @@
-"""Serves SUBSCRIBE: an operator gets the whole state, then every change."""
+"""Serves the SUBSCRIBE call of the Mesos master's operator API: a client gets the whole state, and then every change.
+
+The master's core reports changes of tasks, agents and frameworks to `Subscribers.on_change`. Each subscriber gets only
+the events that its `Permit` allows it to see, as JSON or protobuf, on an HTTP response that stays open.
+"""
 
 from __future__ import annotations
 
@@ -35,6 +39,8 @@ _HEARTBEAT = Event(type=_Type.HEARTBEAT)
 
 
 class Subscriber(NamedTuple):
+    """A subscribed client: its open response, the format that it accepts, and its permissions."""
+
     stream: RecordStream
     media: MediaType
     permit: Permit
@@ -44,8 +50,10 @@ class Subscriber(NamedTuple):
 
 
 class Subscribers:
+    """The clients that are subscribed to the master's events."""
+
     def __init__(self, state: State, maximum: int) -> None:
-        """`maximum`: if there are more subscribers, the oldest are disconnected."""
+        """If there are more than `maximum` subscribers, the oldest are disconnected."""
         self._state = state
         self._clock = state.clock
         self._heartbeat_interval = state.options.heartbeat_interval
@@ -56,6 +64,7 @@ class Subscribers:
         return len(self._all)
 
     def changed(self, change: Change) -> None:
+        """Send the event for a change to the subscribers that may see it."""
         told = [subscriber for subscriber in self._all if sees(self._state, subscriber.permit, change)]
         if told:
             _send(told, event_of(change))
@@ -63,12 +72,14 @@ class Subscribers:
     async def serve(
         self, request: web.Request, media: MediaType, whole: Callable[[], Response.GetState], permit: Permit
     ) -> web.StreamResponse:
-        """Answer with events until the client disconnects.
+        """Subscribe a client, and send it events until it disconnects.
 
-        `whole` returns the current state. It is written in pieces; changes in the meantime follow it.
+        The first event contains the current state, which `whole` returns. That event may be large, so it is written in
+        pieces, and the changes that happen in the meantime follow it.
         """
         subscriber = Subscriber(RecordStream(), media, permit)
 
+        # Reading the state and adding the subscriber happen in one step, so that no change is missed.
         def begin() -> Event:
             subscribed = Event.Subscribed(
                 get_state=shown_to(permit, whole()), heartbeat_interval_seconds=self._heartbeat_interval
@@ -94,12 +105,14 @@ class Subscribers:
             subscriber.stream.close()
 
     def _beat(self, subscriber: Subscriber) -> None:
+        """Send a heartbeat and schedule the next one, until the subscriber's stream is closed."""
         if not subscriber.stream.closed:
             subscriber.send(_HEARTBEAT)
             self._clock.after(self._heartbeat_interval, lambda: self._beat(subscriber))
 
 
 def _send(subscribers: Iterable[Subscriber], event: Event) -> None:
+    """Send an event to subscribers. It is encoded only once for each format and level of redaction."""
     encoded: dict[tuple[MediaType, bool], bytes] = {}
     for subscriber in subscribers:
         form = subscriber.media, subscriber.permit.is_limited
@@ -109,6 +122,7 @@ def _send(subscribers: Iterable[Subscriber], event: Event) -> None:
 
 
 def event_of(change: Change) -> Event:
+    """Return the operator API's event for a change in the master's state."""
     match change:
         case TaskAdded(task):
             return Event(type=_Type.TASK_ADDED, task_added=Event.TaskAdded(task_message(task)))
