@@ -60,13 +60,13 @@ async def _read_call(body: bytes) -> DriverSubscription | Call:
     head = await read_as(messages.SubscribeCall, body)
     if head.type is not Call.Type.SUBSCRIBE or head.subscribe is None:
         return await read_as(Call, body)
-    wanted = head.subscribe
-    subscribe = Call.Subscribe(wanted.framework_info, wanted.suppressed_roles, wanted.offer_constraints)
-    return _subscription(subscribe, force=bool(wanted.force))
+    arguments = head.subscribe
+    subscribe = Call.Subscribe(arguments.framework_info, arguments.suppressed_roles, arguments.offer_constraints)
+    return _subscription(subscribe, force=bool(arguments.force))
 
 
 def _subscription(subscribe: Call.Subscribe, *, force: bool) -> DriverSubscription:
     """Wrap a registration in a SUBSCRIBE call. If the framework has an id from an earlier one, the call carries it."""
-    known = subscribe.framework_info.id
-    framework_id = known if known and known.value else None
+    previous_id = subscribe.framework_info.id
+    framework_id = previous_id if previous_id and previous_id.value else None
     return DriverSubscription(Call(type=Call.Type.SUBSCRIBE, framework_id=framework_id, subscribe=subscribe), force)

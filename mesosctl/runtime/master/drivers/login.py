@@ -108,9 +108,9 @@ class DriverLogins:
 
     async def _begin(self, message: Incoming) -> None:
         """Start a login: connect back to the driver, and send it the supported mechanisms."""
-        asked = await read_as(messages.AuthenticateMessage, message.body)
+        request = await read_as(messages.AuthenticateMessage, message.body)
         try:
-            scheduler = parse_pid(asked.pid)
+            scheduler = parse_pid(request.pid)
         except ValueError as error:
             raise DecodeError(str(error)) from None
 
@@ -145,10 +145,14 @@ class DriverLogins:
         """
         name, _, digest = answer.rpartition(b" ")
         principal = name.decode(errors="replace")
-        known = self._logins.passwords.get(principal, ()) if self.is_framework(principal) else ()
-        answers = [hmac.new(secret.encode(), session.challenge, "md5").hexdigest().encode() for secret in known]
+        passwords = self._logins.passwords.get(principal, ()) if self.is_framework(principal) else ()
+        valid_digests = [
+            hmac.new(secret.encode(), session.challenge, "md5").hexdigest().encode() for secret in passwords
+        ]
 
-        if not session.challenge or not any(hmac.compare_digest(expected, digest.lower()) for expected in answers):
+        if not session.challenge or not any(
+            hmac.compare_digest(expected, digest.lower()) for expected in valid_digests
+        ):
             log.warning("Refusing the framework at %s: wrong secret for '%s'", session.scheduler, principal[:200])
             login = principal if self._logins.get(principal) else None
             self._audit.record(login, session.peer, "AUTHENTICATE", str(session.scheduler), "refused", proven=False)

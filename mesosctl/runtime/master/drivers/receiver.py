@@ -116,8 +116,8 @@ class Drivers:
             match await read(message.name, message.body):
                 case DriverSubscription(call, force):
                     await self._subscribe(message, call, force=force)
-                case messages.DeactivateFrameworkMessage(framework_id=aborted):
-                    if framework := self._framework(message, aborted):
+                case messages.DeactivateFrameworkMessage(framework_id=framework_id):
+                    if framework := self._framework(message, framework_id):
                         self._master.scheduler_aborted(framework)
                 case Call() as call:
                     await self._call(message, call)
@@ -136,12 +136,12 @@ class Drivers:
         assert call.subscribe
         info, sender = call.subscribe.framework_info, message.sender
 
-        present = self._present(sender)
-        if present and call.framework_id is None:
+        current_stream = self._present(sender)
+        if current_stream and call.framework_id is None:
             # The driver repeats its request until it gets an answer, so only answer it again.
-            present.greet(again=False)
+            current_stream.greet(again=False)
             return
-        if present and present.framework_id != call.framework_id:
+        if current_stream and current_stream.framework_id != call.framework_id:
             log.warning("Ignoring framework '%s' at %s: another framework is registered there", info.name, sender)
             return
 
@@ -177,14 +177,16 @@ class Drivers:
             log.warning("Refusing framework '%s': this master %s", info.name, error)
             return
 
-        known = self._master.state.frameworks.get(call.framework_id.value) if call.framework_id else None
-        is_same = known is not None and known.pid == str(sender)
-        if known and not (known.recovered or is_same or force):
+        existing = self._master.state.frameworks.get(call.framework_id.value) if call.framework_id else None
+        is_same_scheduler = existing is not None and existing.pid == str(sender)
+        belongs_to_other_scheduler = existing is not None and not existing.recovered and not is_same_scheduler
+        if belongs_to_other_scheduler and not force:
             self._fail(link, info.name, "Framework failed over")
             return
-        if known and (present := self._present(sender)):
-            present.replace(known.offers)
-        stream = DriverStream(stream_id, link, self._master.state.options.info, again=is_same and not force)
+
+        if existing and (current_stream := self._present(sender)):
+            current_stream.replace(existing.offers)
+        stream = DriverStream(stream_id, link, self._master.state.options.info, again=is_same_scheduler and not force)
         self._server.schedulers[stream_id] = self._streams[sender] = stream
         self._master.subscribe(stream_id, call, str(sender))
 
@@ -213,14 +215,14 @@ class Drivers:
         if not await self._admits(message, call):
             return
 
-        is_last = call.type is Call.Type.TEARDOWN
-        if not is_last and await self._is_lost(message, call.framework_id):
+        is_teardown = call.type is Call.Type.TEARDOWN
+        if not is_teardown and await self._is_lost(message, call.framework_id):
             return
 
-        if framework := self._framework(message, call.framework_id, is_last=is_last):
+        if framework := self._framework(message, call.framework_id, is_last=is_teardown):
             try:
                 self._master.call(framework, call)
-                if is_last:
+                if is_teardown:
                     self._audit.record(self._logins.principal(message), message.peer, "TEARDOWN", framework.id, "done")
             except Refusal as refusal:
                 # An invalid UPDATE_FRAMEWORK stops the driver. Other refusals are only logged.
@@ -237,21 +239,24 @@ class Drivers:
         that case, so that the call is dropped.
         """
         state = self._master.state
-        known = framework_id.value if framework_id else ""
-        framework = state.frameworks.get(known)
+        id_text = framework_id.value if framework_id else ""
+        framework = state.frameworks.get(id_text)
 
         if framework and framework.recovered:
             if not self._requires_login or self._logins.principal(message):
-                again = Call(framework_id, Call.Type.SUBSCRIBE, subscribe=Call.Subscribe(framework.info))
-                await self._subscribe(message, again, force=False)
+                subscribe_call = Call(framework_id, Call.Type.SUBSCRIBE, subscribe=Call.Subscribe(framework.info))
+                await self._subscribe(message, subscribe_call, force=False)
             return False
 
-        removed = state.completed.get(known)
+        removed = state.completed.get(id_text)
         if removed and removed.pid == str(message.sender):
             self._tell(message, removed.info, "Framework has been removed")
             return True
-        if framework is None and removed is None and self._is_alone and not state.recovered:
-            self._tell(message, FrameworkInfo(user="", name=known), "Framework disconnected")
+
+        is_unknown = framework is None and removed is None
+        # While agents are still expected back, one of them may yet report the framework.
+        if is_unknown and self._is_alone and not state.recovered:
+            self._tell(message, FrameworkInfo(user="", name=id_text), "Framework disconnected")
             return True
         return False
 

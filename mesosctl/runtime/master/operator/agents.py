@@ -17,37 +17,37 @@ from mesosctl.runtime.protocol.master import Call
 
 def drain(context: MasterContext, call: Call) -> Awaitable[int]:
     """Stop offering an agent and kill its tasks, with their grace period cut to the call's maximum."""
-    given = call.drain_agent
-    assert given  # the call is complete
+    arguments = call.drain_agent
+    assert arguments
     context.permit.require("drain_agents")
-    most = given.max_grace_period
-    grace = DurationInfo((most.seconds or 0) * 10**9 + (most.nanos or 0)) if most else None
+    max_grace = arguments.max_grace_period
+    grace = DurationInfo((max_grace.seconds or 0) * 10**9 + (max_grace.nanos or 0)) if max_grace else None
     draining = context.master.draining
-    return context.commit(lambda: draining.drain(given.agent_id.value, grace, mark_gone=given.mark_gone))
+    return context.commit(lambda: draining.drain(arguments.agent_id.value, grace, mark_gone=arguments.mark_gone))
 
 
 def deactivate(context: MasterContext, call: Call) -> Awaitable[int]:
     """Stop offering an agent, but leave its tasks running."""
-    given = call.deactivate_agent
-    assert given  # the call is complete
+    arguments = call.deactivate_agent
+    assert arguments
     context.permit.require("deactivate_agents")
-    return context.commit(partial(context.master.draining.deactivate, given.agent_id.value))
+    return context.commit(partial(context.master.draining.deactivate, arguments.agent_id.value))
 
 
 def reactivate(context: MasterContext, call: Call) -> Awaitable[int]:
     """Offer a deactivated or drained agent again."""
-    given = call.reactivate_agent
-    assert given  # the call is complete
+    arguments = call.reactivate_agent
+    assert arguments
     context.permit.require("reactivate_agents")
-    return context.commit(partial(context.master.draining.reactivate, given.agent_id.value))
+    return context.commit(partial(context.master.draining.reactivate, arguments.agent_id.value))
 
 
 def mark_gone(context: MasterContext, call: Call) -> Awaitable[int]:
     """Remove an agent that will never come back, and report its tasks as gone."""
-    given = call.mark_agent_gone
-    assert given  # the call is complete
+    arguments = call.mark_agent_gone
+    assert arguments
     context.permit.require("mark_agents_gone")
-    return context.commit(partial(context.master.draining.mark_gone, given.agent_id.value))
+    return context.commit(partial(context.master.draining.mark_gone, arguments.agent_id.value))
 
 
 FUNCTIONS: Mapping[Call.Type, Function] = {

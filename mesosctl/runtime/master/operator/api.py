@@ -52,14 +52,16 @@ class MasterOperatorApi:
         if problem := problem_of_call(call, call.type):
             raise Refusal(400, f"Failed to validate master::Call: {problem}")
 
-        accepted = response_media(request.headers.get(hdrs.ACCEPT))
+        response_type = response_media(request.headers.get(hdrs.ACCEPT))
         context = self._context.of(permit_of(request))
         # `read_body` runs the check in a thread if the body is large.
         await read_body(request, lambda _: check_limits(call, context.master.state.options.limits))
 
         if call.type is Call.Type.SUBSCRIBE:
-            return await context.subscribers.serve(request, accepted, partial(reads.whole, context), context.permit)
+            return await context.subscribers.serve(
+                request, response_type, partial(reads.whole, context), context.permit
+            )
         function = FUNCTIONS.get(call.type) if call.type else None
         if call.type is None or function is None:
             raise not_implemented()
-        return await write(request, partial(function, context, call), accepted, call.type, self._shared)
+        return await write(request, partial(function, context, call), response_type, call.type, self._shared)

@@ -40,10 +40,10 @@ def visible_status(context: MasterContext) -> ClusterStatus:
 
 
 def update_schedule(context: MasterContext, call: Call) -> Awaitable[int]:
-    given = call.update_maintenance_schedule
+    arguments = call.update_maintenance_schedule
     # `api.py` has checked this.
-    assert given
-    return update(context, given.schedule)
+    assert arguments
+    return update(context, arguments.schedule)
 
 
 def update(context: MasterContext, schedule: Schedule) -> Awaitable[int]:

@@ -66,7 +66,7 @@ def agent_message(agent: RegisteredAgent) -> Response.GetAgents.Agent:
 
 def framework_message(framework: Framework, state: State) -> Response.GetFrameworks.Framework:
     """Return the full message for a framework, including its offers, inverse offers and resources."""
-    held = framework.offers.values()
+    outstanding_offers = framework.offers.values()
     return Response.GetFrameworks.Framework(
         framework_info=framework.info,
         active=framework.active,
@@ -75,14 +75,16 @@ def framework_message(framework: Framework, state: State) -> Response.GetFramewo
         registered_time=time(framework.registered),
         reregistered_time=time(framework.reregistered or framework.registered),
         unregistered_time=time(framework.unregistered) if framework.unregistered else None,
-        offers=listed(partial(_offer_message, framework), [(offer, state.agents[offer.agent_id]) for offer in held]),
+        offers=listed(
+            partial(_offer_message, framework), [(offer, state.agents[offer.agent_id]) for offer in outstanding_offers]
+        ),
         inverse_offers=tuple(
             inverse_offer.message
             for inverse_offer in state.inverse_offers.values()
             if inverse_offer.framework_id == framework.id
         ),
         allocated_resources=framework.used.messages(Form.ENDPOINT),
-        offered_resources=_sum(offer.resources for offer in held),
+        offered_resources=_sum(offer.resources for offer in outstanding_offers),
         offer_constraints=framework.offer_constraints,
     )
 

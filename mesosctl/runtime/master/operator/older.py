@@ -77,8 +77,8 @@ def routes(context: MasterContext) -> list[web.RouteDef]:
 
 
 async def _set_quota(context: MasterContext, request: web.Request) -> int:
-    words = "Failed to parse set quota request JSON '{}'", "Failed to validate set quota request JSON '{}'"
-    return await quota.set_one(context, await _json(request, partial(from_value, QuotaRequest), *words))
+    error_formats = "Failed to parse set quota request JSON '{}'", "Failed to validate set quota request JSON '{}'"
+    return await quota.set_one(context, await _json(request, partial(from_value, QuotaRequest), *error_formats))
 
 
 async def _remove_quota(context: MasterContext, request: web.Request) -> int:
@@ -87,11 +87,11 @@ async def _remove_quota(context: MasterContext, request: web.Request) -> int:
 
 
 async def _update_weights(context: MasterContext, request: web.Request) -> int:
-    words = (
+    error_formats = (
         "Failed to parse update weights request JSON ('{}')",
         "Failed to convert weights JSON array to protobuf ('{}')",
     )
-    return await quota.update_infos(context, await _json(request, partial(messages, WeightInfo), *words))
+    return await quota.update_infos(context, await _json(request, partial(messages, WeightInfo), *error_formats))
 
 
 async def _json(request: web.Request, convert: Callable[[object], T], unreadable: str, invalid: str) -> T:
@@ -102,21 +102,21 @@ async def _json(request: web.Request, convert: Callable[[object], T], unreadable
     """
 
     def read(body: bytes) -> T:
-        words = unreadable
+        error_format = unreadable
         try:
             value = parse(body)
-            words = invalid
+            error_format = invalid
             return convert(value)
         except DecodeError as error:
-            raise Refusal(400, f"{words.format(body.decode('utf-8', 'replace'))}: {error}") from None
+            raise Refusal(400, f"{error_format.format(body.decode('utf-8', 'replace'))}: {error}") from None
 
     return _audited(request, await read_body(request, read))
 
 
-def _audited(request: web.Request, given: T) -> T:
+def _audited(request: web.Request, arguments: T) -> T:
     """Add the ids, roles and hosts in a request's parsed `arguments` to its audit log entry, and return `arguments`."""
-    describe(request, target=f"{request.path} {audit_object(given)}".strip())
-    return given
+    describe(request, target=f"{request.path} {audit_object(arguments)}".strip())
+    return arguments
 
 
 async def _update_schedule(context: MasterContext, request: web.Request) -> int:
@@ -128,9 +128,8 @@ async def _machines(
     act: Callable[[MasterContext, tuple[MachineID, ...]], Awaitable[int]], context: MasterContext, request: web.Request
 ) -> int:
     """Read a JSON list of machines from the request, and take them down or bring them up with `act`."""
-    return await act(
-        context, _audited(request, await read_body(request, lambda body: messages(MachineID, parse(body))))
-    )
+    machines = await read_body(request, lambda body: messages(MachineID, parse(body)))
+    return await act(context, _audited(request, machines))
 
 
 async def _teardown(context: MasterContext, request: web.Request) -> int:

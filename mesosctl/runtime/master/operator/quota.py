@@ -25,10 +25,10 @@ def visible_quotas(context: MasterContext) -> QuotaStatus:
     """Return the quota of the roles that the caller may see."""
     status = context.master.quotas.status()
 
-    def allowed(each: QuotaInfo | QuotaConfig) -> bool:
-        return context.permit.allows("get_quotas", each.role)
+    def is_visible(quota: QuotaInfo | QuotaConfig) -> bool:
+        return context.permit.allows("get_quotas", quota.role)
 
-    return QuotaStatus(infos=tuple(filter(allowed, status.infos)), configs=tuple(filter(allowed, status.configs)))
+    return QuotaStatus(infos=tuple(filter(is_visible, status.infos)), configs=tuple(filter(is_visible, status.configs)))
 
 
 def update_quota(context: MasterContext, call: Call) -> Awaitable[int]:

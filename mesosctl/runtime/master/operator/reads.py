@@ -119,14 +119,14 @@ def executors(state: State) -> Response.GetExecutors:
 
 def tasks(state: State) -> Response.GetTasks:
     """Return the running and unreachable tasks, and the completed tasks of both current and removed frameworks."""
-    living = state.frameworks.values()
-    everyone = (*living, *state.completed.values())
+    current_frameworks = state.frameworks.values()
+    all_frameworks = (*current_frameworks, *state.completed.values())
     return Response.GetTasks(
-        tasks=listed(task_message, chain.from_iterable(framework.tasks.values() for framework in living)),
+        tasks=listed(task_message, chain.from_iterable(framework.tasks.values() for framework in current_frameworks)),
         unreachable_tasks=listed(
-            task_message, chain.from_iterable(framework.unreachable.values() for framework in living)
+            task_message, chain.from_iterable(framework.unreachable.values() for framework in current_frameworks)
         ),
-        completed_tasks=listed(task_message, chain.from_iterable(framework.completed for framework in everyone)),
+        completed_tasks=listed(task_message, chain.from_iterable(framework.completed for framework in all_frameworks)),
     )
 
 

@@ -21,46 +21,46 @@ _Type = Offer.Operation.Type
 
 
 def reserve(context: MasterContext, call: Call) -> int:
-    given = call.reserve_resources
-    assert given  # the call is complete
-    reserve = _Operation.Reserve(given.source, given.resources)
-    return perform(context, given.agent_id, _Operation(type=_Type.RESERVE, reserve=reserve))
+    arguments = call.reserve_resources
+    assert arguments
+    reserve = _Operation.Reserve(arguments.source, arguments.resources)
+    return perform(context, arguments.agent_id, _Operation(type=_Type.RESERVE, reserve=reserve))
 
 
 def unreserve(context: MasterContext, call: Call) -> int:
-    given = call.unreserve_resources
-    assert given  # the call is complete
-    unreserve = _Operation.Unreserve(given.resources)
-    return perform(context, given.agent_id, _Operation(type=_Type.UNRESERVE, unreserve=unreserve))
+    arguments = call.unreserve_resources
+    assert arguments
+    unreserve = _Operation.Unreserve(arguments.resources)
+    return perform(context, arguments.agent_id, _Operation(type=_Type.UNRESERVE, unreserve=unreserve))
 
 
 def create_volumes(context: MasterContext, call: Call) -> int:
-    given = call.create_volumes
-    assert given  # the call is complete
-    create = _Operation.Create(given.volumes)
-    return perform(context, given.agent_id, _Operation(type=_Type.CREATE, create=create))
+    arguments = call.create_volumes
+    assert arguments
+    create = _Operation.Create(arguments.volumes)
+    return perform(context, arguments.agent_id, _Operation(type=_Type.CREATE, create=create))
 
 
 def destroy_volumes(context: MasterContext, call: Call) -> int:
-    given = call.destroy_volumes
-    assert given  # the call is complete
-    destroy = _Operation.Destroy(given.volumes)
-    return perform(context, given.agent_id, _Operation(type=_Type.DESTROY, destroy=destroy))
+    arguments = call.destroy_volumes
+    assert arguments
+    destroy = _Operation.Destroy(arguments.volumes)
+    return perform(context, arguments.agent_id, _Operation(type=_Type.DESTROY, destroy=destroy))
 
 
 def grow_volume(context: MasterContext, call: Call) -> int:
-    given = call.grow_volume
-    assert given  # the call is complete
-    grow = _Operation.GrowVolume(given.volume, given.addition)
-    agent_id = _required(given.agent_id, "grow_volume")
+    arguments = call.grow_volume
+    assert arguments
+    grow = _Operation.GrowVolume(arguments.volume, arguments.addition)
+    agent_id = _required(arguments.agent_id, "grow_volume")
     return perform(context, agent_id, _Operation(type=_Type.GROW_VOLUME, grow_volume=grow))
 
 
 def shrink_volume(context: MasterContext, call: Call) -> int:
-    given = call.shrink_volume
-    assert given  # the call is complete
-    shrink = _Operation.ShrinkVolume(given.volume, given.subtract)
-    agent_id = _required(given.agent_id, "shrink_volume")
+    arguments = call.shrink_volume
+    assert arguments
+    shrink = _Operation.ShrinkVolume(arguments.volume, arguments.subtract)
+    agent_id = _required(arguments.agent_id, "shrink_volume")
     return perform(context, agent_id, _Operation(type=_Type.SHRINK_VOLUME, shrink_volume=shrink))
 
 

@@ -65,9 +65,9 @@ class Subscribers:
 
     def changed(self, change: Change) -> None:
         """Send the event for a change to the subscribers that may see it."""
-        told = [subscriber for subscriber in self._all if sees(self._state, subscriber.permit, change)]
-        if told:
-            _send(told, event_of(change))
+        recipients = [subscriber for subscriber in self._all if sees(self._state, subscriber.permit, change)]
+        if recipients:
+            _send(recipients, event_of(change))
 
     async def serve(
         self, request: web.Request, media: MediaType, whole: Callable[[], Response.GetState], permit: Permit
@@ -92,9 +92,9 @@ class Subscribers:
             return Event(type=_Type.SUBSCRIBED, subscribed=subscribed)
 
         await prepare(Event, media)
-        first = partial(message_parts, await in_turn(begin), media)
+        encode_first_event = partial(message_parts, await in_turn(begin), media)
         try:
-            return await subscriber.stream.run(request, {hdrs.CONTENT_TYPE: media.value}, first)
+            return await subscriber.stream.run(request, {hdrs.CONTENT_TYPE: media.value}, encode_first_event)
         finally:
             if subscriber in self._all:
                 self._all.remove(subscriber)
@@ -115,10 +115,10 @@ def _send(subscribers: Iterable[Subscriber], event: Event) -> None:
     """Send an event to subscribers. It is encoded only once for each format and level of redaction."""
     encoded: dict[tuple[MediaType, bool], bytes] = {}
     for subscriber in subscribers:
-        form = subscriber.media, subscriber.permit.is_limited
-        if form not in encoded:
-            encoded[form] = encode(shown_to(subscriber.permit, event), subscriber.media)
-        subscriber.stream.send(encoded[form])
+        variant = subscriber.media, subscriber.permit.is_limited
+        if variant not in encoded:
+            encoded[variant] = encode(shown_to(subscriber.permit, event), subscriber.media)
+        subscriber.stream.send(encoded[variant])
 
 
 def event_of(change: Change) -> Event:
