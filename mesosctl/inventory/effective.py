@@ -81,8 +81,9 @@ class _Listing:
         """A section, and a mapping such as `flags`, is listed key by key."""
         if isinstance(kind, Section) and value is not None:
             for name, key in kind.keys.items():
-                if hasattr(value, name):
-                    yield from self.of_value((*path, name), getattr(value, name), key.default, key.kind)
+                attribute = key.field_name or name
+                if hasattr(value, attribute):
+                    yield from self.of_value((*path, name), getattr(value, attribute), key.default, key.kind)
         elif isinstance(value, Mapping) and value:
             for name, item in value.items():
                 yield from self.of_value((*path, name), item, None)
