@@ -435,8 +435,8 @@ class ApplyingRun(Run):
         results = self.stage_report(host, stage).results
 
         def started(index: int, wait: str) -> None:
-            step = f"{resources[index].id}: {wait}" if wait else resources[index].id
-            self._listener.resource_started(host.name, stage, step)
+            activity = f"{resources[index].id}: {wait}" if wait else resources[index].id
+            self._listener.resource_started(host.name, stage, activity)
 
         def finished(index: int, result: Result) -> None:
             results.append(result)
@@ -463,8 +463,9 @@ class ApplyingRun(Run):
                 awaited=partial(self._show_awaited_lock, host),
             )
             try:
-                reader = program.run(partial(self._execute, host))
+                reader = program.run(partial(self._execute, host))  # sends the program, and waits for its last line
             finally:
+                # After a failure or Ctrl-C, the resources that got no result are reported as skipped.
                 results.extend(program.reader.skipped())
 
         # The next program needs a fresh login, because this one may have changed what a login gets, such as its limits.
@@ -490,8 +491,8 @@ class ApplyingRun(Run):
         def put(source: BinaryIO, path: str) -> None:
             self.connection(host).put(source, path, timeout=self.options.host_timeout)
 
-        show_step = partial(self._listener.resource_started, host.name, stage)
-        upload.send(resources, self.facts.get(host.name), put, show_step)
+        show_activity = partial(self._listener.resource_started, host.name, stage)
+        upload.send(resources, self.facts.get(host.name), put, show_activity)
 
     def check_stages(
         self, host: Host, stage: str, resources: Sequence[Resource], mode: Mode, dirty: frozenset[str]

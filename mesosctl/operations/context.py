@@ -196,7 +196,7 @@ class ClusterReader:
 
     def check_steps(self, steps: Sequence[Step], *, revert: bool = False) -> None:
         """Raise RefusedError if the safety checks would refuse these steps on the selected hosts now."""
-        if gate.checks_of(steps, revert=revert):
+        if gate.select_checks(steps, revert=revert):
             with self.open_run() as run:
                 workflow.check_and_prepare(run, steps, Mode(write=False, revert=revert), self._workflow_inputs())
 

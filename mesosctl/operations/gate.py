@@ -46,7 +46,7 @@ class GateVerdict:
         return len(inputs) == len(self.inputs) and all(map(operator.is_, inputs, self.inputs))
 
 
-def checks_of(steps: Sequence[Step], *, revert: bool) -> list[SafetyCheck]:
+def select_checks(steps: Sequence[Step], *, revert: bool) -> list[SafetyCheck]:
     """Return the safety checks that protect the components of these steps against what the steps do to them."""
     return safety_checks.protecting(
         {(name, Effect.REMOVE if revert else step.effect) for step in steps for name in step.stage.components}
@@ -68,7 +68,7 @@ def check_run(
     `servers` are the cluster's servers outside the run, and `source` is the offline bundle, if there is one. No host is
     asked for anything that the operation's survey still has. An `earlier` verdict is reused if nothing has changed.
     """
-    checks = checks_of(steps, revert=revert)
+    checks = select_checks(steps, revert=revert)
     run.gather()
     if source and not revert:
         source.gather_packages(run, steps)

@@ -8,7 +8,7 @@ from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.record import recall
 
 
-def current_users(context: ClusterReader) -> Users:
+def fetch_current_users(context: ClusterReader) -> Users:
     """Return the users that this machine and the servers know.
 
     If no server answers, this warns, and returns only this machine's.

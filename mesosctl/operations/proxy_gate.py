@@ -45,7 +45,7 @@ def try_changed_settings(context: ClusterReader, *, command: str = "", always: b
             problems = [problem for problem in problems if problem.id != UNREACHABLE]  # nothing would get worse
         refuse(problems, context.accepted, command=command)
 
-    for hosts, trial in grouped(trials):
+    for hosts, trial in group_by_finding(trials):
         if trial.result is not TrialResult.ACCEPTED:
             warn(context, hosts, trial)
 
@@ -75,7 +75,7 @@ def _find_unusable(trials: Mapping[str, Sequence[ProxyTrial]]) -> Iterator[Probl
     """Yield a problem for each proxy that refuses the credentials, or that no host reaches."""
     silent = (TrialResult.UNREACHABLE, TrialResult.UNTRIED)
     answering = {trial.proxy for of_host in trials.values() for trial in of_host if trial.result not in silent}
-    for hosts, trial in grouped(trials):
+    for hosts, trial in group_by_finding(trials):
         if trial.result is TrialResult.REFUSED:
             yield Problem(REFUSED_LOGIN, hosts, trial.message, trial.fix, may_be_accepted=True)
         elif trial.result is TrialResult.UNREACHABLE and trial.proxy not in answering:
@@ -92,7 +92,7 @@ def _is_usable(context: ClusterReader, proxy: Proxy) -> bool:
     return any(not proxy_trial.has_failed([trial]) for of_host in trials.values() for trial in of_host)
 
 
-def grouped(by_host: Mapping[str, Sequence[Finding]]) -> Iterator[tuple[tuple[str, ...], Finding]]:
+def group_by_finding(by_host: Mapping[str, Sequence[Finding]]) -> Iterator[tuple[tuple[str, ...], Finding]]:
     """Yield each distinct finding once, together with the hosts that have it."""
     hosts: dict[Finding, list[str]] = {}
     for name, findings in by_host.items():

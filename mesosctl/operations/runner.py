@@ -2,15 +2,20 @@
 
 The command has read the inventory, and passes an `Operation` (`base.py`), such as `Bootstrap`. The operation decides
 what to do. The runner adds what no operation may leave out: locks, safety checks, the question and the audit log.
+It begins with a *survey*, which gathers each host's *facts*: its packages, services, addresses and so on.
 
 The operation reaches the cluster through its *context* (`context.py`). Until the plan is confirmed, that is a
 `ClusterReader`, which can gather facts and make dry runs. Only `Operation.apply` gets a `ClusterWriter`, which can also
 apply steps (`workflow.py`). So an operation that is refused or declined has changed nothing.
 
-Ctrl-C undoes nothing, and the command exits with 130. Wherever it arrives, the audit record is completed and the locks
-are released. During a run of steps it ends that run, whose report says `interrupted`; `engine/run.py` describes what
-happens on the hosts. The operation then returns that report, or raises KeyboardInterrupt. Every change is made only
-where a host differs from the inventory, so the same command continues where this one stopped.
+Ctrl-C undoes nothing, and the command exits with 130:
+
+- During a run of steps, it ends that run, whose report says `interrupted`. `bootstrap` returns that report, and the
+  command prints what was done until then. `engine/run.py` describes what happens on the hosts.
+- At any other time, KeyboardInterrupt leaves `perform`.
+
+Either way `_lock_and_audit` completes the audit record and releases the locks. Only what differs from the inventory is
+ever changed, so running the same command again continues the work.
 """
 
 from __future__ import annotations
@@ -258,7 +263,9 @@ def _check_plan(operation: Operation[P, R], plan: P, context: ClusterReader) -> 
         if change.configures:
             refuse(agent_changes.refusals(change.context), context.accepted)
 
+    # Do apps or jobs use something that the plan takes away, such as a secret or the ingress?
     dependents.check()
+
     if not operation.tries_proxy:
         _test_proxy(plan)
     return dependents

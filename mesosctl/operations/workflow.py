@@ -44,15 +44,18 @@ IMAGES = tasks.Stage("images", "Docker images of the bundle", ())
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Inputs:
-    """What a run of steps needs to know about its operation. `ClusterReader` has fields of the same meaning."""
+    """What a run of steps needs to know about its operation. A `ClusterReader` fills it in."""
 
     survey: Survey
+    """The facts that the runner has gathered. They expire after the question to the operator, and after each change."""
     accepted: Accepted
     """The refusals that the operator has overridden with `--accept`."""
     bundle: BundleSource | None
     """The offline bundle to install from, if there is one."""
     defers_downloads: bool
+    """Whether tarballs are downloaded only once a run writes, because the plan may never be applied."""
     makes_ssh_keys: bool
+    """False if the operation has chosen the SSH keys to install."""
 
 
 def steps_for(limit: Limit) -> list[Step]:
@@ -96,7 +99,8 @@ def check_and_prepare(
     one, add a `SafetyCheck` to the table `CHECKS` in `tasks/safety_checks/__init__.py`, with the stages that it
     protects. It then guards every command and every Ansible role that applies one of those stages.
 
-    Raises RefusedError for the problems that the operator has not accepted.
+    The runner calls this for the whole plan before it asks the operator, and each run of steps calls it again. Raises
+    RefusedError for the problems that the operator has not accepted.
     """
     survey = inputs.survey
     components = _list_installed_components(steps, mode)
@@ -109,8 +113,8 @@ def check_and_prepare(
         outside_run = survey.facts.keys() - run.report.hosts
         other_servers = [host for host in run.cluster.hosts if host.is_server and host.name in outside_run]
 
-    # The gate gathers new facts if the survey has expired, and otherwise may reuse its earlier verdict. That verdict
-    # is of no use if it has not seen the tarballs that were downloaded just now.
+    # `check_run` selects the checks that protect these steps, and gathers new facts if the survey has expired.
+    # Otherwise it may reuse its earlier verdict, unless that has not seen the tarballs that were downloaded just now.
     has_new_tarballs = mode.write and inputs.defers_downloads
     survey.verdict = gate.check_run(
         run,

@@ -29,7 +29,7 @@ from mesosctl.model.report import Report
 from mesosctl.model.users import LEVELS, Level, UserRecord
 from mesosctl.operations.access.users import AddUser, RemoveUser, UserPlan
 from mesosctl.operations.base import Outcome
-from mesosctl.operations.known_users import current_users
+from mesosctl.operations.known_users import fetch_current_users
 from mesosctl.support.text import host_list
 from mesosctl.transport.route import Routes, Way
 
@@ -163,7 +163,7 @@ class RemoveUserView(UserView):
 def list_(inventory: Path, options: RunOptions) -> ExitCode:
     """List the users, including those added from other control machines."""
     session = Session(inventory, options, uses_proxy=False)
-    users = [account for account in current_users(session.context) if account.is_active]
+    users = [account for account in fetch_current_users(session.context) if account.is_active]
     if users:
         rows = (
             (account.name, account.level, " ".join(account.groups), account.changed[:16].replace("T", " "))

@@ -39,7 +39,7 @@ from mesosctl.inspection.proxy.proxy_settings import ToolSetting
 from mesosctl.model import Cluster
 from mesosctl.model.report import Report
 from mesosctl.operations.base import Outcome, Plan
-from mesosctl.operations.proxy_gate import grouped
+from mesosctl.operations.proxy_gate import group_by_finding
 from mesosctl.operations.setup.proxy import SetProxy, UnsetProxy
 from mesosctl.support.text import host_list
 
@@ -179,7 +179,7 @@ def test(urls: tuple[str, ...], inventory: Path, options: RunOptions) -> ExitCod
 def _show_routes(report: Report, review: RoutesReview) -> None:
     for line in _tables(review.tools_and_routes):
         echo(line)
-    for hosts, trial in grouped(review.trials):
+    for hosts, trial in group_by_finding(review.trials):
         _print_finding(hosts, trial, TRIAL_COLOURS.get(trial.result, "yellow"))
     _print_overrides(review.overrides)
     _print_failures(report)
@@ -200,7 +200,7 @@ def _document(
 
 
 def _print_overrides(by_host: Mapping[str, Sequence[ProxyOverride]]) -> None:
-    for hosts, override in grouped(by_host):
+    for hosts, override in group_by_finding(by_host):
         _print_finding(hosts, override, "red")
 
 

@@ -15,7 +15,7 @@ from mesosctl.operations.backup import control_machine, instances, previous, sea
 from mesosctl.operations.backup.contents import Contents, Data
 from mesosctl.operations.base import Outcome, Plan
 from mesosctl.operations.context import ClusterReader
-from mesosctl.operations.known_users import current_users
+from mesosctl.operations.known_users import fetch_current_users
 from mesosctl.operations.local import LocalOperation
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.storage.volume_reading import Pause
@@ -101,6 +101,6 @@ def cluster_data(context: ClusterReader, *, dry_run: bool) -> Data:
         if loss := lost_data(context.cluster, run.facts):
             refuse([loss])
     if not dry_run:  # another control machine may have changed the users
-        users.keep(replace(context.cluster, users=current_users(context)))
+        users.keep(replace(context.cluster, users=fetch_current_users(context)))
         secret_keys.fetch(context, data)
     return data

@@ -141,7 +141,7 @@ def _warn_of_overrides(context: ClusterReader) -> None:
     with context.open_run() as run:
         run.gather()
         by_host = proxy_overrides.gather(run)
-    for hosts, override in proxy_gate.grouped(by_host):
+    for hosts, override in proxy_gate.group_by_finding(by_host):
         if override.tool != "maven":  # the run itself repairs that
             proxy_gate.warn(context, hosts, override)
 

@@ -14,7 +14,7 @@ from functools import partial
 
 from mesosctl import tasks
 from mesosctl.engine.probe import ask
-from mesosctl.engine.run import Run
+from mesosctl.engine.run import ApplyingRun, Run
 from mesosctl.engine.scripts import script
 from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError
@@ -312,7 +312,7 @@ def _obstacles(answer: PrintedValues) -> Iterator[str]:
         yield "its agent now has other resources, disks, attributes or a zone, or another name or port"
 
 
-def mark_complete(run: Run, *, implicit: bool) -> None:
+def mark_complete(run: ApplyingRun, *, implicit: bool) -> None:
     """Mark the hosts' upgrade as complete, so that later changes count as a new upgrade."""
     mark = f'echo {IMPLICIT if implicit else "upgrade"} >"$S/former/complete"'
     ask(run, "complete", lambda host: f'[ ! -f "$S/former/paths" ] || [ -f "$S/former/complete" ] || {mark}\n')
