@@ -128,17 +128,17 @@ def check_only(
     """Plan and check an operation whose steps somebody else will apply, as the tasks of an Ansible playbook do.
 
     This surveys all hosts of the cluster, locks none, and makes no dry run. `preconditions` are called before the
-    operation's own. With `download`, the checks also see the tarballs that this machine does not have yet.
+    operation's own. With `download`, the inventory's tarballs are downloaded, so that the safety checks see them.
 
     The body of the `with` statement can make further checks over the survey's connections. When it ends, the operator
     is warned of everything that was accepted. Raises RefusedError, and any other MesosctlError.
     """
-    context = _prepare_context(operation, context, shows_preview=False, defers_downloads=not download)
+    context = _prepare_context(operation, context, shows_preview=False, defers_downloads=True)
     try:
         _survey_hosts(operation, context, context.cluster.hosts, lock=None)
         context = _resolve_cluster(operation, context)
         plan = _make_plan(operation, context, preconditions)
-        dependents = _check_plan(operation, plan, context)
+        dependents = _check_plan(operation, plan, context, download=download)
         _announce_members(operation, plan, context)
 
         assert context.survey.verdict, "the operation has no steps that a safety check protects"
@@ -241,7 +241,7 @@ def _make_plan(operation: Operation[P, R], context: ClusterReader, preconditions
     return operation.plan(context)
 
 
-def _check_plan(operation: Operation[P, R], plan: P, context: ClusterReader) -> Dependents:
+def _check_plan(operation: Operation[P, R], plan: P, context: ClusterReader, *, download: bool = False) -> Dependents:
     """Raise RefusedError if the plan would lose data, cannot work, or takes away something that apps use.
 
     Returns the apps and jobs that depend on the cluster, so that they can be checked again afterwards.
@@ -256,6 +256,11 @@ def _check_plan(operation: Operation[P, R], plan: P, context: ClusterReader) -> 
 
     # The dangers that only this operation has.
     operation.check(plan, context)
+
+    if download:
+        from mesosctl.distribution import tarball  # also imports everything that downloads
+
+        tarball.ensure(context.cluster)
 
     # The safety checks of the planned stages, which hold for every operation: see `workflow.check_and_prepare`.
     for change in plan.changes:

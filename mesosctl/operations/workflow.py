@@ -36,11 +36,6 @@ from mesosctl.tasks.mesos.service import MASTER
 if TYPE_CHECKING:
     from mesosctl.operations.bundles.offline import BundleSource
 
-PARTS = tasks.Stage("bundle", "Parts of the bundle", ())
-"""The first stage of a run that installs from an offline bundle."""
-IMAGES = tasks.Stage("images", "Docker images of the bundle", ())
-"""The last stage of such a run."""
-
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Inputs:

@@ -18,7 +18,7 @@ from mesosctl.cli.screen import echo, fitted
 from mesosctl.engine.run import FACTS_STAGE
 from mesosctl.model.report import HostFailure, Result, Status
 from mesosctl.operations import record
-from mesosctl.operations.workflow import IMAGES, PARTS
+from mesosctl.operations.bundles.stages import IMAGES, PARTS
 from mesosctl.support.text import plural
 from mesosctl.tasks import STAGES, Stage
 

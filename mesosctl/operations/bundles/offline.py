@@ -30,8 +30,8 @@ from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.operations.bundles.stages import IMAGES, PARTS
 from mesosctl.operations.parts import package_removals
-from mesosctl.operations.workflow import IMAGES, PARTS
 from mesosctl.problems import Problem, Severity
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, Delivery, File, Packages, Resource, SentFile
