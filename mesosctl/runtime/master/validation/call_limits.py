@@ -1,7 +1,8 @@
-"""The limits on the lists and texts in calls of frameworks and operators.
+"""Enforces size limits on the lists and strings in the calls that frameworks and operators send to the master.
 
-A field that the table does not name has the general limit for its type, so a new field cannot be forgotten. Bytes are
-limited by the size of a request. docs/reference/limits.md is generated from the table.
+`LIMITED_FIELDS` lists the fields that have a limit of their own. Every other list or string has the general limit for
+its type, so a new field cannot be forgotten. Fields of bytes are limited only by the size of a request.
+docs/reference/limits.md is generated from the table.
 """
 
 from __future__ import annotations
@@ -43,12 +44,17 @@ LIMITED_FIELDS: dict[InputLimit, str] = {
     TASKS: "Offer.Operation.Launch.task_infos TaskGroupInfo.tasks",
     OFFER_CONSTRAINTS: "OfferConstraints.RoleConstraints.Group.attribute_constraints",
 }
-"""By message and field. The unit says whether a limit is for the entries of a list or for each text in it."""
+"""The fields to which each limit applies, as `Message.field` separated by spaces.
+
+The unit of a limit says whether it restricts the number of entries in a list or the length of each string.
+"""
 _SUMMED = (TASKS, OFFER_CONSTRAINTS)
-"""These count all of their lists in a call together."""
+"""The limits that apply to the total of all their lists in one call, instead of to each list."""
 
 
 class _FieldLimits(NamedTuple):
+    """The limits of one field: on its number of entries if it is a list or map, and on the length of its strings."""
+
     name: str
     entries: InputLimit
     text: InputLimit
@@ -60,6 +66,8 @@ def check_limits(call: msgspec.Struct, limits: ServerLimits) -> None:
 
 
 class _CallCheck:
+    """Walks through one call and all messages nested in it, and compares each list and string with its limit."""
+
     def __init__(self, limits: ServerLimits) -> None:
         self._limits = limits
         self._sums: Counter[InputLimit] = Counter()
@@ -70,6 +78,7 @@ class _CallCheck:
                 self._value(value, field)
 
     def _value(self, value: object, field: _FieldLimits) -> None:
+        """Check the value of a field, or one of its entries, and everything nested in it."""
         if type(value) is str:
             self._require(field.text, len(value), field)
         elif isinstance(value, msgspec.Struct):
@@ -80,6 +89,9 @@ class _CallCheck:
                 self._value(item, field)
 
     def _count(self, limit: InputLimit, entries: int) -> int:
+        """Return the number to compare with `limit`: `entries`, or the call's running total for a limit in
+        `_SUMMED`.
+        """
         if limit not in _SUMMED:
             return entries
         self._sums[limit] += entries
@@ -92,6 +104,7 @@ class _CallCheck:
 
 @cache
 def _fields(message: type[msgspec.Struct]) -> tuple[_FieldLimits, ...]:
+    """Return the limits of each field of a message type, in the order of the fields."""
     fields = []
     for name in (f"{message.__qualname__}.{field}" for field in message.__struct_fields__):
         own = {limit.unit: limit for limit, names in LIMITED_FIELDS.items() if name in names.split()}

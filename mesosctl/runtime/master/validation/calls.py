@@ -1,6 +1,6 @@
-"""Checks calls of schedulers: whether they are complete, and whether they name the authenticated principal.
+"""Checks that a call to the master's scheduler API is complete, and that it names the authenticated principal.
 
-Messages are those of Apache Mesos.
+A principal is the user name with which a scheduler authenticates. The error messages are those of Apache Mesos.
 """
 
 from __future__ import annotations
@@ -12,26 +12,32 @@ from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.scheduler import Call
 
 _WITHOUT_FIELD = frozenset({Call.Type.TEARDOWN, Call.Type.REVIVE, Call.Type.SUPPRESS})
+"""The types of calls that need no payload. Every other call must set the field that is named after its type."""
 _UUID_BYTES = 16
 
 
 def problem_of_call(call: Call) -> str | None:
-    """Return what is missing in a call, or None."""
+    """Return a message if a call lacks a required field, or has a bad UUID or conflicting framework ids; else None."""
     if call.type is None or call.type is Call.Type.UNKNOWN:
         return "Expecting 'type' to be present"
+
     field = call.type.value.lower()
+    # A new framework has no id yet, so SUBSCRIBE is the only call that may come without one.
     if call.type is Call.Type.SUBSCRIBE:
         if call.subscribe is None:
             return "Expecting 'subscribe' to be present"
         if _value(call.framework_id) != _value(call.subscribe.framework_info.id):
             return "'framework_id' differs from 'subscribe.framework_info.id'"
         return None
+
     if call.framework_id is None:
         return "Expecting 'framework_id' to be present"
     if call.type not in _WITHOUT_FIELD and getattr(call, field) is None:
         return f"Expecting '{field}' to be present"
+
     if call.acknowledge and call.type is Call.Type.ACKNOWLEDGE and len(call.acknowledge.uuid) != _UUID_BYTES:
         return "Not a valid UUID"
+
     update = call.update_framework if call.type is Call.Type.UPDATE_FRAMEWORK else None
     if update and _value(call.framework_id) != _value(update.framework_info.id):
         return "'framework_id' differs from 'update_framework.framework_info.id'"
@@ -39,9 +45,9 @@ def problem_of_call(call: Call) -> str | None:
 
 
 def with_principal(call: Call, principal: str | None) -> Call:
-    """Fill in the authenticated principal if the FrameworkInfo of a call names none.
+    """Return the call with the authenticated principal filled in, if its FrameworkInfo has none.
 
-    Raises Refusal (400) if it names another one. `principal`: None if authentication is off.
+    `principal` is None if authentication is off. Raises Refusal (400) if the FrameworkInfo has a different principal.
     """
     if principal is None:
         return call
@@ -73,4 +79,5 @@ def _mismatch(authenticated: str, named: str) -> str:
 
 
 def _value(identifier: object) -> str:
+    """Return the string inside an id message such as FrameworkID, or "" for None."""
     return getattr(identifier, "value", "")

@@ -1,5 +1,7 @@
-"""Validates checks and health checks of tasks, with the messages and in the order of Mesos
-(src/common/validation.cpp).
+"""Validates the check and the health check that a framework may attach to a task, before the master launches it.
+
+Each function returns a message that describes the first problem, or None if there is none. The messages and their order
+are those of Mesos (src/common/validation.cpp).
 """
 
 from __future__ import annotations
@@ -11,6 +13,7 @@ Problem = str | None
 
 
 def problem_of_check(check: CheckInfo) -> Problem:
+    """Validate the type, command, HTTP path and durations of a general check, which only reports its result."""
     if check.type in (None, CheckInfo.Type.UNKNOWN):
         return "CheckInfo must specify 'type'"
     return (
@@ -22,8 +25,10 @@ def problem_of_check(check: CheckInfo) -> Problem:
 
 
 def problem_of_health_check(check: HealthCheck) -> Problem:
+    """Validate the type, command, HTTP scheme, path and durations of a health check."""
     if check.type in (None, HealthCheck.Type.UNKNOWN):
         return "HealthCheck must specify 'type'"
+
     scheme = check.http.scheme if check.http else None
     return (
         _problem_of_type(check, f"{check.type} health check")
@@ -35,6 +40,7 @@ def problem_of_health_check(check: HealthCheck) -> Problem:
 
 
 def _problem_of_type(check: CheckInfo | HealthCheck, words: str) -> Problem:
+    """Require the field that belongs to the check's type, such as `http` for HTTP. `label` is for the message."""
     name = str(check.type).lower()
     return f"Expecting '{name}' to be set for {words}" if getattr(check, name) is None else None
 
@@ -52,7 +58,9 @@ def _problem_of_path(path: str | None, words: str) -> Problem:
 
 
 def _problem_of_times(check: CheckInfo | HealthCheck, *names: str) -> Problem:
+    """Require that the field `NAME_seconds` is a non-negative number, for each of `names`."""
     for name in names:
+        # Unlike `< 0`, this also rejects NaN.
         if not getattr(check, f"{name}_seconds") >= 0:
             return f"Expecting '{name}_seconds' to be non-negative"
     return None

@@ -1,4 +1,8 @@
-"""Validates a FrameworkInfo and its changes, and the ids that frameworks choose."""
+"""Validates the FrameworkInfo with which a framework subscribes or updates itself, and the ids that it chooses.
+
+The master uses these checks on the calls of schedulers. Each `validate_…` function returns a message that describes the
+first problem, or None if there is none.
+"""
 
 from __future__ import annotations
 
@@ -13,20 +17,25 @@ from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.resources import ResourcesError, check_role
 
 _INVALID = re.compile(r"[/\\\x00-\x1f\x7f]")
-_LONGEST_ID = 255  # bytes, of a file's name
-_LONGEST_DURATION = 2**63 / 1e9  # seconds in a signed number of nanoseconds
+"""Matches the characters that an id must not contain: slashes, backslashes and control characters."""
+# In bytes. This is the longest file name that Linux allows.
+_LONGEST_ID = 255
+# In seconds. Mesos stores a duration as a signed 64-bit number of nanoseconds.
+_LONGEST_DURATION = 2**63 / 1e9
 
 
 def problem_of_framework(info: FrameworkInfo, suppressed: Iterable[str], options: MasterOptions) -> str | None:
-    """Return what is wrong with a FrameworkInfo or its suppressed roles, or None."""
+    """Return what is wrong with a FrameworkInfo, or with the roles for which it suppresses offers, or None."""
     if problem := _problem_of_roles(info):
         return problem
     if unknown := sorted(role for role in roles_of(info) if not options.admits_role(role)):
         return f"Roles {{ {', '.join(unknown)} }} are not present in the master's --roles"
+
     if info.id and info.id.value and (problem := problem_of_id(info.id.value)):
         return problem
     if not math.isfinite(info.failover_timeout) or abs(info.failover_timeout) > _LONGEST_DURATION:
         return f"The framework failover_timeout ({info.failover_timeout:g}) is invalid"
+
     if unknown := sorted(set(suppressed) - set(roles_of(info))):
         return f"Suppressed roles {{ {', '.join(unknown)} }} are not contained in the set of roles"
     if info.user == "root" and not options.root_submissions:
@@ -35,7 +44,10 @@ def problem_of_framework(info: FrameworkInfo, suppressed: Iterable[str], options
 
 
 def problem_of_id(text: str) -> str | None:
-    """Return what is wrong with the id of a task, executor or framework, or None. It names a directory on agents."""
+    """Return what is wrong with the id of a task, executor or framework, or None.
+
+    Agents use these ids as directory names, so an id must be a safe file name.
+    """
     if not text:
         return "ID must not be empty"
     if len(text.encode()) > _LONGEST_ID:
@@ -63,11 +75,12 @@ def problem_of_update(old: FrameworkInfo, new: FrameworkInfo) -> str | None:
 
 
 def roles_of(info: FrameworkInfo) -> tuple[str, ...]:
+    """Return a framework's roles: `roles` if it has the MULTI_ROLE capability, else its single `role` or "*"."""
     return info.roles if _is_multi_role(info) else (info.role or "*",)
 
 
 def unknown_role(framework: Framework, roles: Iterable[str]) -> bool:
-    """Check whether a role in a REVIVE or SUPPRESS is invalid, or not one of the framework's."""
+    """Return whether any of the roles in a REVIVE or SUPPRESS call is invalid, or is not one of the framework's."""
     return any(_problem_of_role(role) or role not in framework.roles for role in roles)
 
 
@@ -76,11 +89,13 @@ def _is_multi_role(info: FrameworkInfo) -> bool:
 
 
 def _problem_of_roles(info: FrameworkInfo) -> str | None:
+    """Require valid, distinct roles in the right field: `roles` for a MULTI_ROLE framework, and otherwise `role`."""
     if not _is_multi_role(info):
         if info.roles:
             return "'FrameworkInfo.roles' must not be set when the framework is not MULTI_ROLE capable"
         problem = _problem_of_role(info.role or "*")
         return f"'FrameworkInfo.role' is not a valid role: {problem}" if problem else None
+
     if info.role is not None:
         return "'FrameworkInfo.role' must not be set when the framework is MULTI_ROLE capable"
     if duplicates := sorted(role for role, count in Counter(info.roles).items() if count > 1):

@@ -1,4 +1,9 @@
-"""Checks an ACCEPT: its offers, and its operations on reservations and volumes. Operators use the latter too."""
+"""Validates the offers in a framework's ACCEPT call, and operations on reservations and persistent volumes.
+
+Such operations come from frameworks, inside an ACCEPT, and from operators, through the master's operator API. Each
+`validate_…` function returns a message that describes the first problem, or None if there is none. Launches are
+validated in `tasks.py`, and permissions in `permissions.py`.
+"""
 
 from __future__ import annotations
 
@@ -17,15 +22,21 @@ Problem = str | None
 
 
 def problem_of_offers(ids: Sequence[str], offers: Mapping[str, OfferRecord], framework: Framework) -> str | None:
-    """Return why the framework cannot accept these offers together, or None. `offers`: all outstanding ones."""
+    """Return why the framework cannot accept the offers with these ids together, or None.
+
+    `offers` has all of the master's outstanding offers. The accepted ones must be distinct, outstanding, made to this
+    framework, and all for one role and one agent.
+    """
     seen: set[str] = set()
     for offer_id in ids:
         if offer_id in seen:
             return f"Duplicate offer {offer_id} in offer list"
         seen.add(offer_id)
+
     for offer_id in ids:
         if offer_id not in offers:
             return f"Offer {offer_id} is no longer valid"
+
     named_offers = [offers[offer_id] for offer_id in ids]
     for offer in named_offers:
         if offer.framework_id != framework.id:
@@ -33,6 +44,7 @@ def problem_of_offers(ids: Sequence[str], offers: Mapping[str, OfferRecord], fra
                 f"Offer {offer.id} has invalid framework {offer.framework_id}"
                 f" while framework {framework.id} is expected"
             )
+
     first = named_offers[0]
     for offer in named_offers:
         if offer.role != first.role:
@@ -51,7 +63,8 @@ def problem_of_offers(ids: Sequence[str], offers: Mapping[str, OfferRecord], fra
 def problem_of_operation(operation: Offer.Operation, framework: Framework | None, agent: RegisteredAgent) -> Problem:
     """Return what is wrong with RESERVE, UNRESERVE, CREATE, DESTROY, GROW_VOLUME or SHRINK_VOLUME, or None.
 
-    `framework`: None for an operator. The resources of a framework must have `allocation_info`.
+    `framework` is None if an operator requests the operation. In a framework's operation, the resources must have
+    `allocation_info`, which says for which role they were offered.
     """
     try:
         match operation.type:
@@ -73,12 +86,18 @@ def problem_of_operation(operation: Offer.Operation, framework: Framework | None
 
 
 def _problem_of_reserve(reserve: Offer.Operation.Reserve, framework: Framework | None) -> Problem:
+    """Validate a RESERVE, which creates dynamic reservations, or changes those given in `source`.
+
+    A framework may reserve resources only for the role that they were offered to, and that must be one of its roles. An
+    operator (`framework` is None) may reserve only resources that are not allocated to any role.
+    """
     source, target = Resources.of(reserve.source), Resources.of(reserve.resources)
     if source and source.to_unreserved() != target.to_unreserved():
         return (
             "Source and target resources should refer to identical resource quantities:"
             f" {source.to_unreserved()} vs. {target.to_unreserved()}"
         )
+
     for one in _each(reserve.resources):
         if problem := _problem_unless_dynamic(one):
             return problem
@@ -89,6 +108,7 @@ def _problem_of_reserve(reserve: Offer.Operation.Reserve, framework: Framework |
                     " but the operator API only allows reservations to be made to unallocated resources"
                 )
             continue
+
         (role,), (allocated,) = one.reservations(), one.allocations()
         if allocated != role:
             return (
@@ -104,6 +124,7 @@ def _problem_of_reserve(reserve: Offer.Operation.Reserve, framework: Framework |
 
 
 def _problem_of_unreserve(unreserve: Offer.Operation.Unreserve) -> Problem:
+    """Validate an UNRESERVE: each resource must be dynamically reserved, and must not be a persistent volume."""
     for one in _each(unreserve.resources):
         if problem := _problem_unless_dynamic(one):
             return problem
@@ -116,17 +137,26 @@ def _problem_of_unreserve(unreserve: Offer.Operation.Unreserve) -> Problem:
 
 
 def _problem_of_create(create: Offer.Operation.Create, framework: Framework | None, agent: RegisteredAgent) -> Problem:
+    """Validate a CREATE of persistent volumes.
+
+    Each volume needs an id that is unique within its role on the agent. A framework needs the SHARED_RESOURCES
+    capability to create a shared volume.
+    """
     if problem := _problem_of_volumes(create.volumes):
         return problem
+
     there = {_volume_key(resource) for resource in agent.checkpointed}
     for volume in create.volumes:
         if (key := _volume_key(volume)) in there:
             return f"Persistence ID '{key[1]}' is not unique"
         there.add(key)
-        # Only here: a volume that an earlier release has accepted can still be destroyed.
+
+        # The id and the role become directory names. Their length is checked only on creation, so that a volume that an
+        # earlier release has accepted can still be destroyed.
         for name in (key[1], key[0]):
             if len(name.encode()) > _LONGEST_FILE_NAME:
                 return f"'{name[:32]}...' names a directory, so it may have at most {_LONGEST_FILE_NAME} bytes"
+
         if volume.shared and framework and not framework.can(Capability.SHARED_RESOURCES):
             return (
                 f"Create volume operation for '{Resources.of([volume])}' has been attempted by framework"
@@ -136,6 +166,7 @@ def _problem_of_create(create: Offer.Operation.Create, framework: Framework | No
 
 
 def _problem_of_destroy(destroy: Offer.Operation.Destroy, agent: RegisteredAgent) -> Problem:
+    """Validate a DESTROY: each volume must exist on the agent, and no task or executor may be using it."""
     if problem := _problem_of_volumes(destroy.volumes):
         return problem
     for one in _each(destroy.volumes):
@@ -147,6 +178,7 @@ def _problem_of_destroy(destroy: Offer.Operation.Destroy, agent: RegisteredAgent
 
 
 def _problem_of_grow(grow: Offer.Operation.GrowVolume) -> Problem:
+    """Validate a GROW_VOLUME, which adds disk space to a persistent volume that is not shared."""
     for name, resource in (("volume", grow.volume), ("addition", grow.addition)):
         try:
             Resources.of([resource])
@@ -154,28 +186,36 @@ def _problem_of_grow(grow: Offer.Operation.GrowVolume) -> Problem:
             return f"Invalid resource in the 'GrowVolume.{name}' field: {error}"
     if not Resources.of([grow.addition]):
         return "The size of 'GrowVolume.addition' field must be greater than zero"
+
     if grow.volume.provider_id:
         return "Growing a volume from a resource provider is not supported"
     if problem := _problem_of_volumes([grow.volume]):
         return f"Invalid persistent volume in the 'GrowVolume.volume' field: {problem}"
     if grow.volume.shared:
         return "Growing a shared persistent volume is not supported"
+
     if len((Resources.of([grow.volume]).without_volumes() + Resources.of([grow.addition])).items()) != 1:
         return "Incompatible resources in the 'GrowVolume.volume' and 'GrowVolume.addition' fields"
     return None
 
 
 def _problem_of_shrink(shrink: Offer.Operation.ShrinkVolume) -> Problem:
+    """Validate a SHRINK_VOLUME, which takes some, but not all, of the disk space from a persistent volume.
+
+    The volume must not be shared, belong to a resource provider, or be on a MOUNT disk.
+    """
     try:
         volume = Resources.of([shrink.volume])
     except ResourcesError as error:
         return f"Invalid resource in the 'ShrinkVolume.volume' field: {error}"
+
     if not abs(shrink.subtract.value) < LARGEST:
         return "Invalid value of 'ShrinkVolume.subtract'"
     if thousandths(shrink.subtract.value) <= 0:
         return "Value of 'ShrinkVolume.subtract' must be greater than zero"
     if shrink.volume.scalar and shrink.volume.scalar.value <= shrink.subtract.value:
         return "Value of 'ShrinkVolume.subtract' must be smaller than volume's size"
+
     if shrink.volume.provider_id:
         return "Shrinking a volume from a resource provider is not supported"
     if problem := _problem_of_volumes([shrink.volume]):
@@ -188,6 +228,7 @@ def _problem_of_shrink(shrink: Offer.Operation.ShrinkVolume) -> Problem:
 
 
 def _problem_of_volumes(volumes: Iterable[Resource]) -> Problem:
+    """Require that each resource is a writable persistent volume on reserved disk, without a host path."""
     for volume in volumes:
         disk, text = volume.disk, Resources.of([volume])
         if disk is None:
@@ -210,10 +251,11 @@ def _problem_unless_dynamic(one: Resources) -> Problem:
 
 
 def _each(resources: Iterable[Resource]) -> list[Resources]:
+    """Return a separate `Resources` for each message. Raises ResourcesError if a message is invalid."""
     return [Resources.of([resource]) for resource in resources]
 
 
 def _volume_key(resource: Resource) -> tuple[str, str]:
-    """Return the role and the persistence id of a volume, which are unique on an agent."""
+    """Return the role and the persistence id of a volume. This pair is unique on an agent."""
     role = next(iter(Resources.of([resource]).reservations()), "*")
     return role, resource.disk.persistence.id if resource.disk and resource.disk.persistence else ""

@@ -1,4 +1,9 @@
-"""Checks who may do an operation on resources, and whether it names the right principal."""
+"""Checks whether a framework or an operator is authorized for an operation on reservations or persistent volumes.
+
+The master's access control lists (ACLs) allow a principal, which is an authenticated user, to perform actions such as
+`reserve_resources`. A `Permit` answers such questions for one principal. This module works out which actions an
+operation needs. It also keeps callers from creating reservations and volumes in another principal's name.
+"""
 
 from __future__ import annotations
 
@@ -16,13 +21,18 @@ _ACTION_PHRASES = {
     "destroy_volumes": "destroy persistent volumes",
     "resize_volumes": "resize a volume",
 }
-"""How a refusal words each action of the access control lists."""
+"""The words for each ACL action in a "Not authorized to …" message."""
 
 
 def needed(operation: Offer.Operation) -> Iterator[tuple[str, str]]:
-    """Yield each action that access control lists must allow for an operation, with its role or principal."""
+    """Yield the (action, object) pairs that the ACLs must allow for an operation.
+
+    For reserving, creating and resizing, the object is the resource's role. For unreserving and destroying, it is the
+    principal who made the reservation or the volume.
+    """
     match operation.type:
         case _Type.RESERVE if operation.reserve:
+            # A RESERVE with a source replaces existing reservations, so the caller must be allowed to remove those.
             for resource in operation.reserve.source:
                 if resource.reservations or resource.reservation:
                     yield "unreserve_resources", _reserved_by(resource)
@@ -44,12 +54,15 @@ def needed(operation: Offer.Operation) -> Iterator[tuple[str, str]]:
 
 
 def static_roles(resources: Iterable[Resource]) -> set[str]:
-    """Return the roles that `resources` are reserved for. Of an agent's own resources, these are the static ones."""
+    """Return the roles for which `resources` are reserved.
+
+    For the resources that an agent declares when it registers, these are the roles of its static reservations.
+    """
     return {_role(resource) for resource in resources} - {"*"}
 
 
 def problem_of_permission(operation: Offer.Operation, permit: Permit) -> str | None:
-    """Return the message for a framework that may not do an operation, or None if it may."""
+    """Return an error message if the ACLs do not allow a framework this operation, or None if they do."""
     for action, value in needed(operation):
         if not permit.allows(action, value):
             return f"Not authorized to {_ACTION_PHRASES[action]} as '{permit.principal or 'ANY'}'"
@@ -57,9 +70,13 @@ def problem_of_permission(operation: Offer.Operation, permit: Permit) -> str | N
 
 
 def problem_of_maker(operation: Offer.Operation, principal: str | None) -> str | None:
-    """Return what is wrong if new reservations or volumes name another principal. `principal`: None if unknown."""
+    """Return an error message if a new reservation or volume is not marked with the caller's principal, or None.
+
+    `principal` is None if the caller's principal is unknown. Nothing is checked then.
+    """
     if principal is None:
         return None
+
     reserved = operation.reserve.resources if operation.reserve else ()
     for resource in reserved:
         if (named := _reserved_by(resource)) != principal:
@@ -67,6 +84,7 @@ def problem_of_maker(operation: Offer.Operation, principal: str | None) -> str |
                 f"A reserve operation was attempted by principal '{principal}', but there is a reserved resource in the"
                 f" request with principal '{named}' set in `ReservationInfo`"
             )
+
     volumes = operation.create.volumes if operation.create else ()
     for volume in volumes:
         if (named := _created_by(volume)) != principal:
@@ -78,14 +96,17 @@ def problem_of_maker(operation: Offer.Operation, principal: str | None) -> str |
 
 
 def _role(resource: Resource) -> str:
+    """Return the role of a resource's last, most specific reservation, or "*" if it is unreserved."""
     return (resource.reservations[-1].role if resource.reservations else resource.role) or "*"
 
 
 def _reserved_by(resource: Resource) -> str:
+    """Return the principal who made a resource's last reservation, or "" if none is recorded."""
     reservation = resource.reservations[-1] if resource.reservations else resource.reservation
     return (reservation.principal if reservation else None) or ""
 
 
 def _created_by(resource: Resource) -> str:
+    """Return the principal who created a persistent volume, or "" if none is recorded."""
     persistence = resource.disk.persistence if resource.disk else None
     return (persistence.principal if persistence else None) or ""

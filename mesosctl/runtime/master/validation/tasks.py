@@ -1,4 +1,9 @@
-"""Validates tasks and task groups before launch. The checks have the same order as in Mesos."""
+"""Validates the tasks and task groups that a framework asks the master to launch on an offer.
+
+A task group is what Marathon calls a pod: several tasks that are launched together under one executor. Each
+`validate_…` function returns a message that describes the first problem, or None if there is none. The checks run in
+the same order as in Mesos.
+"""
 
 from __future__ import annotations
 
@@ -18,17 +23,25 @@ from mesosctl.runtime.task_fields import Place, place_of, refused_field
 _LEAST_CPUS = 0.01
 _LEAST_MEM_MB = 32.0
 _LONGEST_VARIABLE_BYTES = 128 * 1024 - 2
-"""Of name and value together: Linux starts no program with a longer variable (MAX_ARG_STRLEN)."""
+"""The most bytes in the name and value of an environment variable together.
+
+Linux does not start a program that has a longer variable (MAX_ARG_STRLEN).
+"""
 
 Problem = str | None
 
 
 def problem_of_task(task: TaskInfo, framework: Framework, agent: RegisteredAgent, offered: Resources) -> Problem:
-    """Return what is wrong with a task in a LAUNCH, or None. Its resources must have `allocation_info`."""
+    """Return what is wrong with a task in a LAUNCH operation, or None.
+
+    The task must have either a command or a custom executor, and must fit into `offered` together with that executor.
+    The caller must have set `allocation_info` on the task's resources.
+    """
     if problem := _problem_of_any_task(task, framework, agent):
         return problem
     if (task.executor is None) == (task.command is None):
         return "Task should have at least one (but not both) of CommandInfo or ExecutorInfo present"
+
     total = resources_of(task.resources)
     executor = task.executor
     if executor is not None:
@@ -43,19 +56,26 @@ def problem_of_task(task: TaskInfo, framework: Framework, agent: RegisteredAgent
         total += executor_share(executor, framework, agent)
     if not offered.contains(total):
         return f"Total resources {total} required by task and its executor is more than available {offered}"
+
     linux = task.container.linux_info if task.container else None
     if linux and not linux.share_cgroups:
         return "Only tasks in a task group may have 'share_cgroups' set to 'false'"
+    # A custom executor decides for itself which fields of a task it supports.
     return None if executor else refused_field(task, place_of(task.container), "TaskInfo")
 
 
 def problem_of_group(
     tasks: Sequence[TaskInfo], executor: ExecutorInfo, framework: Framework, agent: RegisteredAgent, offered: Resources
 ) -> Problem:
-    """Return what is wrong with a LAUNCH_GROUP, or None. The tasks must include the executor."""
+    """Return what is wrong with the tasks or the executor of a LAUNCH_GROUP operation, or None.
+
+    The caller must have filled in the `executor` field of each task. The tasks and the executor together must fit into
+    `offered`.
+    """
     for task in tasks:
         if problem := _problem_of_any_task(task, framework, agent) or _problem_of_member(task):
             return f"Task '{task.task_id.value}' is invalid: {problem}"
+
     if problem := _problem_of_executor(executor, framework, agent):
         return problem
     if executor.type is None:
@@ -64,6 +84,7 @@ def problem_of_group(
         return "Unknown executor type"
     if executor.container and executor.container.type is ContainerInfo.Type.DOCKER:
         return "Docker ContainerInfo is not supported on the executor"
+
     for task in tasks:
         if task.executor != executor:
             return (
@@ -72,6 +93,7 @@ def problem_of_group(
             )
         if executor.type is ExecutorInfo.Type.DEFAULT and (problem := refused_field(task, Place.POD, "TaskInfo")):
             return f"Task '{task.task_id.value}' is invalid: {problem}"
+
     if problem := _problem_of_least(executor):
         return problem
     total = sum((resources_of(task.resources) for task in tasks), executor_share(executor, framework, agent))
@@ -88,6 +110,7 @@ def executor_share(executor: ExecutorInfo, framework: Framework, agent: Register
 
 
 def _problem_of_any_task(task: TaskInfo, framework: Framework, agent: RegisteredAgent) -> Problem:
+    """Run the checks that apply both to a single task and to a member of a task group, and return the first problem."""
     checks: tuple[Callable[[], Problem], ...] = (
         lambda: problem_of_id(task.task_id.value),
         lambda: _problem_of_uniqueness(task, framework),
@@ -136,10 +159,15 @@ def _problem_of_times(task: TaskInfo) -> Problem:
 
 
 def _problem_of_resources(resources: tuple[Resource, ...], whose: str, article: str) -> Problem:
+    """Require valid resources that are allocated to one role, and that do not mix revocable and non-revocable.
+
+    `owner` is "Task" or "Executor" for the messages, and `lowercase_owner` is the same word in lower case.
+    """
     try:
         resources_of(resources)
     except ResourcesError as error:
         return f"{whose} uses invalid resources: Invalid resources: {error}"
+
     roles = {resource.allocation_info.role if resource.allocation_info else None for resource in resources}
     if len(roles) > 1:
         first, second, *_ = sorted(str(role) for role in roles)
@@ -147,6 +175,7 @@ def _problem_of_resources(resources: tuple[Resource, ...], whose: str, article: 
             f"Invalid {article} resources: The resources have multiple allocation roles"
             f" ('{second}' and '{first}') but only one allocation role is allowed"
         )
+
     revocable = {resource.name for resource in resources if resource.revocable is not None}
     for name in sorted(revocable & {resource.name for resource in resources if resource.revocable is None}):
         return (
@@ -157,10 +186,12 @@ def _problem_of_resources(resources: tuple[Resource, ...], whose: str, article: 
 
 
 def _problem_of_command(command: CommandInfo | None) -> Problem:
+    """Validate the environment variables of a command. Each needs either a value or a secret, as its type says."""
     variables = command.environment.variables if command and command.environment else ()
     for variable in variables:
         if variable.type is Environment.Variable.Type.UNKNOWN:
             return f"Environment variable '{variable.name}' of type 'UNKNOWN' is not allowed"
+
         wanted, other = (
             ("secret", "value") if variable.type is Environment.Variable.Type.SECRET else ("value", "secret")
         )
@@ -168,15 +199,20 @@ def _problem_of_command(command: CommandInfo | None) -> Problem:
             return f"Environment variable '{variable.name}' of type '{variable.type}' must have a {wanted} set"
         if getattr(variable, other) is not None:
             return f"Environment variable '{variable.name}' of type '{variable.type}' must not have a {other} set"
+
         if problem := _problem_of_variable(variable):
             return f"Environment variable {variable.name[:100]!r} {problem}"
     return None
 
 
 def _problem_of_variable(variable: Environment.Variable) -> Problem:
-    """Return why no program can be started with a variable, without showing its value."""
+    """Return why no program can be started with this environment variable, or None.
+
+    The result is the end of a sentence about the variable. It never contains the value, which may be a secret.
+    """
     if not variable.name or "=" in variable.name or "\0" in variable.name:
         return "has a name that is empty or contains '=' or a NUL character"
+
     if variable.secret is None:
         value = (variable.value or "").encode()
     elif variable.secret.value is None:
@@ -185,6 +221,7 @@ def _problem_of_variable(variable: Environment.Variable) -> Problem:
         value = variable.secret.value.data
         if value.decode(errors="ignore").encode() != value:
             return "has a secret that is not UTF-8; use a secret volume"
+
     if b"\0" in value:
         return "contains a NUL character"
     if len(variable.name.encode()) + len(value) > _LONGEST_VARIABLE_BYTES:
@@ -197,11 +234,14 @@ def _problem_of_secret(secret: Secret | None) -> Problem:
 
 
 def _problem_of_container(container: ContainerInfo | None) -> Problem:
+    """Require the Docker settings that a container's type or image needs, and a secret for each secret volume."""
     if container and container.type is ContainerInfo.Type.DOCKER and container.docker is None:
         return "DockerInfo 'docker' is not set for DOCKER typed ContainerInfo"
+
     image = container.mesos.image if container and container.mesos else None
     if image and image.type is Image.Type.DOCKER and image.docker is None:
         return "'mesos.image.docker' is not set for an image of type DOCKER"
+
     for volume in container.volumes if container else ():
         is_secret = volume.source and volume.source.type is Volume.Source.Type.SECRET
         if volume.source and is_secret and (problem := _problem_of_secret(volume.source.secret)):
@@ -214,7 +254,10 @@ def _handles_limits(agent: RegisteredAgent) -> bool:
 
 
 def _problem_of_release(task: TaskInfo, agent: RegisteredAgent) -> Problem:
-    """Agents from before limits were implemented would start a task without its secret variables."""
+    """Reject a task with secret environment variables if the agent is too old to pass them on.
+
+    Such an agent would start the task without them. It is recognized by its lack of the capability for resource limits.
+    """
     if _handles_limits(agent):
         return None
     for command in (task.command, task.executor.command if task.executor else None):
@@ -225,12 +268,14 @@ def _problem_of_release(task: TaskInfo, agent: RegisteredAgent) -> Problem:
 
 
 def _problem_of_limits(task: TaskInfo, agent: RegisteredAgent) -> Problem:
+    """Validate a task's resource limits, which say how far it may exceed the CPUs and memory that it requests."""
     if not task.limits:
         return None
     if not _handles_limits(agent):
         return "Agent is not capable of handling task resource limits"
     if task.limits.keys() - {"cpus", "mem"}:
         return "Only cpus and mem may be included in a task's resource limits"
+
     resources = resources_of(task.resources)
     for name, short, long in (("cpus", "cpu", "CPU"), ("mem", "memory", "memory")):
         limit = task.limits.get(name)
@@ -244,6 +289,7 @@ def _problem_of_limits(task: TaskInfo, agent: RegisteredAgent) -> Problem:
 
 
 def _problem_of_executor_type(executor: ExecutorInfo) -> Problem:
+    """Require a command for a custom executor. Forbid a command, Docker or an image for the default executor."""
     if executor.type is ExecutorInfo.Type.DEFAULT:
         if executor.command is not None:
             return "'ExecutorInfo.command' must not be set for 'DEFAULT' executor"
@@ -257,6 +303,11 @@ def _problem_of_executor_type(executor: ExecutorInfo) -> Problem:
 
 
 def _problem_of_executor(executor: ExecutorInfo, framework: Framework, agent: RegisteredAgent) -> Problem:
+    """Validate the executor of a task or task group: its type, id, command, container, framework and resources.
+
+    If an executor with this id already runs on the agent, the two definitions must be identical. Fields that this
+    runtime does not support are rejected.
+    """
     if problem := _problem_of_executor_type(executor):
         return problem
     if problem := problem_of_id(executor.executor_id.value):
@@ -267,6 +318,7 @@ def _problem_of_executor(executor: ExecutorInfo, framework: Framework, agent: Re
         return f"Executor's `CommandInfo` is invalid: {problem}"
     if problem := _problem_of_container(executor.container):
         return f"Executor's `ContainerInfo` is invalid: {problem}"
+
     if executor.framework_id is None:
         return "'ExecutorInfo.framework_id' must be set"
     if executor.framework_id.value != framework.id:
@@ -274,8 +326,10 @@ def _problem_of_executor(executor: ExecutorInfo, framework: Framework, agent: Re
             f"ExecutorInfo has an invalid FrameworkID (Actual: {executor.framework_id.value}"
             f" vs Expected: {framework.id})"
         )
+
     if problem := _problem_of_resources(executor.resources, "Executor", "executor"):
         return problem
+
     running = agent.executors.get((framework.id, executor.executor_id.value))
     if running and running.info != executor:
         return "ExecutorInfo is not compatible with existing ExecutorInfo with same ExecutorID."
@@ -283,7 +337,7 @@ def _problem_of_executor(executor: ExecutorInfo, framework: Framework, agent: Re
 
 
 def _problem_of_member(task: TaskInfo) -> Problem:
-    """Return what is wrong with a task only because it is in a group."""
+    """Apply the additional rules for a task in a task group: no Docker, and limits only with its own cgroups."""
     if task.container and task.container.type is ContainerInfo.Type.DOCKER:
         return "Docker ContainerInfo is not supported on the task"
     linux = task.container.linux_info if task.container else None
@@ -296,6 +350,7 @@ def _problem_of_member(task: TaskInfo) -> Problem:
 
 
 def _problem_of_least(executor: ExecutorInfo) -> Problem:
+    """Require that the executor of a task group has the minimum of CPUs and memory, and some disk."""
     resources = resources_of(executor.resources)
     for name, word, least in (("cpus", "CPUs", _LEAST_CPUS), ("mem", "memory", _LEAST_MEM_MB)):
         if resources.scalar(name) < least:

@@ -1,4 +1,7 @@
-"""Agents as the older endpoints show them."""
+"""Builds the JSON entries for agents in the master's `/state`, `/state-summary` and `/slaves` endpoints.
+
+A "view" is the plain data that is encoded as JSON. Its keys are those of Apache Mesos.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ Json = dict[str, Any]
 
 
 def agent_view(agent: RegisteredAgent) -> Json:
-    """An agent as `/state` shows it."""
+    """Return an agent's entry in `/state`: its identity, a summary of its resources, and whether it is draining."""
     view: Json = {
         "id": agent.id,
         "hostname": agent.info.hostname,
@@ -26,6 +29,7 @@ def agent_view(agent: RegisteredAgent) -> Json:
         view["reregistered_time"] = agent.reregistered
     if agent.info.domain:
         view["domain"] = agent.info.domain
+
     view |= {
         "resources": summary(agent.total),
         "used_resources": summary(_used(agent)),
@@ -37,6 +41,7 @@ def agent_view(agent: RegisteredAgent) -> Json:
         "version": agent.version,
         "capabilities": [capability.type for capability in agent.capabilities if capability.type],
     }
+
     if agent.drain:
         view["drain_info"] = agent.drain
     if agent.drain_started:
@@ -45,13 +50,13 @@ def agent_view(agent: RegisteredAgent) -> Json:
 
 
 def recovered_agent_view(agent: RegisteredAgent) -> Json:
-    """An agent that is not back after a failover."""
+    """Return the short entry for an agent that is in the registry, but has not reregistered since a master failover."""
     shown = ("domain", "id", "hostname", "port", "attributes")
     return {name: value for name, value in agent_view(agent).items() if name in shown}
 
 
 def full_agent_view(agent: RegisteredAgent) -> Json:
-    """An agent as `/slaves` shows it: as `/state`, and with its resources in full."""
+    """Return an agent's entry in `/slaves`: the one in `/state`, plus its resources as complete Resource messages."""
     reservations = agent.total.reservations()
     return agent_view(agent) | {
         "reserved_resources_full": {role: reserved.messages(Form.ENDPOINT) for role, reserved in reservations.items()},

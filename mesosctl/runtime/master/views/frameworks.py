@@ -1,4 +1,7 @@
-"""Frameworks and their offers as the older endpoints show them. Only frameworks on libmesos' driver have a `pid`."""
+"""Builds the JSON entries for frameworks and their offers in the master's `/state` and similar endpoints.
+
+A "view" is the plain data that is encoded as JSON. Its keys are those of Apache Mesos.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ Json = dict[str, Any]
 
 
 def framework_summary(framework: Framework) -> Json:
-    """A framework as `/state-summary` shows it, without the counts of tasks."""
+    """Return a framework's entry in `/state-summary`. The caller adds the counts of its tasks."""
     info = framework.info
     view: Json = {
         "id": framework.id,
@@ -27,14 +30,20 @@ def framework_summary(framework: Framework) -> Json:
         "connected": framework.connected,
         "recovered": framework.recovered,
     }
+
     if info.principal is not None:
         view["principal"] = info.principal
+    # Only frameworks that connect through libmesos' driver, instead of the HTTP API, have a `pid`.
     if framework.pid is not None:
         view["pid"] = framework.pid
     return view
 
 
 def framework_view(framework: Framework, listed: Listed = at_once) -> Json:
+    """Return a framework's entry in `/state`: its summary, plus its settings, tasks, offers and executors.
+
+    `listed` builds the long lists. The default builds them immediately; `Later` defers that until they are encoded.
+    """
     info = framework.info
     view = framework_summary(framework)
     view |= {
@@ -45,12 +54,14 @@ def framework_view(framework: Framework, listed: Listed = at_once) -> Json:
         "unregistered_time": framework.unregistered,
         "resources": summary(framework.used + offered(framework.offers.values())),
     }
+
     if framework.reregistered:
         view["reregistered_time"] = framework.reregistered
     if framework.can(Capability.MULTI_ROLE):
         view["roles"] = framework.roles
     else:
         view["role"] = framework.roles[0]
+
     view |= {
         "tasks": listed(task_view, framework.tasks.values()),
         "unreachable_tasks": listed(task_view, framework.unreachable.values()),

@@ -1,4 +1,8 @@
-"""`/metrics/snapshot` of a master, with Mesos' names (docs/monitoring.md), which dashboards and alerts rely on."""
+"""Computes the metrics that the master serves at `/metrics/snapshot`.
+
+The metrics have the same names as in Apache Mesos (see docs/monitoring.md), because dashboards and alerts rely on them.
+`collect_metrics` is the entry point. Most of the other functions yield one group of metrics as (name, value) pairs.
+"""
 
 from __future__ import annotations
 
@@ -20,11 +24,12 @@ from mesosctl.runtime.resources import Resources
 
 _state_of = attrgetter("state")
 _BATCH_SIZE = 1000
-"""Tasks that are counted in one step."""
+"""How many tasks are counted in one step. Other requests can be served between steps."""
 _SCALARS = ("cpus", "gpus", "mem", "disk")
 _OPERATIONS = tuple(
     kind.lower() for kind in Offer.Operation.Type if kind.value not in ("UNKNOWN", "LAUNCH", "LAUNCH_GROUP")
 )
+"""The kinds of offer operations that have counters, such as "reserve". Launches are not among them."""
 _OPERATION_STATES = tuple(
     state.lower().removeprefix("operation_")
     for state in OperationState
@@ -74,8 +79,10 @@ _KNOWN_COUNTERS = (
     *(f"operations/{kind}/{state}" for kind in _OPERATIONS for state in _OPERATION_STATES),
     *(state.lower().replace("task_", "tasks_") for state in TERMINAL),
 )
-"""Shown as zero from the start. Metrics of things that this runtime does not have, such as queues of events, stay
-zero."""
+"""The counters that are reported from the start, with a value of zero.
+
+Those for things that this runtime does not have, such as event queues, always stay zero.
+"""
 _MESSAGES = {
     Call.Type.ACKNOWLEDGE: "status_update_acknowledgement",
     Call.Type.ACKNOWLEDGE_OPERATION_STATUS: "operation_status_update_acknowledgement",
@@ -90,19 +97,25 @@ _MESSAGES = {
     Call.Type.SUPPRESS: "suppress_offers",
     Call.Type.TEARDOWN: "unregister_framework",
 }
-"""The older names of calls, under which Mesos counts them."""
+"""The name under which Mesos counts each type of call. It is the name of the equivalent message in the older
+protocol.
+"""
 _MESSAGE_SUMS = {
     "executor_to_framework": ("valid_executor_to_framework_messages", "invalid_executor_to_framework_messages"),
     "register_slave": ("slave_registrations",),
     "reregister_slave": ("slave_reregistrations",),
     "status_update": ("valid_status_updates", "invalid_status_updates"),
 }
-"""Metrics of messages that are sums of other counters."""
+"""For each of these `messages_…` metrics, the counters that are added up to compute it."""
 _OFFER_OUTCOMES = ("accepted", "declined", "rescinded", "sent")
 _ACTIVE_STATES = tuple(state for state in TaskState if state not in TERMINAL and state is not TaskState.TASK_UNKNOWN)
 
 
 async def metrics_view(state: State) -> dict[str, float]:
+    """Return the values of all the master's metrics by name.
+
+    Tasks and resources are added up in small steps, so that a large cluster's metrics do not delay other requests.
+    """
     frameworks = tuple(state.frameworks.values())
     active = {framework.id: Counter[TaskState]() for framework in frameworks}
 
@@ -111,6 +124,7 @@ async def metrics_view(state: State) -> dict[str, float]:
         active[framework_id].update(map(_state_of, tasks))
 
     await in_turns(count_states, _active_tasks(frameworks))
+
     total = await total_in_turns(agent.total for agent in state.agents.values())
     offers = await total_in_turns(offer.resources for offer in state.offers.values())
     used = Resources.total(framework.used for framework in frameworks)
@@ -130,37 +144,46 @@ async def metrics_view(state: State) -> dict[str, float]:
 
 
 def _active_tasks(frameworks: Iterable[Framework]) -> Iterator[tuple[str, Sequence[MasterTask]]]:
-    """Yield tasks in batches, each with the id of its framework."""
+    """Yield the frameworks' current and unreachable tasks in batches, as (framework id, tasks)."""
     for framework in frameworks:
         tasks = (*framework.tasks.values(), *framework.unreachable.values())
         yield from ((framework.id, batch) for batch in batches(tasks, _BATCH_SIZE))
 
 
 def _cluster(state: State, active: Collection[Counter[TaskState]]) -> Iterator[tuple[str, float]]:
-    """`active`: the tasks of each framework by their state."""
+    """Yield whether this master leads, its uptime, and the current numbers of agents, frameworks, offers and tasks.
+
+    `active` has a counter for each framework, with the number of its tasks in each state.
+    """
     agent_count, framework_count = len(state.agents), len(state.frameworks)
     connected = sum(agent.connected for agent in state.agents.values())
     subscribed = sum(framework.connected for framework in state.frameworks.values())
+
     yield "master/elected", state.elected is not None
     yield "master/uptime_secs", state.clock.monotonic() - state.running_since
+
     yield "master/slaves_active", connected
     yield "master/slaves_connected", connected
     yield "master/slaves_inactive", agent_count - connected
     yield "master/slaves_disconnected", agent_count - connected
     yield "master/slaves_unreachable", len(state.unreachable)
+
     yield "master/frameworks_active", subscribed
     yield "master/frameworks_connected", subscribed
     yield "master/frameworks_inactive", framework_count - subscribed
     yield "master/frameworks_disconnected", framework_count - subscribed
+
     yield "master/outstanding_offers", len(state.offers)
     for task_state in _ACTIVE_STATES:
         yield f"master/{task_state.lower().replace('task_', 'tasks_')}", sum(counts[task_state] for counts in active)
 
 
 def _events(state: State) -> Iterator[tuple[str, float]]:
-    """Counters of events since the start."""
+    """Yield the master's event counters since it started, with the totals of offer operations and of messages."""
     for name in dict.fromkeys((*_KNOWN_COUNTERS, *state.counters)):
         yield f"master/{name}", state.counters[name]
+
+    # Offer operations are counted by kind and state. Add them up by kind, by state, and overall.
     for kind in _OPERATIONS:
         yield (
             f"master/operations/{kind}/total",
@@ -175,6 +198,8 @@ def _events(state: State) -> Iterator[tuple[str, float]]:
         "master/operations/total",
         sum(count for name, count in state.counters.items() if name.startswith("operations/")),
     )
+
+    # The calls of schedulers are counted for each framework, so add up those of current and completed frameworks.
     calls = Counter[str | None]()
     for framework in chain(state.frameworks.values(), state.completed.values()):
         calls.update({kind: count for (what, kind), count in framework.counters.items() if what == "calls"})
@@ -185,6 +210,10 @@ def _events(state: State) -> Iterator[tuple[str, float]]:
 
 
 def _resources(total: Resources, used: Resources, held: Resources) -> Iterator[tuple[str, float]]:
+    """Yield how much of each resource the cluster has, and how much of it is in use.
+
+    `held` is what frameworks use plus what they are currently offered.
+    """
     for name in _SCALARS:
         for suffix, in_cluster, in_use in (
             ("", total.filter(lambda kind: not kind.revocable), used.filter(lambda kind: not kind.revocable)),
@@ -194,6 +223,7 @@ def _resources(total: Resources, used: Resources, held: Resources) -> Iterator[t
             yield f"master/{name}{suffix}_total", whole
             yield f"master/{name}{suffix}_used", part
             yield f"master/{name}{suffix}_percent", part / whole if whole else 0.0
+
     taken = held.quantities().floats()
     for name, amount in total.quantities().floats().items():
         yield f"allocator/mesos/resources/{name}/total", amount
@@ -201,12 +231,16 @@ def _resources(total: Resources, used: Resources, held: Resources) -> Iterator[t
 
 
 def _roles(state: State, total: Resources, held: Resources) -> Iterator[tuple[str, float]]:
-    """The dominant share of each role, and its quota."""
+    """Yield each role's dominant share, and each quota together with how much of it is offered or in use.
+
+    The dominant share is the largest fraction of any of the cluster's resources that a role and its subroles hold.
+    """
     amounts, by_role = total.quantities(), held.allocations()
     for role in dict.fromkeys(role for framework in state.frameworks.values() for role in framework.roles):
         taken = held_below(by_role, role).quantities()
         shares = [taken.get(name, 0) / amount for name, amount in amounts.items()]
         yield f"allocator/mesos/roles/{role}/shares/dominant", max(shares, default=0.0)
+
     for role, quota in state.quotas.items():
         role_holds = held_below(by_role, role).quantities().floats()
         for kind, scalars in (("guarantee", quota.guarantees), ("limit", quota.limits)):
@@ -219,7 +253,7 @@ def _roles(state: State, total: Resources, held: Resources) -> Iterator[tuple[st
 
 
 def _queues_and_timings(state: State) -> Iterator[tuple[str, float]]:
-    """Queues and durations of the master's own parts."""
+    """Yield the queue lengths, timings and other metrics of the master's allocator and registrar."""
     timings = state.timings
     yield "allocator/event_queue_dispatches", 0  # there is no queue
     yield "allocator/mesos/event_queue_dispatches", 0
@@ -228,6 +262,7 @@ def _queues_and_timings(state: State) -> Iterator[tuple[str, float]]:
     yield from timings.allocation_latency.metrics("allocator/mesos/allocation_run_latency_ms")
     for role, active in state.allocator.filters().items():
         yield f"allocator/mesos/offer_filters/roles/{role}/active", active
+
     yield "registrar/log/recovered", state.elected is not None
     yield "registrar/queued_operations", state.registrar.queued
     yield "registrar/registry_size_bytes", state.registrar.size_bytes
@@ -236,20 +271,27 @@ def _queues_and_timings(state: State) -> Iterator[tuple[str, float]]:
 
 
 def _framework(framework: Framework, active: Counter[TaskState]) -> dict[str, float]:
+    """Return one framework's metrics: its calls, events, offers, operations, tasks and suppressed roles.
+
+    `active` has the number of the framework's current and unreachable tasks in each state.
+    """
     prefix = f"master/frameworks/{quote(framework.info.name, safe='')}/{framework.id}"
     counters = framework.counters
     metrics: dict[str, float] = {f"{prefix}/subscribed": float(framework.connected)}
+
     for what, kinds in (("calls", Call.Type), ("events", Event.Type)):
         known = [kind for kind in kinds if kind.value != "UNKNOWN"]
         metrics[f"{prefix}/{what}"] = float(sum(counters[what, kind] for kind in known))
         metrics |= {f"{prefix}/{what}/{kind.lower()}": float(counters[what, kind]) for kind in known}
     metrics |= {f"{prefix}/offers/{outcome}": float(counters["offers", outcome]) for outcome in _OFFER_OUTCOMES}
+
     launches = ("launch", "launch_group")
     metrics[f"{prefix}/operations"] = float(sum(count for (what, _), count in counters.items() if what == "operations"))
     metrics |= {
         f"{prefix}/operations/{operation}": float(counters["operations", operation.upper()])
         for operation in (*launches, *_OPERATIONS)
     }
+
     metrics |= {
         f"{prefix}/tasks/active/{state.lower()}": float(active[state])
         for state in (*_ACTIVE_STATES, TaskState.TASK_UNKNOWN)

@@ -1,4 +1,8 @@
-"""`/state`, `/state-summary` and `/metrics/snapshot`: the state of a whole master."""
+"""Builds the responses of `/state` and `/state-summary`, the two endpoints that describe a master's whole cluster.
+
+`/state` lists every agent, framework and task. `/state-summary` has counts in place of the tasks. A "view" is the plain
+data that is encoded as JSON.
+"""
 
 from __future__ import annotations
 
@@ -29,10 +33,15 @@ _COUNTED = (
     TaskState.TASK_ERROR,
     TaskState.TASK_UNREACHABLE,
 )
+"""The task states for which `/state-summary` reports a count."""
 
 
 def state_view(state: State, version: Json, flags: Mapping[str, str] | None, listed: Listed = at_once) -> Json:
-    """`version`: what `/version` shows. `flags`: what `/flags` shows, or None if the caller may not see them."""
+    """Return the response of `/state`: the master itself, its agents, and its frameworks with their tasks.
+
+    `version` is the response of `/version`. `flags` has the master's flags, or is None if the caller may not see them.
+    `listed` builds the long lists: immediately by default, or only when they are encoded if it is `Later`.
+    """
     info = state.options.info
     view = version | {
         "start_time": state.started,
@@ -47,8 +56,10 @@ def state_view(state: State, version: Json, flags: Mapping[str, str] | None, lis
         "leader": info.pid,
         "leader_info": {"id": info.id, "pid": info.pid, "port": info.port, "hostname": info.hostname},
     }
+
     if flags is not None:
         view |= {name: flags[name] for name in ("cluster", "log_dir") if name in flags} | {"flags": flags}
+
     return view | {
         "slaves": listed(agent_view, state.agents.values()),
         "recovered_slaves": listed(recovered_agent_view, state.recovered.values()),
@@ -60,6 +71,10 @@ def state_view(state: State, version: Json, flags: Mapping[str, str] | None, lis
 
 
 async def summary_view(state: State) -> Json:
+    """Return the response of `/state-summary`: each agent and framework, with the number of its tasks in each state.
+
+    The tasks are counted in small steps, so that other requests can be served in between.
+    """
     of_agents: defaultdict[str, _Tasks] = defaultdict(_Tasks)
     of_frameworks: defaultdict[str, _Tasks] = defaultdict(_Tasks)
 
@@ -92,12 +107,14 @@ async def summary_view(state: State) -> Json:
 
 
 class _Tasks:
-    """Counts of an agent's or a framework's tasks."""
+    """Counts the tasks of one agent or one framework by their state."""
 
     def __init__(self) -> None:
         self.states = dict.fromkeys(TaskState, 0)
         self.others: dict[str, None] = {}
-        """The frameworks of an agent, or the agents of a framework."""
+        """An ordered set of ids: the frameworks with tasks on this agent, or the agents with tasks of this
+        framework.
+        """
 
     def counts(self) -> Json:
         return {state.value: self.states[state] for state in _COUNTED}

@@ -1,4 +1,9 @@
-"""The roles that a master knows: those of frameworks, of reservations, and those with a weight or quota."""
+"""Lists the roles that a master knows, with their resources, for `/roles`, the operator API and the metrics.
+
+A role is known if a framework has it, if resources are reserved for it, or if it has a weight or a quota. A role
+"holds" the resources that its frameworks use or are currently offered. Roles form a hierarchy: `eng/web` is a subrole
+of `eng`.
+"""
 
 from __future__ import annotations
 
@@ -17,26 +22,29 @@ from mesosctl.runtime.resources.roles import is_below
 
 Json = dict[str, Any]
 _TOGETHER = 100
-"""Parts of a sum that are added in one step."""
+"""How many `Resources` are added up in one step. Other requests can be served between steps."""
 
 
 @dataclass(frozen=True)
 class RoleView:
+    """A role, with its weight, the frameworks that subscribe to it, and the resources that it holds."""
+
     name: str
     weight: float
     frameworks: list[Framework]
     held: Resources
-    """What its frameworks use or are offered."""
+    """The resources that frameworks use or are offered under this role and its subroles."""
 
 
 def known_roles(state: State) -> list[RoleView]:
-    """By name."""
+    """Return all roles that the master knows, sorted by name."""
     held = held_by_role(state)
     members: dict[str, list[Framework]]
     members = {role: [] for role in (*state.weights, *state.quotas, *reserved_by_role(state))}
     for framework in state.frameworks.values():
         for role in framework.roles:
             members.setdefault(role, []).append(framework)
+
     return [
         RoleView(name, state.weights.get(name, 1.0), frameworks, held_below(held, name))
         for name, frameworks in sorted(members.items())
@@ -44,18 +52,20 @@ def known_roles(state: State) -> list[RoleView]:
 
 
 async def total_in_turns(parts: Iterable[Resources]) -> Resources:
-    """Return `Resources.total` of the present parts. Other tasks run while it is computed."""
+    """Return the sum of `parts`, letting other asyncio tasks run in between. `parts` is copied before the first
+    pause.
+    """
     return Resources.total(await in_turns(Resources.total, batches(tuple(parts), _TOGETHER)))
 
 
 def held_by_role(state: State) -> dict[str, Resources]:
-    """Resources that frameworks use or are offered, by the role that they are allocated to."""
+    """Return the resources that frameworks use or are offered, by the role that they are allocated to."""
     used = (framework.used for framework in state.frameworks.values())
     return (Resources.total(used) + offered(state.offers.values())).allocations()
 
 
 def held_below(held: Mapping[str, Resources], role: str) -> Resources:
-    """Resources of the frameworks of a role and of the roles below it."""
+    """Return what a role and all its subroles hold together. `held` has the resources of each single role."""
     return Resources.total(resources for name, resources in held.items() if name == role or is_below(name, role))
 
 
@@ -64,16 +74,18 @@ def reserved_by_role(state: State) -> dict[str, Resources]:
 
 
 def roles_view(state: State, permit: Permit) -> Json:
-    """The answer of `/roles`."""
+    """Return the response of `/roles`, with only the roles that the caller is authorized to see."""
     shown = (role for role in known_roles(state) if permit.allows("view_roles", role.name))
     reserved = reserved_by_role(state)
     return {"roles": [_view(state, role, reserved.get(role.name, NOTHING)) for role in shown]}
 
 
 def _view(state: State, role: RoleView, reserved: Resources) -> Json:
+    """Return one role's entry in `/roles`: its weight, quota, resources and frameworks."""
     in_offers = offered(offer for offer in state.offers.values() if offer.role == role.name)
     used = role.held - in_offers
     quota = state.quotas.get(role.name)
+
     return {
         "name": role.name,
         "weight": role.weight,
@@ -96,7 +108,10 @@ def _amounts(scalars: Iterable[tuple[str, Value.Scalar]]) -> dict[str, float]:
 
 
 def _consumed(used: Resources, reserved: Resources) -> Quantities:
-    """Return what counts against quota: everything reserved, used or not, and other resources in use."""
+    """Return what counts against a role's quota: all its reservations, plus the unreserved resources that it uses.
+
+    Reservations count whether or not they are used. Unreserved resources that are revocable do not count.
+    """
     amounts = Quantities(reserved.quantities())
     amounts.add(used.filter(lambda kind: not kind.reservations and not kind.revocable).quantities())
     return amounts

@@ -1,4 +1,7 @@
-"""Tasks and executors as the older endpoints show them."""
+"""Builds the JSON entries for tasks and executors in the master's `/state` and `/tasks` endpoints.
+
+A "view" is the plain data that is encoded as JSON. `select_tasks` does the filtering, sorting and paging of `/tasks`.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ from mesosctl.runtime.secret_values import redacted
 
 Json = dict[str, Any]
 _TOGETHER = 1000
-"""Tasks that are sorted in one step."""
+"""How many tasks are sorted in one step. Other requests can be served between steps."""
 
 
 def task_view(task: MasterTask) -> Json:
@@ -23,6 +26,7 @@ def task_view(task: MasterTask) -> Json:
 
 
 def executor_view(executor: MasterExecutor) -> Json:
+    """Return an executor's entry in `/state`, without the values of its secrets."""
     info = redacted(executor.info)
     view: Json = {
         "executor_id": executor.id,
@@ -31,6 +35,7 @@ def executor_view(executor: MasterExecutor) -> Json:
         "slave_id": executor.agent_id,
         "resources": summary(executor.resources),
     }
+
     for name in ("type", "command", "source", "container", "discovery"):
         if (value := getattr(info, name)) is not None:
             view[name] = value
@@ -49,7 +54,11 @@ async def select_tasks(
     task_id: str | None = None,
     matches: Callable[[MasterTask], bool] | None = None,
 ) -> Later[MasterTask]:
-    """A page of tasks by the time of their first status, the newest first unless `ascending`. `limit` -1: no limit."""
+    """Filter and sort the tasks, and return one page of them as a list that is converted to JSON lazily.
+
+    Tasks are ordered by the time of their first status update, the newest first unless `ascending`. A `limit` of -1
+    means no limit. `framework_id`, `task_id` and `matches` are optional filters.
+    """
 
     def asked_for(task: MasterTask) -> bool:
         if framework_id not in (None, "", "*", task.framework_id) or task_id not in (None, "", task.id):
@@ -57,14 +66,16 @@ async def select_tasks(
         return matches is None or matches(task)
 
     def run(tasks: Iterable[MasterTask]) -> list[MasterTask]:
-        """Return the requested ones of some tasks, in order."""
         return sorted(filter(asked_for, tasks), key=_began, reverse=not ascending)
 
+    # Sort in batches and merge them, because one sort of all tasks would delay other requests.
     everyone = await in_turn(lambda: tuple(tasks))
     runs = await in_turns(run, batches(everyone, _TOGETHER))
     ordered = merge(*runs, key=_began, reverse=not ascending)
+
     end = None if limit == -1 else offset + limit
-    needed = None if end is None or min(offset, end) < 0 else end  # negative ones count from the last task
+    # Merge only up to the end of the page. A negative offset or end counts from the last task, so it needs them all.
+    needed = None if end is None or min(offset, end) < 0 else end
     first_tasks = await in_turns(lambda task: task, islice(ordered, needed))
     return Later(task_view, first_tasks[offset:end])
 

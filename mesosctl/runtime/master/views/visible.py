@@ -1,4 +1,9 @@
-"""The part of a master's records that a caller may see: access control lists about frameworks, executors and tasks."""
+"""Hides the frameworks, tasks and executors that a caller of the master's API is not authorized to see.
+
+The master's access control lists (ACLs) decide this by the Unix user that a framework, task or executor runs as. A
+`Permit` applies the ACLs to one caller. The read-only endpoints use `filter_state`, and the operator API's event stream
+uses `may_see_change`.
+"""
 
 from __future__ import annotations
 
@@ -21,9 +26,13 @@ _ACTIONS = ("view_frameworks", "view_tasks", "view_executors")
 
 
 def visible(state: State, permit: Permit) -> State:
-    """Return the visible part, to be read at once, or the state itself if no list restricts it."""
+    """Return a copy of the state with only what the caller may see, or the state itself if no ACL restricts viewing.
+
+    The copy is shallow and does not follow all later changes, so read it immediately.
+    """
     if permit.acls is None or (permit.acls.permissive and not any(action in permit.acls.rules for action in _ACTIONS)):
         return state
+
     shown = copy(state)
     shown.frameworks = {
         framework.id: _visible(framework, permit) for framework in state.frameworks.values() if _sees(permit, framework)
@@ -35,7 +44,7 @@ def visible(state: State, permit: Permit) -> State:
 
 
 def sees(state: State, permit: Permit, change: Change) -> bool:
-    """Check whether a caller may be told of a change."""
+    """Return whether a caller may receive the event for a change. Only those of tasks and frameworks are restricted."""
     match change:
         case TaskAdded(task) | TaskUpdated(task, _):
             framework = state.frameworks.get(task.framework_id) or state.completed.get(task.framework_id)
@@ -46,6 +55,7 @@ def sees(state: State, permit: Permit, change: Change) -> bool:
 
 
 def _visible(framework: Framework, permit: Permit) -> Framework:
+    """Return a shallow copy of a framework that has only the tasks and executors that the caller may see."""
     shown = copy(framework)
     shown.tasks = {key: task for key, task in framework.tasks.items() if _sees_task(permit, framework, task)}
     shown.unreachable = {
