@@ -85,7 +85,8 @@ class _CallCheck:
             self.message(value)
         elif isinstance(value, tuple | dict):
             self._require(field.entries, self._count(field.entries, len(value)), field)
-            for item in (*value, *value.values()) if isinstance(value, dict) else value:
+            items = (*value, *value.values()) if isinstance(value, dict) else value
+            for item in items:
                 self._value(item, field)
 
     def _count(self, limit: InputLimit, entries: int) -> int:
@@ -107,7 +108,10 @@ def _fields(message: type[msgspec.Struct]) -> tuple[_FieldLimits, ...]:
     """Return the limits of each field of a message type, in the order of the fields."""
     fields = []
     for name in (f"{message.__qualname__}.{field}" for field in message.__struct_fields__):
-        own = {limit.unit: limit for limit, names in LIMITED_FIELDS.items() if name in names.split()}
-        entries, text = own.get(LimitUnit.ITEMS, LIST_LENGTH), own.get(LimitUnit.CHARACTERS, TEXT_LENGTH)
+        limits_by_unit = {limit.unit: limit for limit, names in LIMITED_FIELDS.items() if name in names.split()}
+        entries, text = (
+            limits_by_unit.get(LimitUnit.ITEMS, LIST_LENGTH),
+            limits_by_unit.get(LimitUnit.CHARACTERS, TEXT_LENGTH),
+        )
         fields.append(_FieldLimits(name, entries, text))
     return tuple(fields)

@@ -39,22 +39,22 @@ def problem_of_health_check(check: HealthCheck) -> Problem:
     )
 
 
-def _problem_of_type(check: CheckInfo | HealthCheck, words: str) -> Problem:
+def _problem_of_type(check: CheckInfo | HealthCheck, label: str) -> Problem:
     """Require the field that belongs to the check's type, such as `http` for HTTP. `label` is for the message."""
     name = str(check.type).lower()
-    return f"Expecting '{name}' to be set for {words}" if getattr(check, name) is None else None
+    return f"Expecting '{name}' to be set for {label}" if getattr(check, name) is None else None
 
 
-def _problem_of_value(command: CommandInfo | None, words: str) -> Problem:
+def _problem_of_value(command: CommandInfo | None, label: str) -> Problem:
     if command is None or command.value is not None:
         return None
-    return f"{words} must contain {'shell command' if command.shell else 'executable path'!r}"
+    return f"{label} must contain {'shell command' if command.shell else 'executable path'!r}"
 
 
-def _problem_of_path(path: str | None, words: str) -> Problem:
+def _problem_of_path(path: str | None, label: str) -> Problem:
     if path is None or path.startswith("/"):
         return None
-    return f"The path '{path}' of {words} must start with '/'"
+    return f"The path '{path}' of {label} must start with '/'"
 
 
 def _problem_of_times(check: CheckInfo | HealthCheck, *names: str) -> Problem:

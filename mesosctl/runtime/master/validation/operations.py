@@ -98,22 +98,22 @@ def _problem_of_reserve(reserve: Offer.Operation.Reserve, framework: Framework |
             f" {source.to_unreserved()} vs. {target.to_unreserved()}"
         )
 
-    for one in _each(reserve.resources):
-        if problem := _problem_unless_dynamic(one):
+    for resource in _each(reserve.resources):
+        if problem := _problem_unless_dynamic(resource):
             return problem
         if framework is None:
-            if one.allocations():
+            if resource.allocations():
                 return (
                     "A reserve operation was attempted with an allocated resource,"
                     " but the operator API only allows reservations to be made to unallocated resources"
                 )
             continue
 
-        (role,), (allocated,) = one.reservations(), one.allocations()
-        if allocated != role:
+        (role,), (allocated_role,) = resource.reservations(), resource.allocations()
+        if allocated_role != role:
             return (
                 f"A reserve operation was attempted for a resource with role '{role}',"
-                f" but the resource was allocated to role '{allocated}'"
+                f" but the resource was allocated to role '{allocated_role}'"
             )
         if role not in framework.roles:
             return (
@@ -125,12 +125,12 @@ def _problem_of_reserve(reserve: Offer.Operation.Reserve, framework: Framework |
 
 def _problem_of_unreserve(unreserve: Offer.Operation.Unreserve) -> Problem:
     """Validate an UNRESERVE: each resource must be dynamically reserved, and must not be a persistent volume."""
-    for one in _each(unreserve.resources):
-        if problem := _problem_unless_dynamic(one):
+    for resource in _each(unreserve.resources):
+        if problem := _problem_unless_dynamic(resource):
             return problem
-        if one.persistent_volumes():
+        if resource.persistent_volumes():
             return (
-                f"A dynamically reserved persistent volume {one} cannot be unreserved directly."
+                f"A dynamically reserved persistent volume {resource} cannot be unreserved directly."
                 " Please destroy the persistent volume first then unreserve the resource"
             )
     return None
@@ -145,11 +145,11 @@ def _problem_of_create(create: Offer.Operation.Create, framework: Framework | No
     if problem := _problem_of_volumes(create.volumes):
         return problem
 
-    there = {_volume_key(resource) for resource in agent.checkpointed}
+    taken_keys = {_volume_key(resource) for resource in agent.checkpointed}
     for volume in create.volumes:
-        if (key := _volume_key(volume)) in there:
+        if (key := _volume_key(volume)) in taken_keys:
             return f"Persistence ID '{key[1]}' is not unique"
-        there.add(key)
+        taken_keys.add(key)
 
         # The id and the role become directory names. Their length is checked only on creation, so that a volume that an
         # earlier release has accepted can still be destroyed.
@@ -169,10 +169,10 @@ def _problem_of_destroy(destroy: Offer.Operation.Destroy, agent: RegisteredAgent
     """Validate a DESTROY: each volume must exist on the agent, and no task or executor may be using it."""
     if problem := _problem_of_volumes(destroy.volumes):
         return problem
-    for one in _each(destroy.volumes):
-        if not agent.total.contains(one.unallocated()):
+    for volume in _each(destroy.volumes):
+        if not agent.total.contains(volume.unallocated()):
             return "Persistent volumes not found"
-        if any(used.unallocated().contains(one.unallocated()) for used in agent.used.values()):
+        if any(used.unallocated().contains(volume.unallocated()) for used in agent.used.values()):
             return "Persistent volumes in use"
     return None
 
@@ -194,7 +194,9 @@ def _problem_of_grow(grow: Offer.Operation.GrowVolume) -> Problem:
     if grow.volume.shared:
         return "Growing a shared persistent volume is not supported"
 
-    if len((Resources.of([grow.volume]).without_volumes() + Resources.of([grow.addition])).items()) != 1:
+    # The two merge into a single entry only if they are the same kind of disk, with the same reservation.
+    grown_disk = Resources.of([grow.volume]).without_volumes() + Resources.of([grow.addition])
+    if len(grown_disk.items()) != 1:
         return "Incompatible resources in the 'GrowVolume.volume' and 'GrowVolume.addition' fields"
     return None
 
@@ -230,9 +232,9 @@ def _problem_of_shrink(shrink: Offer.Operation.ShrinkVolume) -> Problem:
 def _problem_of_volumes(volumes: Iterable[Resource]) -> Problem:
     """Require that each resource is a writable persistent volume on reserved disk, without a host path."""
     for volume in volumes:
-        disk, text = volume.disk, Resources.of([volume])
+        disk, resources = volume.disk, Resources.of([volume])
         if disk is None:
-            return f"Not a persistent volume: Resource {text} does not have DiskInfo"
+            return f"Not a persistent volume: Resource {resources} does not have DiskInfo"
         if disk.persistence is None:
             return "Not a persistent volume: 'persistence' is not set in DiskInfo"
         if disk.volume is None:
@@ -241,13 +243,17 @@ def _problem_of_volumes(volumes: Iterable[Resource]) -> Problem:
             return "Not a persistent volume: Read-only persistent volume not supported"
         if disk.volume.host_path is not None:
             return "Expecting 'host_path' to be unset for persistent volume"
-        if text.unreserved():
+        if resources.unreserved():
             return "Persistent volumes cannot be created from unreserved resources"
     return None
 
 
-def _problem_unless_dynamic(one: Resources) -> Problem:
-    return None if all(kind.dynamic for kind, _ in one.items()) else f"Resource {one} is not dynamically reserved"
+def _problem_unless_dynamic(resource: Resources) -> Problem:
+    return (
+        None
+        if all(kind.dynamic for kind, _ in resource.items())
+        else f"Resource {resource} is not dynamically reserved"
+    )
 
 
 def _each(resources: Iterable[Resource]) -> list[Resources]:

@@ -79,18 +79,18 @@ def problem_of_maker(operation: Offer.Operation, principal: str | None) -> str |
 
     reserved = operation.reserve.resources if operation.reserve else ()
     for resource in reserved:
-        if (named := _reserved_by(resource)) != principal:
+        if (named_principal := _reserved_by(resource)) != principal:
             return (
                 f"A reserve operation was attempted by principal '{principal}', but there is a reserved resource in the"
-                f" request with principal '{named}' set in `ReservationInfo`"
+                f" request with principal '{named_principal}' set in `ReservationInfo`"
             )
 
     volumes = operation.create.volumes if operation.create else ()
     for volume in volumes:
-        if (named := _created_by(volume)) != principal:
+        if (named_principal := _created_by(volume)) != principal:
             return (
                 f"Create volume operation has been attempted by principal '{principal}', but there is a volume in the"
-                f" operation with principal '{named}' set in `DiskInfo`"
+                f" operation with principal '{named_principal}' set in `DiskInfo`"
             )
     return None
 

@@ -128,7 +128,11 @@ def _problem_of_any_task(task: TaskInfo, framework: Framework, agent: Registered
         lambda: _problem_of_limits(task, agent),
         lambda: _problem_of_release(task, agent),
     )
-    return next((problem for check in checks if (problem := check())), None)
+
+    for check in checks:
+        if problem := check():
+            return problem
+    return None
 
 
 def _prefixed(prefix: str, problem: Problem) -> Problem:
@@ -158,7 +162,7 @@ def _problem_of_times(task: TaskInfo) -> Problem:
     return None
 
 
-def _problem_of_resources(resources: tuple[Resource, ...], whose: str, article: str) -> Problem:
+def _problem_of_resources(resources: tuple[Resource, ...], owner: str, lowercase_owner: str) -> Problem:
     """Require valid resources that are allocated to one role, and that do not mix revocable and non-revocable.
 
     `owner` is "Task" or "Executor" for the messages, and `lowercase_owner` is the same word in lower case.
@@ -166,20 +170,20 @@ def _problem_of_resources(resources: tuple[Resource, ...], whose: str, article: 
     try:
         resources_of(resources)
     except ResourcesError as error:
-        return f"{whose} uses invalid resources: Invalid resources: {error}"
+        return f"{owner} uses invalid resources: Invalid resources: {error}"
 
     roles = {resource.allocation_info.role if resource.allocation_info else None for resource in resources}
     if len(roles) > 1:
         first, second, *_ = sorted(str(role) for role in roles)
         return (
-            f"Invalid {article} resources: The resources have multiple allocation roles"
+            f"Invalid {lowercase_owner} resources: The resources have multiple allocation roles"
             f" ('{second}' and '{first}') but only one allocation role is allowed"
         )
 
     revocable = {resource.name for resource in resources if resource.revocable is not None}
     for name in sorted(revocable & {resource.name for resource in resources if resource.revocable is None}):
         return (
-            f"{whose} mixes revocable and non-revocable resources:"
+            f"{owner} mixes revocable and non-revocable resources:"
             f" Cannot use both revocable and non-revocable '{name}' at the same time"
         )
     return None
@@ -192,13 +196,13 @@ def _problem_of_command(command: CommandInfo | None) -> Problem:
         if variable.type is Environment.Variable.Type.UNKNOWN:
             return f"Environment variable '{variable.name}' of type 'UNKNOWN' is not allowed"
 
-        wanted, other = (
+        required, forbidden = (
             ("secret", "value") if variable.type is Environment.Variable.Type.SECRET else ("value", "secret")
         )
-        if getattr(variable, wanted) is None:
-            return f"Environment variable '{variable.name}' of type '{variable.type}' must have a {wanted} set"
-        if getattr(variable, other) is not None:
-            return f"Environment variable '{variable.name}' of type '{variable.type}' must not have a {other} set"
+        if getattr(variable, required) is None:
+            return f"Environment variable '{variable.name}' of type '{variable.type}' must have a {required} set"
+        if getattr(variable, forbidden) is not None:
+            return f"Environment variable '{variable.name}' of type '{variable.type}' must not have a {forbidden} set"
 
         if problem := _problem_of_variable(variable):
             return f"Environment variable {variable.name[:100]!r} {problem}"
@@ -352,13 +356,13 @@ def _problem_of_member(task: TaskInfo) -> Problem:
 def _problem_of_least(executor: ExecutorInfo) -> Problem:
     """Require that the executor of a task group has the minimum of CPUs and memory, and some disk."""
     resources = resources_of(executor.resources)
-    for name, word, least in (("cpus", "CPUs", _LEAST_CPUS), ("mem", "memory", _LEAST_MEM_MB)):
-        if resources.scalar(name) < least:
+    for name, word, minimum in (("cpus", "CPUs", _LEAST_CPUS), ("mem", "memory", _LEAST_MEM_MB)):
+        if resources.scalar(name) < minimum:
             amount = f"{resources.scalar(name):g}" if name in resources.names() else "None"
             unit = "MB" if name == "mem" else ""
             return (
                 f"Executor '{executor.executor_id.value}' uses less {word} ({amount}{unit})"
-                f" than the minimum required ({least:g}{unit})"
+                f" than the minimum required ({minimum:g}{unit})"
             )
     if "disk" not in resources.names():
         return f"Executor '{executor.executor_id.value}' uses no disk"

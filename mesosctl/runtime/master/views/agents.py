@@ -51,8 +51,8 @@ def agent_view(agent: RegisteredAgent) -> Json:
 
 def recovered_agent_view(agent: RegisteredAgent) -> Json:
     """Return the short entry for an agent that is in the registry, but has not reregistered since a master failover."""
-    shown = ("domain", "id", "hostname", "port", "attributes")
-    return {name: value for name, value in agent_view(agent).items() if name in shown}
+    shown_keys = ("domain", "id", "hostname", "port", "attributes")
+    return {name: value for name, value in agent_view(agent).items() if name in shown_keys}
 
 
 def full_agent_view(agent: RegisteredAgent) -> Json:

@@ -202,11 +202,11 @@ def _events(state: State) -> Iterator[tuple[str, float]]:
     # The calls of schedulers are counted for each framework, so add up those of current and completed frameworks.
     calls = Counter[str | None]()
     for framework in chain(state.frameworks.values(), state.completed.values()):
-        calls.update({kind: count for (what, kind), count in framework.counters.items() if what == "calls"})
+        calls.update({kind: count for (category, kind), count in framework.counters.items() if category == "calls"})
     for call, name in _MESSAGES.items():
         yield f"master/messages_{name}", calls[call]
-    for name, counted in _MESSAGE_SUMS.items():
-        yield f"master/messages_{name}", sum(state.counters[counter] for counter in counted)
+    for name, counter_names in _MESSAGE_SUMS.items():
+        yield f"master/messages_{name}", sum(state.counters[counter] for counter in counter_names)
 
 
 def _resources(total: Resources, used: Resources, held: Resources) -> Iterator[tuple[str, float]]:
@@ -224,10 +224,10 @@ def _resources(total: Resources, used: Resources, held: Resources) -> Iterator[t
             yield f"master/{name}{suffix}_used", part
             yield f"master/{name}{suffix}_percent", part / whole if whole else 0.0
 
-    taken = held.quantities().floats()
+    held_amounts = held.quantities().floats()
     for name, amount in total.quantities().floats().items():
         yield f"allocator/mesos/resources/{name}/total", amount
-        yield f"allocator/mesos/resources/{name}/offered_or_allocated", taken.get(name, 0.0)
+        yield f"allocator/mesos/resources/{name}/offered_or_allocated", held_amounts.get(name, 0.0)
 
 
 def _roles(state: State, total: Resources, held: Resources) -> Iterator[tuple[str, float]]:
@@ -237,8 +237,8 @@ def _roles(state: State, total: Resources, held: Resources) -> Iterator[tuple[st
     """
     amounts, by_role = total.quantities(), held.allocations()
     for role in dict.fromkeys(role for framework in state.frameworks.values() for role in framework.roles):
-        taken = held_below(by_role, role).quantities()
-        shares = [taken.get(name, 0) / amount for name, amount in amounts.items()]
+        held_amounts = held_below(by_role, role).quantities()
+        shares = [held_amounts.get(name, 0) / amount for name, amount in amounts.items()]
         yield f"allocator/mesos/roles/{role}/shares/dominant", max(shares, default=0.0)
 
     for role, quota in state.quotas.items():
@@ -279,14 +279,16 @@ def _framework(framework: Framework, active: Counter[TaskState]) -> dict[str, fl
     counters = framework.counters
     metrics: dict[str, float] = {f"{prefix}/subscribed": float(framework.connected)}
 
-    for what, kinds in (("calls", Call.Type), ("events", Event.Type)):
+    for category, kinds in (("calls", Call.Type), ("events", Event.Type)):
         known = [kind for kind in kinds if kind.value != "UNKNOWN"]
-        metrics[f"{prefix}/{what}"] = float(sum(counters[what, kind] for kind in known))
-        metrics |= {f"{prefix}/{what}/{kind.lower()}": float(counters[what, kind]) for kind in known}
+        metrics[f"{prefix}/{category}"] = float(sum(counters[category, kind] for kind in known))
+        metrics |= {f"{prefix}/{category}/{kind.lower()}": float(counters[category, kind]) for kind in known}
     metrics |= {f"{prefix}/offers/{outcome}": float(counters["offers", outcome]) for outcome in _OFFER_OUTCOMES}
 
     launches = ("launch", "launch_group")
-    metrics[f"{prefix}/operations"] = float(sum(count for (what, _), count in counters.items() if what == "operations"))
+    metrics[f"{prefix}/operations"] = float(
+        sum(count for (category, _), count in counters.items() if category == "operations")
+    )
     metrics |= {
         f"{prefix}/operations/{operation}": float(counters["operations", operation.upper()])
         for operation in (*launches, *_OPERATIONS)

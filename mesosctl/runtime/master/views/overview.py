@@ -75,34 +75,34 @@ async def summary_view(state: State) -> Json:
 
     The tasks are counted in small steps, so that other requests can be served in between.
     """
-    of_agents: defaultdict[str, _Tasks] = defaultdict(_Tasks)
-    of_frameworks: defaultdict[str, _Tasks] = defaultdict(_Tasks)
+    agent_tallies: defaultdict[str, _Tasks] = defaultdict(_Tasks)
+    framework_tallies: defaultdict[str, _Tasks] = defaultdict(_Tasks)
 
     def count(task: MasterTask) -> None:
         for tally, other in (
-            (of_agents[task.agent_id], task.framework_id),
-            (of_frameworks[task.framework_id], task.agent_id),
+            (agent_tallies[task.agent_id], task.framework_id),
+            (framework_tallies[task.framework_id], task.agent_id),
         ):
             tally.states[task.state] += 1
             tally.others[other] = None
 
-    living = tuple(state.frameworks.values())
-    tasks = (chain(owner.tasks.values(), owner.unreachable.values(), owner.completed) for owner in living)
+    frameworks = tuple(state.frameworks.values())
+    tasks = (chain(owner.tasks.values(), owner.unreachable.values(), owner.completed) for owner in frameworks)
     await in_turns(count, await in_turn(lambda: tuple(chain.from_iterable(tasks))))
 
     def agent_summary(agent: RegisteredAgent) -> Json:
-        tasks = of_agents[agent.id]
+        tasks = agent_tallies[agent.id]
         return agent_view(agent) | tasks.counts() | {"framework_ids": list(tasks.others)}
 
     def summary(framework: Framework) -> Json:
-        tasks = of_frameworks[framework.id]
+        tasks = framework_tallies[framework.id]
         return framework_summary(framework) | tasks.counts() | {"slave_ids": list(tasks.others)}
 
     info = state.options.info
     return {
         "hostname": info.hostname,
         "slaves": Later(agent_summary, state.agents.values()),
-        "frameworks": [summary(live_framework) for live_framework in living],
+        "frameworks": [summary(live_framework) for live_framework in frameworks],
     }
 
 

@@ -39,15 +39,15 @@ class RoleView:
 def known_roles(state: State) -> list[RoleView]:
     """Return all roles that the master knows, sorted by name."""
     held = held_by_role(state)
-    members: dict[str, list[Framework]]
-    members = {role: [] for role in (*state.weights, *state.quotas, *reserved_by_role(state))}
+    frameworks_by_role: dict[str, list[Framework]]
+    frameworks_by_role = {role: [] for role in (*state.weights, *state.quotas, *reserved_by_role(state))}
     for framework in state.frameworks.values():
         for role in framework.roles:
-            members.setdefault(role, []).append(framework)
+            frameworks_by_role.setdefault(role, []).append(framework)
 
     return [
         RoleView(name, state.weights.get(name, 1.0), frameworks, held_below(held, name))
-        for name, frameworks in sorted(members.items())
+        for name, frameworks in sorted(frameworks_by_role.items())
     ]
 
 
@@ -75,9 +75,9 @@ def reserved_by_role(state: State) -> dict[str, Resources]:
 
 def roles_view(state: State, permit: Permit) -> Json:
     """Return the response of `/roles`, with only the roles that the caller is authorized to see."""
-    shown = (role for role in known_roles(state) if permit.allows("view_roles", role.name))
+    visible_roles = (role for role in known_roles(state) if permit.allows("view_roles", role.name))
     reserved = reserved_by_role(state)
-    return {"roles": [_view(state, role, reserved.get(role.name, NOTHING)) for role in shown]}
+    return {"roles": [_view(state, role, reserved.get(role.name, NOTHING)) for role in visible_roles]}
 
 
 def _view(state: State, role: RoleView, reserved: Resources) -> Json:

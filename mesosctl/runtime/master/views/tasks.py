@@ -61,7 +61,9 @@ async def select_tasks(
     """
 
     def asked_for(task: MasterTask) -> bool:
-        if framework_id not in (None, "", "*", task.framework_id) or task_id not in (None, "", task.id):
+        if framework_id not in (None, "", "*", task.framework_id):
+            return False
+        if task_id not in (None, "", task.id):
             return False
         return matches is None or matches(task)
 
@@ -69,14 +71,14 @@ async def select_tasks(
         return sorted(filter(asked_for, tasks), key=_began, reverse=not ascending)
 
     # Sort in batches and merge them, because one sort of all tasks would delay other requests.
-    everyone = await in_turn(lambda: tuple(tasks))
-    runs = await in_turns(run, batches(everyone, _TOGETHER))
-    ordered = merge(*runs, key=_began, reverse=not ascending)
+    all_tasks = await in_turn(lambda: tuple(tasks))
+    sorted_batches = await in_turns(run, batches(all_tasks, _TOGETHER))
+    ordered = merge(*sorted_batches, key=_began, reverse=not ascending)
 
     end = None if limit == -1 else offset + limit
     # Merge only up to the end of the page. A negative offset or end counts from the last task, so it needs them all.
-    needed = None if end is None or min(offset, end) < 0 else end
-    first_tasks = await in_turns(lambda task: task, islice(ordered, needed))
+    needed_count = None if end is None or min(offset, end) < 0 else end
+    first_tasks = await in_turns(lambda task: task, islice(ordered, needed_count))
     return Later(task_view, first_tasks[offset:end])
 
 

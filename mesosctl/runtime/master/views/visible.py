@@ -30,17 +30,19 @@ def visible(state: State, permit: Permit) -> State:
 
     The copy is shallow and does not follow all later changes, so read it immediately.
     """
-    if permit.acls is None or (permit.acls.permissive and not any(action in permit.acls.rules for action in _ACTIONS)):
+    acls = permit.acls
+    everything_visible = acls is None or (acls.permissive and not any(action in acls.rules for action in _ACTIONS))
+    if everything_visible:
         return state
 
-    shown = copy(state)
-    shown.frameworks = {
+    filtered = copy(state)
+    filtered.frameworks = {
         framework.id: _visible(framework, permit) for framework in state.frameworks.values() if _sees(permit, framework)
     }
-    shown.completed = {
+    filtered.completed = {
         framework.id: _visible(framework, permit) for framework in state.completed.values() if _sees(permit, framework)
     }
-    return shown
+    return filtered
 
 
 def sees(state: State, permit: Permit, change: Change) -> bool:
@@ -56,16 +58,16 @@ def sees(state: State, permit: Permit, change: Change) -> bool:
 
 def _visible(framework: Framework, permit: Permit) -> Framework:
     """Return a shallow copy of a framework that has only the tasks and executors that the caller may see."""
-    shown = copy(framework)
-    shown.tasks = {key: task for key, task in framework.tasks.items() if _sees_task(permit, framework, task)}
-    shown.unreachable = {
+    filtered = copy(framework)
+    filtered.tasks = {key: task for key, task in framework.tasks.items() if _sees_task(permit, framework, task)}
+    filtered.unreachable = {
         key: task for key, task in framework.unreachable.items() if _sees_task(permit, framework, task)
     }
-    shown.completed = deque(task for task in framework.completed if _sees_task(permit, framework, task))
-    shown.executors = {
+    filtered.completed = deque(task for task in framework.completed if _sees_task(permit, framework, task))
+    filtered.executors = {
         key: executor for key, executor in framework.executors.items() if _sees_executor(permit, framework, executor)
     }
-    return shown
+    return filtered
 
 
 def _sees(permit: Permit, framework: Framework) -> bool:
