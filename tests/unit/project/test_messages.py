@@ -11,7 +11,8 @@ SOURCES = Path(__file__).parents[3] / "mesosctl"
 
 INSTEAD = {
     r"(?<!here )\b(is|are) no (?!longer)": "is not a valid …",
-    r"\b(anew|beside|the like)\b": "again, next to, similar",
+    # `beside try_…` is no message: it calls a shell function in the program of `proxy test`.
+    r"\b(anew|beside(?! try_)|the like)\b": "again, next to, similar",
     r"\btak(e|es|en|ing) back\b|\btook back\b": "restore, undo, remove",
     r"\ball the same\b": "anyway",
     r"\bgo(es)? on\b": "continue, keep running",
