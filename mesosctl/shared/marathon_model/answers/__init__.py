@@ -1,5 +1,5 @@
-"""What Marathon encodes and the toolkit decodes.
+"""The structs of Marathon's HTTP responses, which the server encodes and the `mesosctl` commands decode.
 
-Client and server can be of different releases. So a new field needs a default, and a value that may gain members is
-decoded as text.
+Client and server can be of different releases. So a new field needs a default, and a field whose enum may gain members
+is declared as `str`.
 """

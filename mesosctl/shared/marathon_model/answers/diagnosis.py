@@ -1,4 +1,9 @@
-"""The status of an app or a pod and its cause, as in `/v2/diagnoses` and `?embed=diagnosis` (docs/health.md)."""
+"""The structs of a diagnosis: Marathon's report of how an app or a pod is doing, and why.
+
+Marathon sends a `Diagnosis` from `/v2/diagnoses` and for `?embed=diagnosis`; docs/health.md describes it for users. The
+other structs are its parts. The "present configuration" is the app's latest definition, and "old" instances still run
+an earlier one.
+"""
 
 from __future__ import annotations
 
@@ -10,6 +15,8 @@ from mesosctl.shared.marathon_model.answers.serving import AppUrl
 
 
 class AppStatus(StrEnum):
+    """The overall state of an app or a pod."""
+
     RUNNING = "running"
     STARTING = "starting"
     DEPLOYING = "deploying"
@@ -18,11 +25,11 @@ class AppStatus(StrEnum):
     WAITING = "waiting"
     UNHEALTHY = "unhealthy"
     UNSERVED = "unserved"
-    """It runs, but the ingress does not serve a URL that its labels ask for, or nothing listens behind its VIP."""
+    """The app runs, but the ingress does not serve a URL that its labels ask for, or nothing listens behind its VIP."""
 
 
 TROUBLED = (AppStatus.FAILING, AppStatus.WAITING, AppStatus.UNHEALTHY, AppStatus.UNSERVED)
-"""The statuses that have a cause."""
+"""The statuses that mean a problem. A diagnosis with one of them also reports the cause."""
 
 
 class WaitsFor(StrEnum):
@@ -45,12 +52,12 @@ class SymptomKind(StrEnum):
 
 
 class InstanceCounts(msgspec.Struct, frozen=True):
-    """`running` and `healthy` count the present configuration only."""
+    """The numbers of an app's instances. `running` and `healthy` count only those of the present configuration."""
 
     desired: int = 0
     running: int = 0
     healthy: int | None = None
-    """None without health checks."""
+    """None if the app has no health checks."""
     old: int = 0
 
     @property
@@ -59,14 +66,16 @@ class InstanceCounts(msgspec.Struct, frozen=True):
 
 
 class FailingInstances(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
+    """The details of an app whose instances keep crashing."""
+
     instances: int = 1
     crashes: int = 0
     seconds: int = 0
-    """Since the first of these crashes."""
+    """The time since the first of these crashes."""
     next_start_seconds: int | None = None
-    """None if no instance waits for its backoff."""
+    """The time until the next start, or None if no instance is waiting for its backoff delay."""
     exit_status: int | None = None
-    """This and the following describe the last crash."""
+    """The exit status of the last crash. The fields from here to `ending` all describe that crash."""
     error: str = ""
     """The agent's message."""
     at: str = ""
@@ -74,43 +83,51 @@ class FailingInstances(msgspec.Struct, frozen=True, kw_only=True, rename="camel"
     host: str = ""
     agent_id: str = ""
     instance: str = ""
-    """For `/v2/logs`, like `container`."""
+    """Together with `container`, this selects the crashed task's output in `/v2/logs`."""
     container: str | None = None
     out_of_memory: bool = False
     ending: str = ""
-    """How it ended, for people: `exit status 1`, `out of memory (mem: 32)`, or else the agent's message."""
+    """How the task ended, as text for users: `exit status 1`, `out of memory (mem: 32)`, or else the agent's
+    message.
+    """
     in_a_row: int = 0
-    """The most crashes of a single instance; 0 from releases that did not count them."""
+    """The highest number of consecutive crashes of one instance. It is 0 from releases that did not count them."""
     current: bool = True
     """Whether the present configuration crashes, and not only an old one."""
     reason: str = ""
-    """For people, without the time of the next start: `crashed 3 times in 8 s, out of memory (mem: 32)`."""
+    """A summary for users, without the time of the next start: `crashed 3 times in 8 s, out of memory (mem: 32)`."""
 
 
 class ConstraintMatch(msgspec.Struct, frozen=True):
     constraint: tuple[str, ...]
     agents: int
-    """How many of the agents that made an offer meet it."""
+    """How many of the agents that made an offer meet the constraint."""
 
 
 class Shortage(msgspec.Struct, frozen=True, rename="camel"):
+    """A resource of which an instance needs more than was offered."""
+
     resource: str
     needed: float
     largest_offer: float
 
 
 class WaitingInstances(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
+    """The details of an app whose instances cannot be placed on any agent."""
+
     instances: int = 0
     seconds: int = 0
     agents: int = 0
-    """Agents whose last offer was declined."""
+    """The number of agents whose last offer was declined."""
     hosts: tuple[str, ...] = ()
-    """The agents that instances are bound to: by a volume, or by a task that is unreachable."""
+    """The agents to which instances are bound, either by a volume or by an unreachable task."""
     constraints: tuple[ConstraintMatch, ...] = ()
     shortages: tuple[Shortage, ...] = ()
 
 
 class UnhealthyInstances(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
+    """The details of an app whose instances fail their health checks."""
+
     instances: int = 0
     hosts: tuple[str, ...] = ()
     error: str = ""
@@ -119,50 +136,53 @@ class UnhealthyInstances(msgspec.Struct, frozen=True, kw_only=True, rename="came
 
 
 class DeploymentProgress(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
-    """The app's part in a deployment."""
+    """How far a deployment has got with one app."""
 
     id: str = ""
     version: str = ""
     previous_version: str | None = None
     seconds: int = 0
     new: int = 0
-    """Launched instances of the present configuration."""
+    """The number of launched instances of the present configuration."""
     ready: int = 0
-    """Those of them that run, and have passed their health and readiness checks."""
+    """The number of new instances that run and have passed their health and readiness checks."""
     old: int = 0
     old_healthy: int = 0
-    """Old instances that run, and are not known to be unhealthy."""
+    """The number of old instances that run and are not known to be unhealthy."""
     waits_for: str = ""
     """A `WaitsFor`."""
     health_error: str = ""
-    """The last error of the health check that it waits for."""
+    """The last error of the health check that the deployment waits for."""
     stuck: bool = False
-    """Whether `release_failure` finds one, with its default patience."""
+    """Whether `find_release_failure`, with its default patience, considers the deployment failed."""
     reason: str = ""
-    """`waits_for`, for people."""
+    """`waits_for`, as text for users."""
     message: str = ""
-    """The numbers and the reason."""
+    """The instance counts and the reason, as text for users."""
 
 
 class Symptom(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, rename="camel"):
-    """A sign that the present configuration does not work. `release_failure` says when it becomes a failure."""
+    """A sign that an app's present configuration does not work.
+
+    `find_release_failure` in release.py decides when a symptom has lasted long enough to count as a failure.
+    """
 
     kind: str
     """A `SymptomKind`."""
     reason: str
-    """For people."""
+    """A description for users."""
     seconds: float = 0.0
-    """How long it has lasted."""
+    """How long the symptom has lasted."""
     start_seconds: float = 0.0
     """How long an instance may take to start: a check's delay, or its grace period unless that is the default."""
     interval_seconds: float = 0.0
-    """How long it may then take until somebody looks."""
+    """The time between two checks, which may pass after the start before a success is noticed."""
     crashes: int = 0
-    """The most in a row of a single instance."""
+    """The highest number of consecutive crashes of one instance."""
     at: str = ""
     """The time of the last crash, in Marathon's format, which sorts as text."""
     task_id: str = ""
-    """The task whose output may explain it, with its agent."""
+    """The task whose output may explain the symptom. `host` and `agent_id` identify its agent."""
     host: str = ""
     agent_id: str = ""
     fix: str = ""
@@ -177,11 +197,15 @@ class ReplacedTask(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     agent_id: str = ""
     unreachable_since: str = ""
     given_up: bool = False
-    """Whether it gets no more requests, and will be killed if its agent returns."""
+    """Whether the task no longer gets requests, and will be killed if its agent returns."""
 
 
 class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Of several troubles, the first in `TROUBLED` gives the status. The details of the others are there as well."""
+    """The status of one app or pod, with the cause and the details of any problems.
+
+    If there are several problems, the one that comes first in `TROUBLED` decides the status. The details of the others
+    are filled in as well.
+    """
 
     id: str
     kind: str
@@ -190,21 +214,21 @@ class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
     """An `AppStatus`."""
     instances: InstanceCounts
     cause: str = ""
-    """For programs; empty unless the status is one of `TROUBLED`."""
+    """A code for programs to match. It is empty unless the status is one of `TROUBLED`."""
     message: str = ""
-    """The cause, for people. Tasks write parts of it."""
+    """The cause, as text for users. Parts of this text come from the tasks themselves."""
     failing: FailingInstances | None = None
     waiting: WaitingInstances | None = None
     unhealthy: UnhealthyInstances | None = None
     deploying: DeploymentProgress | None = None
     symptoms: tuple[Symptom, ...] | None = None
-    """None from releases before 0.4, whose clients must observe them."""
+    """None from releases before 0.4. With those, the client must detect the symptoms itself."""
     urls: tuple[AppUrl, ...] = ()
-    """Without an ingress, only those that labels ask for. Empty from releases before 0.4."""
+    """The app's URLs. If the cluster has no ingress, only those that labels ask for. Empty from releases before 0.4."""
     absent_hosts: tuple[str, ...] = msgspec.field(name="absentHosts", default=())
     """Agents that have not come back since the masters' failover. The state of their tasks is only the last known."""
     replaced: tuple[ReplacedTask, ...] = ()
-    """Empty from releases before 0.7."""
+    """Unreachable tasks that the app no longer counts. Empty from releases before 0.7."""
 
     @property
     def hosts(self) -> tuple[str, ...]:
@@ -221,7 +245,7 @@ class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class DiagnosesAnswer(msgspec.Struct, frozen=True, rename="camel"):
-    """`/v2/diagnoses`."""
+    """The response of `/v2/diagnoses`."""
 
     diagnoses: tuple[Diagnosis, ...]
     master_connected: bool = True

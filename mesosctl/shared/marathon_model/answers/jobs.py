@@ -1,6 +1,7 @@
-"""`/v1/jobs`: jobs, their schedules and their runs, in the form that Metronome's clients read.
+"""The structs with which `/v1/jobs` reports jobs, their schedules and their runs.
 
-Times are text such as `2026-01-31T12:00:00.000+0000`.
+They have the form that the clients of Metronome, the job scheduler of DC/OS, expect. Times are text such as
+`2026-01-31T12:00:00.000+0000`.
 """
 
 from __future__ import annotations
@@ -13,13 +14,13 @@ import msgspec
 
 class RunState(StrEnum):
     INITIAL = "INITIAL"
-    """It waits for an offer or a secret, or for the restart of a failed task."""
+    """The run waits for an offer, for a secret, or for the restart of a failed task."""
     STARTING = "STARTING"
     ACTIVE = "ACTIVE"
     SUCCESS = "SUCCESS"
     FAILED = "FAILED"
     MISSED = "MISSED"
-    """Only for a planned time without a run."""
+    """A scheduled time passed without a run. No real run has this state."""
 
 
 class RunTaskStatus(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
@@ -38,12 +39,12 @@ class RunStatus(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     created_at: str
     completed_at: str | None = None
     tasks: tuple[RunTaskStatus, ...] = ()
-    """The oldest first. There are several if a failed one was restarted."""
+    """The run's tasks, oldest first. There are several if a failed task was restarted."""
     planned_at: str | None = None
-    """None for a run on request."""
+    """The scheduled time, or None if the run was started on request."""
     exit_code: int | None = None
     message: str = ""
-    """Why it waits or how it has ended, for people."""
+    """Why the run waits or how it has ended, as text for users."""
 
 
 class FinishedRun(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
@@ -57,7 +58,7 @@ class FinishedRun(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
 
 
 class MissedTimes(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
-    """Planned times that had no run for one reason."""
+    """One or more scheduled times at which no run was started, all for the same reason."""
 
     planned_at: str
     count: int = 1
@@ -90,20 +91,24 @@ class ScheduleStatus(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
 
 
 class JobStatus(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, rename="camel"):
-    """A field that is None was not asked for with `embed`."""
+    """A job's definition, with its schedules and runs. A field is None if the request did not ask for it with
+    `embed`.
+    """
 
     id: str
     run: dict[str, Any]
-    """As in the definition. It stays JSON, so that a client passes on the fields of later releases."""
+    """The `run` section of the definition. It stays raw JSON, so that a client preserves the fields of later
+    releases.
+    """
     description: str
     labels: dict[str, str]
     schedules: tuple[ScheduleStatus, ...] | None = None
     active_runs: tuple[RunStatus, ...] = ()
-    """Left out if there are none: to `dcos job list`, even an empty list means that the job runs."""
+    """Omitted if there are none, because `dcos job list` takes even an empty list to mean that the job is running."""
     history_summary: RunCounts | None = None
     history: RunHistory | None = None
 
     @property
     def next_run_at(self) -> str | None:
-        """None without an enabled schedule."""
+        """The time of the next scheduled run, or None if no schedule is enabled."""
         return next((schedule.next_run_at for schedule in self.schedules or () if schedule.next_run_at), None)

@@ -1,4 +1,7 @@
-"""Whether the ports of an app or a pod accept connections, as in `/v2/overview/ports` (docs/reference/api.md)."""
+"""The response of `/v2/overview/ports`, which reports whether the ports of an app or a pod accept connections.
+
+Marathon finds that out by connecting to the instances. docs/reference/api.md describes the endpoint.
+"""
 
 from __future__ import annotations
 
@@ -10,18 +13,21 @@ from mesosctl.shared.marathon_model.answers.diagnosis import Symptom
 
 PATH = "/v2/overview/ports"
 PORT_CLOSED = "port-closed"
-"""The cause of the status `unserved` if nothing listens behind a VIP."""
+"""The cause in a diagnosis with the status `unserved`, if nothing listens behind one of the app's VIPs."""
 
 
 class PortState(StrEnum):
     OPEN = "open"
-    """An instance of the present configuration has accepted a connection. One is enough: the others may be standbys."""
+    """An instance of the app's latest definition has accepted a connection.
+
+    One is enough, because the others may be standbys.
+    """
     CLOSED = "closed"
-    """All of them refuse connections."""
+    """All instances of the latest definition refuse connections."""
     PENDING = "pending"
-    """Marathon is trying it; ask again."""
+    """Marathon is still trying to connect. The client should ask again."""
     UNKNOWN = "unknown"
-    """Nothing runs, the port is not for TCP, or Marathon cannot reach it."""
+    """No instance runs, the port is not a TCP port, or Marathon cannot reach it."""
 
 
 class AppPort(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
@@ -32,7 +38,7 @@ class AppPort(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     state: str
     """A `PortState`."""
     symptom: Symptom | None = None
-    """Describes a closed port, for a release that needs it."""
+    """Describes a closed port, so that a deployment that needs this port can report why it failed."""
 
 
 class PortList(msgspec.Struct, frozen=True):

@@ -1,4 +1,9 @@
-"""Has this release failed? Commands, pages and alerts all get their answer from `release_failure`."""
+"""Decides whether a release, the rollout of a new version of an app, has failed.
+
+Marathon reports symptoms, such as crashes or a failing health check. Many of them go away by themselves while instances
+start. The commands, the web UI and the alerts all call `find_release_failure`, so that they agree on when to stop
+waiting.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +14,7 @@ import msgspec
 from mesosctl.shared.marathon_model.answers.diagnosis import Symptom, SymptomKind
 
 CRASHES = 3
-"""A release stops waiting for a crash loop to end once one instance has crashed this often in a row."""
+"""A release has failed once one instance has crashed this many times in a row."""
 PATIENCE = 15.0
 """Seconds that any other symptom may last, beyond the time that instances need to start."""
 
@@ -17,16 +22,18 @@ PATIENCE = 15.0
 class ReleaseFailure(msgspec.Struct, frozen=True):
     symptom: Symptom
     message: str
-    """To follow the app's id: `keeps failing: crashed 3 times in 8 s, exit status 1`."""
+    """Text to print after the app's id, such as `keeps failing: crashed 3 times in 8 s, exit status 1`."""
 
 
 def release_failure(
     symptoms: Iterable[Symptom], *, patience: float = PATIENCE, since: str = "", grace: float = 0.0
 ) -> ReleaseFailure | None:
-    """The first symptom that is no longer worth waiting for.
+    """Return the first symptom that has lasted too long, as a failure, or None if it is still worth waiting.
 
-    `since` is the release's version: a crash loop counts only if it has continued since then. `grace` is the longest
-    grace period in the app's file. Marathon cannot tell a file that asks for its default from one that says nothing.
+    `since` is the release's version, which is a timestamp. A crash loop counts only if its last crash is not older.
+
+    `grace` is the longest grace period of a health check in the app's file. The caller must pass it, because Marathon
+    cannot tell a file that asks for the default period from one that sets none.
     """
     for symptom in symptoms:
         if symptom.kind == SymptomKind.CRASHES:
@@ -39,7 +46,10 @@ def release_failure(
 
 
 def _seconds_needed(symptom: Symptom, grace: float) -> float:
-    """How long a symptom may last although all is well: a check may have come too early the first time."""
+    """Return how long a symptom may last in a healthy release.
+
+    That is the time to start plus one interval between checks, because the first check may have come too early.
+    """
     if symptom.kind == SymptomKind.HEALTH_CHECK:
         return max(symptom.start_seconds, grace) + symptom.interval_seconds
     return symptom.start_seconds + symptom.interval_seconds

@@ -1,4 +1,9 @@
-"""The instances that have persistent volumes, as in `/v2/volumes` (docs/hosts.md)."""
+"""The responses of `/v2/volumes`, which lists the instances of apps and pods that have persistent volumes.
+
+Such an instance is called a "resident", and its volumes on one agent are a "site". To move a resident to another agent,
+Marathon reserves a "spare" site there, and switches the instance over once the data has been copied. A "hold" keeps an
+instance stopped, for example during a backup. docs/hosts.md describes moves for users.
+"""
 
 from __future__ import annotations
 
@@ -11,12 +16,14 @@ LOST_PATH = f"{PATH}/lost"
 
 
 class MoveStage(StrEnum):
+    """How far the move of an instance to another agent has got."""
+
     PLACING = "placing"
     """Marathon looks for an agent that has room."""
     RESERVED = "reserved"
     """The spare site has volumes that wait for the data. The instance still uses its old ones."""
     SWITCHED = "switched"
-    """The instance uses the copy. Its old volumes are kept as the spare site."""
+    """The instance uses the copied data. Its old volumes are kept, and are now the spare site."""
 
 
 class SiteVolume(msgspec.Struct, frozen=True):
@@ -43,53 +50,61 @@ class Resident(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     id: str
     app: str
     incarnation: int
-    """The number of its task, or of its next one. While it is stopped and this stays the same, nothing has written."""
+    """The sequence number of the instance's current task, or of its next one.
+
+    As long as the instance is stopped and this number stays the same, nothing has written to its volumes.
+    """
     stopped: bool
-    """Whether it has no task."""
+    """Whether the instance has no task."""
     unreachable: bool = False
-    """Whether the master has lost sight of its task. Releases before 0.7 do not say."""
+    """Whether the master has lost contact with its task. Releases before 0.7 do not report this."""
     suspended: bool = False
-    """Whether its app was scaled down without it."""
+    """Whether the instance was left out when its app was scaled down."""
     ready: bool = False
     """Whether it runs, and passes its health checks if it has any."""
     has_health_checks: bool = False
     awaits_readiness: bool = False
     """Whether it has started again after a hold, and has yet to pass its readiness checks."""
     awaits_first_start: bool = False
-    """Whether it has switched to a copy on which no process has started. Once it is stopped, it can return."""
+    """Whether it has switched to a copy of its data on which no process has started yet.
+
+    In that case it can still return to its old site, once it is stopped.
+    """
     launch_error: str = ""
-    """Why the last attempt at that first start failed."""
+    """Why the last attempt to start on that copy failed."""
     held_for: str = ""
-    """Why it is held stopped; "" if it is not."""
+    """The reason for the hold that keeps it stopped, or "" if there is no hold."""
     resizing: bool = False
     """Whether its reservation or its volumes have yet to grow to what its app defines."""
     site: VolumeSite | None = None
     """The volumes that its tasks use; None until they exist."""
     move: MoveStage | None = None
     spare: VolumeSite | None = None
-    """The other end of its move."""
+    """During a move, the site that is not in use: the new one before the switch, and the old one after it."""
     keeps_hostname: bool = False
     """Whether its tasks have the same host name on every agent."""
     hostname: str = ""
-    """That name; "" before its first launch, and from releases before 0.6."""
+    """The host name that its tasks keep. It is "" before the first launch, and from releases before 0.6."""
 
 
 class ResidentList(msgspec.Struct, frozen=True, rename="camel"):
+    """The response of `/v2/volumes`."""
+
     instances: tuple[Resident, ...]
     adds_on_host: bool = False
-    """Whether a client can choose the agent of an instance that it adds. Releases before 0.6 lack that."""
+    """Whether this Marathon lets a client choose the agent for a new instance. Releases before 0.6 do not."""
     starts_over: bool = False
-    """Whether it has the step `start-over`. Releases before 0.7 lack that."""
+    """Whether this Marathon supports the step `start-over`. Releases before 0.7 do not."""
 
 
 class LostVolume(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
-    """An app or a pod whose volume was given up, and that has not been filled with saved data since."""
+    """An app or a pod whose volume was given up as lost, and into which no saved data has been restored since."""
 
     app: str
     at: float
-    """When it was given up, in seconds since the epoch."""
+    """When the volume was given up, in seconds since the epoch."""
     message: str
-    """The event in the app's history, which names the host."""
+    """The text of the event in the app's history. It includes the name of the host."""
     has_started: bool
     """Whether another instance has been launched since."""
 

@@ -1,4 +1,7 @@
-"""`/v2/secrets`: what Marathon tells about a secret. It never tells a value."""
+"""The requests and responses of `/v2/secrets`, where Marathon stores secret values for apps, pods and jobs.
+
+A response reports when a secret was changed and who uses it. It never contains the value.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +11,7 @@ PATH = "/v2/secrets"
 
 
 class PreviousValue(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
-    """The value to which a secret can be rolled back."""
+    """Describes the value to which a secret can be rolled back."""
 
     changed_at: str
     changed_by: str | None = None
@@ -25,18 +28,18 @@ class SecretStatus(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     outdated: tuple[str, ...] = ()
     """The apps and pods that have a task with another value than the current one."""
     problem: str | None = None
-    """Why it cannot be decrypted."""
+    """Why the secret cannot be decrypted, or None if it can."""
     up_to_date: tuple[str, ...] = ()
     """The apps and pods that run, and whose tasks all have the current value."""
     previous: PreviousValue | None = None
     """None for a secret's first value, and from releases before 0.4."""
     rolled_back: bool = False
-    """Whether it has returned to an earlier value, and has not been set since."""
+    """Whether the secret was rolled back to an earlier value, and has not been set since."""
     jobs: dict[str, str] = {}
-    """The ids of the jobs in `used_by`, by their paths there."""
+    """Maps each entry of `used_by` that is a job to the id of that job. `used_by` lists jobs as paths."""
 
     def user(self, id: str) -> str:
-        """One of `used_by`, for people."""
+        """Return an entry of `used_by` as it is shown to users: `job ID` for a job, and otherwise unchanged."""
         return f"job {self.jobs[id]}" if id in self.jobs else id
 
 
@@ -50,4 +53,7 @@ class SecretUpdate(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unkno
     value: str | None = None
     base64: bytes | None = None
     rollback: str | None = None
-    """Return to the previous value. It is the `changedAt` of the value to undo, so that nobody undoes a later one."""
+    """Asks to return to the previous value.
+
+    The field holds the `changedAt` of the value to undo, so that a later change is not undone by accident.
+    """

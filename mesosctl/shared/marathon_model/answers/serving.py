@@ -1,4 +1,9 @@
-"""Whether the ingress serves an app's URLs: what its hosts report, and what Marathon concludes from that."""
+"""The structs that report whether the ingress, the cluster's HAProxy load balancer, serves an app's URLs.
+
+Marathon sends the ingress hosts a "route" for each port of an app. Every host regularly posts an `IngressReport` with
+the routes that it has applied and those that fail. From these reports Marathon derives an `AppUrl` for each URL, which
+it sends to its clients.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +19,7 @@ REPORT_SECONDS = 3.0
 
 class UrlState(StrEnum):
     SERVED = "served"
-    """By every ingress host, with the ready tasks of the present configuration."""
+    """Every ingress host serves the URL, with the ready tasks of the app's latest definition."""
     PENDING = "pending"
     """A change is on its way, and will end in one of the other states."""
     NOT_SERVED = "not-served"
@@ -22,23 +27,25 @@ class UrlState(StrEnum):
 
 
 class UrlReason(StrEnum):
+    """Why a URL is not in the state `served`. The members are grouped by the state that they explain."""
+
     # not served
     BAD_LABEL = "bad-label"
     TAKEN = "taken"
     """Another app has the host name or the port."""
     PORT_NOT_ALLOWED = "port-not-allowed"
     PORT_IN_USE = "port-in-use"
-    """By another program on an ingress host. That is the host's fault, not the app's."""
+    """Another program on an ingress host uses the port. That is the host's fault, not the app's."""
     REFUSED = "refused"
-    """By HAProxy."""
+    """HAProxy has refused the configuration."""
     MISROUTED = "misrouted"
     """A request for the host name fails on an ingress host, or gets the wrong certificate."""
     NO_HTTPS = "no-https"
-    """It redirects to HTTPS, but the ingress has no certificate."""
+    """The route redirects to HTTPS, but the ingress has no certificate."""
     NO_TASKS = "no-tasks"
     TASKS_UNREACHABLE = "tasks-unreachable"
     OTHER_GROUP = "other-group"
-    """No ingress host has its `HAPROXY_GROUP`. It may be meant for another load balancer."""
+    """No ingress host serves the app's `HAPROXY_GROUP`. The group may be meant for another load balancer."""
     # unknown
     NO_INGRESS = "no-ingress"
     NO_REPORT = "no-report"
@@ -52,7 +59,10 @@ class UrlReason(StrEnum):
 
 
 class AppUrl(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
-    """A host name of one of an app's ports, or its service port on one ingress host."""
+    """One URL of an app, and whether it is served.
+
+    The URL is either a host name of one of the app's ports, or that port's service port on one ingress host.
+    """
 
     url: str
     """Empty if the port has no URL at all, as with a wrong label."""
@@ -62,28 +72,39 @@ class AppUrl(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     reason: str = ""
     """A `UrlReason`, unless it is served."""
     message: str = ""
-    """The reason, for people."""
+    """The reason, as text for users."""
     hosts: tuple[str, ...] = ()
     """The ingress hosts that the reason concerns."""
     host_name: str = ""
     """Empty for a service port."""
     public: bool = True
-    """False: only internal networks may reach it."""
+    """If false, only internal networks may reach the URL."""
     required: bool = True
-    """Whether the app's labels ask for it, and the app is meant to run. Every port gets a service port unasked."""
+    """Whether the app's labels ask for this URL, and the app is meant to run.
+
+    Not every URL is required, because each port gets a service port without asking for it.
+    """
     seconds: float = 0.0
     """How long it has not been served, as far as that is known."""
 
 
 class RouteRevision(msgspec.Struct, frozen=True, array_like=True):
-    """Identifies the state of a route. Marathon sends it with the route, and a host returns it once it is applied."""
+    """Identifies one version of a route.
+
+    Marathon sends it with the route, and an ingress host reports it back once it has applied that version.
+    """
 
     layout: str
-    """A digest of all but the tasks."""
+    """A digest of everything in the route except its tasks."""
     tasks: str
-    """In a report, empty until the host has tried to connect to each of them, and has tried each host name."""
+    """A digest of the route's tasks.
+
+    A host reports it as empty until it has tried to connect to each task, and has tried each host name.
+    """
     probed: bool = False
-    """Whether hosts try that. They leave alone a port without a label, a health check or a `containerPort`."""
+    """Whether the hosts make those test connections. They skip a port without a label, a health check or a
+    `containerPort`.
+    """
 
 
 def route_key(app_id: str, port_index: int) -> str:
@@ -108,7 +129,10 @@ class RouteFault(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Set if only this host name is concerned."""
 
     def concerns(self, host_name: str | None) -> bool:
-        """Whether a host name, or else the service port, is not served because of it."""
+        """Return whether this fault keeps a URL from being served.
+
+        The URL is that of `host_name`, or the service port if `host_name` is None.
+        """
         if self.task:
             return False
         if self.host_name:
@@ -117,34 +141,36 @@ class RouteFault(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class IngressReport(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
-    """`POST /v2/ingress/reports`: what one ingress host serves."""
+    """The body of `POST /v2/ingress/reports`, in which one ingress host tells Marathon what it serves."""
 
     host: _HostName
     address: _HostName
-    """At which clients reach it."""
+    """The address at which clients reach the host."""
     hosts: Annotated[tuple[_HostName, ...], Meta(max_length=1000)] = ()
-    """All ingress hosts of the cluster, so that a silent one is noticed."""
+    """All ingress hosts of the cluster, so that Marathon notices one that does not report."""
     http_port: int = 80
     https_port: int | None = None
     groups: tuple[_Text, ...] = ()
-    """Those that everybody may reach."""
+    """The values of `HAPROXY_GROUP` that make a route public."""
     service_ports: Annotated[tuple[tuple[int, int], ...], Meta(max_length=1000)] = ()
-    """The first and the last of each range."""
+    """The ranges of allowed service ports, each as its first and last port."""
     private_ports: bool = False
     """Whether a service port is public only if the port's own labels ask for that."""
     has_proxies: bool = False
-    """Whether it trusts load balancers in front of it, which may end TLS."""
+    """Whether the host trusts load balancers in front of it, which may terminate TLS."""
     revisions: dict[str, RouteRevision] = {}
-    """By `route_key`, like `faults`."""
+    """The version of each route that the host has applied. Like `faults`, it is keyed by `route_key`."""
     faults: dict[str, tuple[RouteFault, ...]] = {}
     loopback_only: dict[str, tuple[_Text, ...]] = {}
-    """The tasks on this host that it reaches at a loopback address, because they listen at no other. By `route_key`."""
+    """For each `route_key`, the tasks on this host that listen only on a loopback address, and are reached there."""
     uncertified: frozenset[_Text] = frozenset()
-    """Host names for which it has no certificate, and will not order one."""
+    """The host names for which the host has no certificate, and will not order one."""
     certified: tuple[_Text, ...] | None = None
-    """The names of its certificates, with wildcards, for the verdict on a new name. None without HTTPS, before 0.5, and
-    if it orders certificates."""
+    """The names that its certificates cover, including wildcards. A dry run checks new host names against them.
+
+    It is None without HTTPS, from releases before 0.5, and if the host orders certificates as it needs them.
+    """
     failed_orders: dict[_Text, _Text] = {}
     """Why the last order from the ACME server has failed, by host name."""
     refusal: _Text = ""
-    """Why HAProxy does not take a new configuration."""
+    """The error with which HAProxy rejects a new configuration, if it does."""

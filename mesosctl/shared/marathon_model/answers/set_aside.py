@@ -1,11 +1,15 @@
-"""Stored items that a server cannot act on. It keeps them, works on without them, and lists them for operators."""
+"""The response in which Marathon or an agent lists the stored items that it has "set aside".
+
+A server sets an item aside, such as an app or a volume, if it cannot act on it. It keeps the item, carries on without
+it, and lists it so that an operator can resolve the problem.
+"""
 
 from __future__ import annotations
 
 import msgspec
 
 RESOURCE = "resource"
-"""The kind of an item that says of which resource an agent has less than is in use or reserved."""
+"""The `kind` of an item that reports a resource of which an agent has less than is in use or reserved."""
 
 
 class SetAside(msgspec.Struct, frozen=True):

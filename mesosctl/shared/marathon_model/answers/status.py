@@ -1,6 +1,7 @@
-"""What Marathon says about an app or a pod beyond its definition.
+"""The structs in which Marathon reports the runtime state of apps and pods: their tasks, checks and warnings.
 
-Apache's Marathon sends all of it too, except diagnoses and `AppOverview`.
+The `mesosctl` commands decode Marathon's responses into them. Apache's Marathon sends the same fields, except for
+diagnoses and `AppOverview`, which only the bundled Marathon has.
 """
 
 from __future__ import annotations
@@ -34,7 +35,10 @@ class LocalVolume(_Answer, frozen=True, kw_only=True):
 
 
 class AppTask(_Answer, frozen=True, kw_only=True):
-    """A task, or the reservation of an instance that has none: that has volumes, and no `staged_at`."""
+    """A task of an app, or the reservation of an instance that has no task.
+
+    A reservation can be recognized by having volumes but no `staged_at`.
+    """
 
     id: str
     app_id: str = ""
@@ -69,7 +73,10 @@ class VersionTimes(_Answer, frozen=True, kw_only=True):
 
 
 class AppAnswer(_Answer, frozen=True, kw_only=True):
-    """An app of `/v2/apps`, with what `?embed=` adds. Of its definition, only what explains its state."""
+    """An app as `/v2/apps` returns it, with the fields that `?embed=` adds.
+
+    Of the app's definition, it has only the fields that are needed to explain its state.
+    """
 
     id: str
     instances: int = 1
@@ -109,7 +116,7 @@ class PodInstanceState(_Answer, frozen=True, kw_only=True):
     agent_hostname: str = ""
     agent_id: str = ""
     spec_reference: str = ""
-    """A path that ends with its version."""
+    """A path that ends with the version of the pod that this instance runs."""
     containers: tuple[ContainerState, ...] = ()
 
 
@@ -120,7 +127,7 @@ class PodTermination(_Answer, frozen=True, kw_only=True):
 
 
 class PodAnswer(_Answer, frozen=True, kw_only=True):
-    """`/v2/pods/ID::status`."""
+    """The response of `/v2/pods/ID::status`."""
 
     id: str
     spec: dict[str, object]
@@ -167,7 +174,7 @@ class InstanceVolume(_Answer, frozen=True, kw_only=True):
 
 
 class InstanceUse(_Answer, frozen=True, kw_only=True):
-    """What an instance uses right now; None for what its agent does not measure."""
+    """The resources that an instance uses right now. A field is None if the agent does not measure it."""
 
     cpus: float | None = None
     mem_bytes: int | None = None
@@ -175,13 +182,15 @@ class InstanceUse(_Answer, frozen=True, kw_only=True):
 
 
 class AppOverview(_Answer, frozen=True, kw_only=True):
-    """`/v2/overview?id=`: how to reach an app or a pod, what it keeps, and all that is wrong with it."""
+    """The response of `/v2/overview?id=`: how to reach an app or a pod, which volumes it has, and what is wrong with
+    it.
+    """
 
     diagnosis: Diagnosis
-    """With the URLs. Those that are not served are not repeated among the warnings."""
+    """It includes the URLs. A URL that is not served is reported only here, and not again in `warnings`."""
     names: tuple[str, ...] = ()
-    """Full DNS names; none unless the cluster has names."""
+    """The app's full DNS names. It is empty unless the cluster has service discovery."""
     vips: tuple[str, ...] = ()
-    """`name:port`."""
+    """The app's virtual IPs, each as `name:port`."""
     volumes: tuple[InstanceVolume, ...] = ()
     warnings: tuple[AppWarning, ...] = ()

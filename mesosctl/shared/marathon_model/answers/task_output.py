@@ -1,4 +1,8 @@
-"""Tells a task's own output from the lines that its executor writes to the same files."""
+"""Separates a task's own output from the lines that its executor writes to the same files.
+
+Marathon and the commands that show logs use it. It knows the lines of both the bundled executor and Apache's executors.
+"Chatter" means the routine lines that Apache's executors log at every start and end of a task.
+"""
 
 from __future__ import annotations
 
@@ -6,21 +10,29 @@ import re
 from collections.abc import Iterable
 
 EXECUTOR_TAG = "mesos-executor: "
-"""Begins every line of the bundled executor."""
+"""The prefix of every line that the bundled executor writes."""
 SEARCHED_LINES = 1000
-"""How far back to look for a task's last lines. A failing health check adds a line of the executor each time."""
+"""How far back to search for a task's last lines. It is large because each failed health check adds an executor's
+line.
+"""
 _APACHE_CHATTER = (
     r"I\d{4} [\d:.]{15} +\d+ (?:exec|executor|default_executor|openssl|process)\.cpp:\d+\] |^NOTE: Set LIBPROCESS_SSL_"
 )
-"""Begins what Apache's executors say at every start and end. Their errors are not among it, because they may say why a
-task did not start. The source files are listed because a task may log in the same format, glog's."""
+"""Matches the beginning of a line of chatter.
+
+Errors of the executors do not match, because they may explain why a task did not start. The pattern lists the
+executors' source files because a task may log in the same format, that of glog.
+"""
 _APACHE_CHECKS = r"[IW]\d{4} [\d:.]{15} +\d+ (?:checker|checker_process|health_checker)\.cpp:\d+\] "
 _APACHE_ROUTINE = re.compile(f"{_APACHE_CHECKS}|{_APACHE_CHATTER}")
 _CHATTER_LINE = re.compile(rf"^(?:{_APACHE_CHATTER}).*\n?", re.MULTILINE)
 
 
 def without_chatter(text: str) -> str:
-    """A piece of a task's stderr, as it would be with the bundled executor: that reports only what goes wrong."""
+    """Return a piece of a task's stderr without the chatter.
+
+    The result looks as it would with the bundled executor, which reports only what goes wrong.
+    """
     return _CHATTER_LINE.sub("", text)
 
 
@@ -29,7 +41,10 @@ def is_chatter(line: str) -> bool:
 
 
 def own_lines(lines: Iterable[str]) -> list[str]:
-    """The lines without the executor's, which may follow a line that the task has left unfinished."""
+    """Return only what the task itself has written.
+
+    The executor's text is also cut from the end of a line, where it lands if the task has left that line unfinished.
+    """
     kept = []
     for line in lines:
         own = _APACHE_ROUTINE.split(line.partition(EXECUTOR_TAG)[0], maxsplit=1)[0]

@@ -1,4 +1,8 @@
-"""The answer of `/v2/diagnoses?troubled=true`, which also lists the work that stands still until somebody acts."""
+"""The response of `/v2/diagnoses?troubled=true`.
+
+Besides the diagnoses of apps and pods that have a problem, it lists the apps and jobs that cannot run until an operator
+acts.
+"""
 
 from __future__ import annotations
 
@@ -8,14 +12,17 @@ from mesosctl.shared.marathon_model.answers.diagnosis import DiagnosesAnswer
 
 
 class HeldApp(msgspec.Struct, frozen=True):
-    """An app or a pod that a restore keeps stopped. Unlike a backup's hold, this does not end when the command dies."""
+    """An app or a pod that a restore of its data keeps stopped.
+
+    A backup also keeps apps stopped, but only as long as its command lives. The hold of a restore outlasts the command.
+    """
 
     id: str
     message: str
 
 
 class BlockedJob(msgspec.Struct, frozen=True, rename="camel"):
-    """A job that misses every run, because it forbids concurrent ones and the last is on an unreachable agent."""
+    """A job that misses every run, because it forbids concurrent runs and its last run is on an unreachable agent."""
 
     id: str
     run_id: str

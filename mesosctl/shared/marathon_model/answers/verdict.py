@@ -1,8 +1,10 @@
-"""`POST /v2/verdict`: the dry run of a change.
+"""The request and response of `POST /v2/verdict`, Marathon's dry run of a change to apps, pods, groups or jobs.
 
-The body is a `Change`. Marathon takes it down the path of every real change, with the caller's rights, and stops before
-it stores anything. The answer is 200 with a `Verdict`, also if the change would be refused. Apache's Marathon and our
-releases before 0.4 answer 404; for them, `marathon_model.preview` makes the checks that need no server.
+The body is a `Change`. Marathon processes it like a real change, with the caller's rights, but stops before it stores
+anything. It responds with status 200 and a `Verdict`, even if it would refuse the change.
+
+Apache's Marathon and our releases before 0.4 respond with 404. For them, `marathon_model.preview` makes the checks that
+need no server.
 """
 
 from __future__ import annotations
@@ -15,19 +17,20 @@ import msgspec
 PATH = "/v2/verdict"
 
 Definition = dict[str, Any]
-"""As its author wrote it, with any unknown fields, and with an absolute id."""
+"""The JSON of an app, pod, group or job as its author wrote it, including unknown fields, but with an absolute id."""
 
 
 class Change(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True, rename="camel"):
-    """Everything that one command wants. The fields are judged in this order, each on top of the ones before it.
+    """All the changes that one command wants to make.
 
-    So a host name is not free for one of `apps` just because its holder is among the `removals`.
+    Marathon evaluates the fields in the order below, each on top of the result of the earlier ones. For example, one of
+    `apps` cannot take over the host name of an app in `removals`, because removals come later.
     """
 
     groups: tuple[Definition, ...] = ()
-    """Each as for `PUT /v2/groups`. A list that is left out (`apps`, `groups`) keeps what the group has."""
+    """Each is treated as in `PUT /v2/groups`. If it omits `apps` or `groups`, the group keeps those that it has."""
     apps: tuple[Definition, ...] = ()
-    """As for one `PUT /v2/apps`."""
+    """They are treated as in a single `PUT /v2/apps`."""
     pods: tuple[Definition, ...] = ()
     """Each is created or replaced."""
     restarts: tuple[str, ...] = ()
@@ -45,7 +48,7 @@ class Change(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fie
 
 
 class Code(StrEnum):
-    """The kinds of findings. That of a probable mistake is also the id with which a user accepts it."""
+    """The kinds of findings. A user accepts a probable mistake by giving its code."""
 
     # Refusals.
     UNREADABLE = "unreadable"
@@ -56,12 +59,12 @@ class Code(StrEnum):
     NOT_FOUND = "not-found"
     ID_TAKEN = "id-taken"
     NAME_TAKEN = "name-taken"
-    """A host name, service port, DNS name or VIP belongs to another app."""
+    """A host name, service port, DNS name or VIP already belongs to another app."""
     LOCKED = "locked"
     """A running deployment changes the same app. `force` overrides it."""
     OVER_LIMIT = "over-limit"
 
-    # Probable mistakes if the change introduces them, else warnings.
+    # These are probable mistakes if the change introduces them, and warnings otherwise.
     UNKNOWN_FIELD = "unknown-field"
     """A field that Marathon does not have, such as `replicas`."""
     DROPPED_FIELD = "dropped-field"
@@ -71,9 +74,9 @@ class Code(StrEnum):
     NOT_SERVED = "not-served"
     """The labels ask for a host name, port or VIP that will not be served."""
     UNKNOWN_VOLUME = "unknown-volume"
-    """A writable relative `hostPath` that names nothing. What is written there is lost at the next restart."""
+    """A writable, relative `hostPath` that refers to no volume. What is written there is lost at the next restart."""
     UNKNOWN_REFERENCE = "unknown-reference"
-    """A dependency, a user, or a variable such as `$PORT1`, that names nothing."""
+    """A reference to a dependency, a user, or a variable such as `$PORT1` that does not exist."""
     SPLIT_DATA = "split-data"
     """A new, empty volume behind a VIP that serves the data of another app."""
 
@@ -81,13 +84,16 @@ class Code(StrEnum):
     EMPTY_VOLUME = "empty-volume"
     """A new, empty volume behind a VIP that serves the app's own data."""
     UNPINNED_HOST_PATH = "unpinned-host-path"
-    """A writable directory of the host, in an app that may start on another one."""
+    """An app writes to a directory of its host, but may be restarted on another host."""
     NO_ROOM = "no-room"
     """As the agents are now, the new instances could not be placed."""
     NO_EFFECT = "no-effect"
     """A field or label that is ignored without harm."""
     UNCOVERED_VOLUME = "uncovered-volume"
-    """Nothing is mounted at a `VOLUME` of a resident app's image. Known only while the app runs that image."""
+    """An app with persistent volumes mounts nothing at a `VOLUME` of its image.
+
+    This is known only while the app runs that image.
+    """
     AMBIGUOUS_SCHEDULE = "ambiguous-schedule"
     EXPOSED_SECRET = "exposed-secret"
     """A secret that other accounts of the agent's host can read."""
@@ -98,8 +104,10 @@ class Code(StrEnum):
     NOT_REPLACED = "not-replaced"
     """A new single-instance app, which stays down while its host is lost."""
     MAY_RUN_TWICE = "may-run-twice"
-    """A single-instance app whose `unreachableStrategy` replaces a task that may still be running. Or a change that
-    replaces an unreachable task, although the strategy is `disabled`."""
+    """A single-instance app whose `unreachableStrategy` replaces a task that may still be running.
+
+    It is also reported for a change that replaces an unreachable task although the strategy is `disabled`.
+    """
 
 
 class Finding(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
@@ -110,20 +118,24 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
     id: str
     """The app, pod, group or job; empty if the finding is about the whole change."""
     field: str
-    """In Marathon's notation, from the top of that definition: `/container/volumes(1)/hostPath`; `/` for all of it."""
+    """The field's path within that definition, such as `/container/volumes(1)/hostPath`, or `/` for the whole
+    definition.
+    """
     message: str
-    """What is wrong with the field, for people. It reads on from the field: "must be a number"."""
+    """What is wrong, worded so that it can be printed after the field's path: "must be a number"."""
     fix: str = ""
-    """What to do, for people: "did you mean external?"."""
+    """Advice for the user, such as "did you mean external?"."""
     suggestion: str | None = None
     """The name or value that was probably meant. `fix` already mentions it."""
     status: int | None = None
-    """Of a refusal: the HTTP status with which the real request would be answered."""
+    """For a refusal, the HTTP status that the real request would get."""
     deployments: tuple[str, ...] = ()
-    """Of `locked`: the ids of the deployments in the way."""
+    """For the code `locked`, the ids of the deployments that block the change."""
 
 
 class GainedAndLost(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The items of one kind, such as URLs, that a change adds and removes. It is false if there are none."""
+
     gained: tuple[str, ...] = ()
     lost: tuple[str, ...] = ()
 
@@ -154,13 +166,13 @@ class Consequences(msgspec.Struct, frozen=True, omit_defaults=True, rename="came
     restarts: int = 0
     """Instances that will be replaced by new ones."""
     urls: GainedAndLost = GainedAndLost()
-    """At the ingress: `https://shop.example.com/api`."""
+    """URLs at the ingress, such as `https://shop.example.com/api`."""
     ports: GainedAndLost = GainedAndLost()
     """Service ports of the ingress: `10001`."""
     names: GainedAndLost = GainedAndLost()
-    """`web.shop.marathon.mesos`."""
+    """DNS names, such as `web.shop.marathon.mesos`."""
     vips: GainedAndLost = GainedAndLost()
-    """`shopdb.marathon.l4lb.thisdcos.directory:5432`."""
+    """Virtual IPs, such as `shopdb.marathon.l4lb.thisdcos.directory:5432`."""
     volumes: GainedAndLost = GainedAndLost()
     """Persistent volumes, by name: `gained` are created, and `lost` are released with their data."""
     changed_volumes: tuple[VolumeChange, ...] = ()
@@ -169,18 +181,26 @@ class Consequences(msgspec.Struct, frozen=True, omit_defaults=True, rename="came
 
 
 class Verdict(msgspec.Struct, frozen=True, rename="camel"):
+    """The result of a dry run: what is wrong with a change, and what the change would do."""
+
     refusals: tuple[Finding, ...] = ()
     """Why Marathon would refuse the change. The real request is answered with the first one's `status`."""
     mistakes: tuple[Finding, ...] = ()
-    """Probable mistakes that the change introduces. The HTTP API accepts them; the commands refuse them unless the
-    user accepts their `code`."""
+    """Probable mistakes that the change introduces.
+
+    The HTTP API accepts them, but the commands stop unless the user accepts their `code`.
+    """
     warnings: tuple[Finding, ...] = ()
     """These include the probable mistakes that the stored definition already has."""
     consequences: tuple[Consequences, ...] = ()
-    """For each app, pod and job that the change names or removes, sorted by id. Empty if there are refusals."""
+    """One entry for each app, pod and job that the change lists or removes, sorted by id. Empty if there are
+    refusals.
+    """
     overridden: tuple[str, ...] = ()
     """With `force`: the ids of the running deployments that the change would replace."""
 
     def unaccepted(self, accepted: frozenset[str] | tuple[str, ...] = ()) -> tuple[Finding, ...]:
-        """The mistakes at which a command stops, given the codes that its user has accepted."""
+        """Return the mistakes that stop a command, because their codes are not among those that the user has
+        accepted.
+        """
         return tuple(mistake for mistake in self.mistakes if mistake.code not in accepted)

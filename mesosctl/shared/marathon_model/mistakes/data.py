@@ -1,4 +1,9 @@
-"""Definitions under which clients would sooner or later find an app without its data."""
+"""Finds definitions of apps and pods whose clients would sooner or later find data missing.
+
+There are two cases. An instance writes to a directory of its host, and may restart on another one. Or a new, empty
+persistent volume appears behind a VIP (a virtual IP that balances clients over instances) that already serves data.
+`marathon_model.review` runs these checks. A `resident` app or pod is one with persistent volumes.
+"""
 
 from __future__ import annotations
 
@@ -13,12 +18,17 @@ from mesosctl.shared.marathon_model.mistakes.notice import Notice
 from mesosctl.shared.marathon_model.names import vip_labels
 
 _NOT_DATA = ("/dev", "/proc", "/sys", "/run", "/var/run")
+"""Directories of the host that hold devices and runtime state, and so no data that could be left behind."""
 
 
 def host_paths(spec: RunSpec) -> Iterator[Notice]:
-    """The writable directories of the host that an instance leaves behind when it starts on another agent."""
+    """Yield a notice for each writable host directory that an instance would leave behind on moving to another
+    agent.
+    """
+    # Persistent volumes and hostname constraints both keep an instance on its agent.
     if spec.resident or any(map(_names_one_host, spec.constraints)):
         return
+
     for field, path in _writable_paths(spec):
         is_data = not path.endswith(".sock") and not any(map(PurePosixPath(path).is_relative_to, _NOT_DATA))
         if path.startswith("/") and is_data:
@@ -28,11 +38,13 @@ def host_paths(spec: RunSpec) -> Iterator[Notice]:
 
 
 def _writable_paths(spec: RunSpec) -> Iterator[tuple[str, str]]:
+    """Yield the field and the host path of each volume that an app or a pod mounts for writing."""
     if isinstance(spec, App):
         for index, mount in enumerate(spec.volumes):
             if mount.hostPath and mount.mode == "RW":
                 yield f"/container/volumes({index})/hostPath", mount.hostPath
         return
+
     written = {use.name for container in spec.containers for use in container.volumeMounts if not use.readOnly}
     for index, volume in enumerate(spec.volumes):
         if volume.host and volume.name in written:
@@ -40,25 +52,33 @@ def _writable_paths(spec: RunSpec) -> Iterator[tuple[str, str]]:
 
 
 def _names_one_host(constraint: Constraint) -> bool:
+    """Return whether a placement constraint allows only a single host."""
     if constraint.fieldName not in ("hostname", "@hostname") or not constraint.value:
         return False
     if constraint.operator == "LIKE":
+        # A pattern without operators matches only one name.
         return set(constraint.value.replace("\\.", ".")).isdisjoint("|*+?[{\\")
     return constraint.operator in ("IS", "CLUSTER")
 
 
 class DataBehindVips:
-    """The VIPs of a tree that lead to persistent volumes. `with_volumes` counts an app's instances that have some."""
+    """Knows which VIPs in a tree of groups lead to persistent volumes, and warns when an empty volume joins them.
+
+    `with_volumes` returns how many instances of an app or a pod already have volumes.
+    """
 
     def __init__(self, root: Group, with_volumes: Callable[[RunSpec], int]) -> None:
         self._root = root
         self._with_volumes = with_volumes
 
     def empty_volumes(self, before: RunSpec | None, after: RunSpec) -> Iterator[Notice]:
-        """Those of the VIPs behind which a change puts a new, empty volume."""
+        """Yield a notice for each VIP that serves data, if changing `before` to `after` puts an empty volume behind
+        it.
+        """
         existing = self._with_volumes(before) if before and before.resident else 0
         if not after.resident or after.instances <= existing:
             return
+
         for vip in _vips(after):
             holders = self._holders.get(vip, [])
             if after.id in holders:
@@ -72,6 +92,7 @@ class DataBehindVips:
 
     @cached_property
     def _holders(self) -> dict[str, list[str]]:
+        """The ids of the apps and pods that have data behind each VIP."""
         holders: dict[str, list[str]] = {}
         for spec in run_specs(self._root).values():
             for vip in _vips(spec) if spec.resident and self._with_volumes(spec) else ():
@@ -80,4 +101,5 @@ class DataBehindVips:
 
 
 def _vips(spec: RunSpec) -> list[str]:
+    """Return the VIPs of an app or a pod, each as `name:port`."""
     return [f"{vip.name}:{vip.port}" for vip in vip_labels(spec)[0]]

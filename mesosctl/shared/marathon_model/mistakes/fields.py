@@ -1,4 +1,8 @@
-"""Fields that are lost when a definition is read. The stored definition cannot tell of them."""
+"""Finds the fields of an app, pod or group definition that Marathon ignores or drops when it parses the JSON.
+
+These fields are missing from the parsed definition, so the checks look at the `raw` JSON as the user wrote it.
+`marathon_model.review` calls `check_lost_fields`, and turns each `Notice` into a warning or a probable mistake.
+"""
 
 from __future__ import annotations
 
@@ -18,26 +22,38 @@ Json = dict[str, Any]
 _UNKNOWN = "is not a known field, and is ignored"
 _ADD_NETWORK = "add networks: [{mode: container/bridge}]"
 _COUNTS = ("replicas", "scale", "count")
+"""Names that other tools use for the number of instances."""
 
 
 def lost_fields(kind: Kind, raw: Json, spec: RunSpec | None) -> Iterator[Notice]:
-    """`spec` is what became of `raw`; None for a group, and if it was refused."""
+    """Yield a notice for each field of `raw` that is unknown, ignored or dropped.
+
+    `spec` is the parsed form of `raw`. It is None for a group, and for a definition that was refused.
+    """
     own = {name: value for name, value in raw.items() if kind != "group" or name not in ("apps", "groups")}
     yield from (_unknown(kind, field, spec) for field in unknown_fields(kind, own))
     for ignored in ignored_fields(kind, own):
         if ignored.path != "/residency":  # Marathon itself writes it into every export
             yield Notice(Code.NO_EFFECT, ignored.path, f"is ignored. {ignored.message}")
+
     if isinstance(spec, App):
         yield from _on_host_network(raw, spec) if spec.network == "host" else _on_own_network(raw)
         yield from _health_checks(raw, spec)
 
 
 def _unknown(kind: Kind, field: StrayField, spec: RunSpec | None) -> Notice:
+    """Return the notice for an unknown field, with a suggestion of what was meant.
+
+    A misspelt field is a probable mistake. So is a misplaced field or one of another tool, unless it only asks for what
+    happens anyway. Any other name gets a warning.
+    """
     meant = equivalent(kind, field.within, field.name)
     if near := closest(field.name, field.siblings):
-        if meant and meant.field and meant.field in field.siblings:  # periodSeconds only looks like gracePeriodSeconds
+        # A known equivalent beats a similar name: periodSeconds only looks like gracePeriodSeconds.
+        if meant and meant.field and meant.field in field.siblings:
             near = meant.field
         return Notice(Code.UNKNOWN_FIELD, field.pointer, _UNKNOWN, did_you_mean(near, ""), near, is_typo=True)
+
     if meant is None:
         return Notice(Code.NO_EFFECT, field.pointer, _UNKNOWN, "remove it, or begin its name with _ as a comment")
     code = Code.NO_EFFECT if _changes_nothing(field, spec) else Code.UNKNOWN_FIELD
@@ -45,7 +61,7 @@ def _unknown(kind: Kind, field: StrayField, spec: RunSpec | None) -> Notice:
 
 
 def _changes_nothing(field: StrayField, spec: RunSpec | None) -> bool:
-    """Whether a field only asks for what happens anyway."""
+    """Return whether an unknown field only asks for what happens anyway."""
     if field.name in _COUNTS:
         return spec is not None and field.value == spec.instances
     if field.name in ("restart", "restartPolicy"):
@@ -54,9 +70,11 @@ def _changes_nothing(field: StrayField, spec: RunSpec | None) -> bool:
 
 
 def _on_host_network(raw: Json, app: App) -> Iterator[Notice]:
+    """Yield notices for port settings that do not work as expected in an app that uses the host's network."""
     for field in _mapping_fields(raw):
         message = "is dropped, because the app uses the host's network: the program would listen on the agent itself"
         yield Notice(Code.DROPPED_FIELD, field, message, _ADD_NETWORK)
+
     if any(raw.get("ports") or ()) and not app.requirePorts and not _mentions_port_variable(app):
         has_image = bool(app.container and app.container.docker)
         message = "are ports of the ingress, not of the task, which gets other ports in $PORT0, $PORT1 …"
@@ -65,15 +83,21 @@ def _on_host_network(raw: Json, app: App) -> Iterator[Notice]:
 
 
 def _on_own_network(raw: Json) -> Iterator[Notice]:
-    """Exports of Marathon 1.4 repeat the service ports in `ports` and `portDefinitions`, which is harmless."""
+    """Yield notices for port settings that are dropped because the app has a container network.
+
+    Definitions exported from Marathon 1.4 repeat the service ports of their mappings in `ports` and `portDefinitions`.
+    That is harmless, and is not reported.
+    """
     message, has_mappings = "is only for the host's network, and is dropped", any(_mapping_fields(raw))
     definitions = raw.get("portDefinitions") or ()
+
     for index, port in enumerate(definitions):
         field = f"/portDefinitions({index})"
         if port.get("labels") and not any(port["labels"] == other.get("labels") for other in _mappings(raw)):
             yield Notice(Code.DROPPED_FIELD, f"{field}/labels", message, "move them to container.portMappings")
         elif port.get("port") and not has_mappings:
             yield Notice(Code.DROPPED_FIELD, field, message, "use container.portMappings with a containerPort")
+
     if any(raw.get("ports") or ()) and not definitions and not has_mappings:
         yield Notice(Code.DROPPED_FIELD, "/ports", message, "use container.portMappings with a containerPort")
     if raw.get("requirePorts"):
@@ -81,6 +105,7 @@ def _on_own_network(raw: Json) -> Iterator[Notice]:
 
 
 def _mapping_fields(raw: Json) -> Iterator[str]:
+    """Yield the path of the field that holds the port mappings, if there are any."""
     container = raw.get("container") or {}
     if container.get("portMappings"):
         yield "/container/portMappings"
@@ -98,6 +123,7 @@ def _mentions_port_variable(app: App) -> bool:
 
 
 def _health_checks(raw: Json, app: App) -> Iterator[Notice]:
+    """Yield a notice for each `command` or `path` of a health check that its protocol ignores."""
     for index, (written, check) in enumerate(zip(raw.get("healthChecks") or (), app.healthChecks, strict=False)):
         field, ignored = f"/healthChecks({index})", f"is ignored by a check with the protocol {check.protocol}"
         if written.get("command") and check.protocol != "COMMAND":

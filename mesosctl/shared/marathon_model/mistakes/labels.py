@@ -1,4 +1,12 @@
-"""Labels that ask for a host name, a port of the ingress or a VIP, and would not get it."""
+"""Finds labels of an app or a pod that ask for a host name, a service port or a VIP, and would not get it.
+
+The ingress, the cluster's HAProxy load balancer, is configured by marathon-lb's labels: `HAPROXY_GROUP` for a whole
+app, and labels such as `HAPROXY_0_VHOST` for the port with that index. A "route" is what these labels ask for one port.
+A VIP (virtual IP) is requested by a label such as `VIP_0` on the port itself.
+
+`marathon_model.review` runs the public functions. Each yields a `Notice` per problem, with a correction if it can guess
+one.
+"""
 
 from __future__ import annotations
 
@@ -31,6 +39,7 @@ _OF_MARATHON_LB = re.compile(
 )
 """Labels of marathon-lb that the ingress does not support, mostly templates. They are not misspelt."""
 _LABEL = re.compile(r"(?P<prefix>HA[_-]?[A-Z]+?)[_.-]?(?:(?P<index>[0-9]{1,5})[_.-]?|[_.-])(?P<end>[A-Z].*)", re.S)
+"""Splits a possibly misspelt label, such as `HAPROX-0-VHOST`, into its prefix, port index and ending."""
 _SYNONYMS = {
     **dict.fromkeys(("HOST", "HOSTS", "HOSTNAME", "DOMAIN", "URL", "VIRTUAL_HOST"), "VHOST"),
     **dict.fromkeys(("HTTPS", "REDIRECT", "REDIRECT_HTTPS", "SSL_REDIRECT"), "REDIRECT_TO_HTTPS"),
@@ -38,43 +47,57 @@ _SYNONYMS = {
     **dict.fromkeys(("TIMEOUT_SERVER", "SERVER_TIMEOUT", "READ_TIMEOUT"), "TIMEOUT"),
     "HSTS": "USE_HSTS",
 }
+"""Endings that people write in labels, and the real endings that they mean."""
 _VALUES = {
     "MODE": ("tcp", "http"),
     "BALANCE": ("roundrobin", "leastconn", "source", "first", "random"),
     "BACKEND_PROTOCOL": ("http1", "h2", "grpc"),
 }
+"""The values to suggest, by the ending of a label."""
 _MOST_PARTNERS = 10
-"""Apps of its deployment group with which an app is compared. Usually there is one."""
+"""The most apps of the same deployment group with which an app is compared. Usually there is only one."""
 _VIP_KEY = re.compile(r"VIP_?[0-9]*", re.I)
 
 
 def ingress_labels(spec: RunSpec, ingress: IngressFacts | None) -> Iterator[Notice]:
-    """Without an ingress, another load balancer may read the labels. Then only their spelling is judged."""
+    """Yield a notice for each `HAPROXY_` label that is misspelt, misplaced, or cannot be served by the ingress.
+
+    `ingress` is None if the cluster has none. Another load balancer may then read the labels, so only their spelling is
+    checked.
+    """
     if not isinstance(spec, App):
         if ingress and pod_problems(spec):
             yield Notice(Code.NOT_SERVED, "/labels", "for the ingress are ignored in a pod", "run it as an app")
         return
+
     exposed = exposure(spec)
     for problem in exposed.label_problems:
         yield from _problem(spec, problem, has_ingress=ingress is not None)
     yield from _unread(spec)
+
     for route in exposed.routes:
         yield from _group(spec, route, ingress)
         if ingress and ingress.serves(route):
             yield from _service_port(spec, route, ingress)
             yield from _https(route, ingress)
             yield from _uncertified(route, ingress)
+
     if ingress:
         yield from _unpublished(exposed.routes, ingress)
 
 
 def unshared_tasks(spec: RunSpec, root: Group) -> Iterator[Notice]:
-    """Apps of its deployment group with which an app shares no tasks."""
+    """Yield a notice for each route of another app in the same deployment group with which this app cannot pool tasks.
+
+    Apps with the same `HAPROXY_DEPLOYMENT_GROUP` pool their tasks only if their labels give clients the same access.
+    """
     if not isinstance(spec, App) or not (names := group_names(spec)):
         return
+
     siblings = (find_group(root, parent(spec.id)) or Group()).apps.values()
     partners = (app for app in siblings if app.id != spec.id and not names.isdisjoint(group_names(app)))
     routes = {route.owner: route for route in exposure(spec).routes}
+
     for other in (route for app in islice(partners, _MOST_PARTNERS) for route in exposure(app).routes):
         if other.owner in routes and (labels := differing_labels(routes[other.owner], other)):
             own = f"HAPROXY_{other.index}_DEPLOYMENT_GROUP"
@@ -84,9 +107,13 @@ def unshared_tasks(spec: RunSpec, root: Group) -> Iterator[Notice]:
 
 
 def hidden_paths(spec: RunSpec, root: Group, ingress: IngressFacts) -> Iterator[Notice]:
-    """Paths of other apps whose requests an app gets because of its weight. Its own release would not notice."""
+    """Yield a notice for each route of another app whose requests this app would take, because its weight is higher.
+
+    This app would look healthy after its deployment, so nothing else would reveal the problem.
+    """
     if not isinstance(spec, App):
         return
+
     for route in filter(ingress.serves, exposure(spec).routes):
         if (label := f"HAPROXY_{route.index}_BACKEND_WEIGHT") not in spec.labels:
             continue
@@ -97,7 +124,10 @@ def hidden_paths(spec: RunSpec, root: Group, ingress: IngressFacts) -> Iterator[
 
 
 def _routes_with_paths(root: Group, hosts: Sequence[str]) -> Iterator[IngressRoute]:
-    """At least those with one of the host names. Only few apps are worth reading all their labels."""
+    """Yield the routes with paths of all apps that may use one of these host names.
+
+    The result can include other routes too. A quick text search picks the apps, to avoid parsing the labels of all.
+    """
     for app in apps(root).values():
         names = " ".join(value for label, value in app.labels.items() if label.endswith("_VHOST")).lower()
         if any(host in names for host in hosts):
@@ -105,6 +135,7 @@ def _routes_with_paths(root: Group, hosts: Sequence[str]) -> Iterator[IngressRou
 
 
 def _hidden_url(route: IngressRoute, other: IngressRoute) -> str | None:
+    """Return a URL of `other` whose requests would go to `route` instead, or None."""
     if route.weight <= other.weight:
         return None
     folders = tuple(f"{path.rstrip('/')}/" for path in route.paths or ["/"])
@@ -113,13 +144,19 @@ def _hidden_url(route: IngressRoute, other: IngressRoute) -> str | None:
 
 
 def vips(spec: RunSpec, *, has_names: bool) -> Iterator[Notice]:
+    """Yield a notice for each label that seems to ask for a VIP, but is misplaced, invalid or misnamed.
+
+    `has_names` tells whether the cluster has service discovery. Invalid VIP labels are reported only if it does.
+    """
     for name in spec.labels:
         if _VIP_KEY.fullmatch(name):
             fix = "move it to the labels of the port"
             yield Notice(Code.UNKNOWN_LABEL, _field(name), "gives no VIP, because it is a label of the app", fix)
+
     for fault in vip_faults(spec) if has_names else ():
         field = f"{port_field(spec, fault.port_index)}/labels({shown_label(fault.label)})"
         yield Notice(Code.NOT_SERVED, field, f"gives no VIP: {fault.reason}")
+
     for index, port in enumerate(ports_of(spec)):
         for name, value in port.labels.items():
             if not name.upper().startswith("VIP") and re.fullmatch(r"/[\w./-]+:[0-9]+", value):
@@ -128,6 +165,10 @@ def vips(spec: RunSpec, *, has_names: bool) -> Iterator[Notice]:
 
 
 def _problem(app: App, problem: LabelProblem, *, has_ingress: bool) -> Iterator[Notice]:
+    """Yield the notice for a label that the ingress' parser has rejected, with a suggested correction.
+
+    Without an ingress, only unknown labels and labels for missing ports are reported.
+    """
     field, is_theirs = _field(problem.label), _OF_MARATHON_LB.fullmatch(problem.label)
     if problem.fault is LabelFault.NO_SUCH_PORT:
         near = _meant_label(app, problem.label)
@@ -146,10 +187,11 @@ def _problem(app: App, problem: LabelProblem, *, has_ingress: bool) -> Iterator[
 
 
 def _unread(app: App) -> Iterator[Notice]:
-    """Labels for the ingress that it does not even look at: with a misspelt prefix, or in the wrong place."""
+    """Yield a notice for each label that the ingress never reads, because its prefix is misspelt or it is misplaced."""
     for name in app.labels:
         if not name.startswith("HAPROXY_") and (near := _meant_label(app, name)):
             yield Notice(Code.UNKNOWN_LABEL, _field(name), "is not a known label", did_you_mean(near, ""), near)
+
     misplaced = [f"/env({shown_label(name)})" for name in app.env if _is_ingress_label(name)]
     for index, port in enumerate(app.ports):
         names = filter(_is_ingress_label, port.labels)
@@ -164,9 +206,11 @@ def _is_ingress_label(name: str) -> bool:
 
 
 def _meant_label(app: App, name: str) -> str | None:
+    """Return the ingress label that `name` was probably meant to be, or None."""
     match = _LABEL.fullmatch(name[:100].upper().strip())
     if not match or not closest(match["prefix"], ["HAPROXY"]):
         return None
+
     written = match["end"]
     end = _SYNONYMS.get(written) or closest(written, PORT_LABELS) or closest(written.partition("_")[2], PORT_LABELS)
     if end in APP_LABELS and match["index"] is None:
@@ -176,7 +220,10 @@ def _meant_label(app: App, name: str) -> str | None:
 
 
 def _meant_index(app: App, number: int) -> int | None:
-    """People write the port's number in place of its index, or count from 1."""
+    """Return the port index that a number in a label was probably meant to be, or None.
+
+    People write the port's number in place of its index, or count from 1.
+    """
     if number < len(app.ports):
         return number
     for index, (port, service_port) in enumerate(zip(app.ports, app.service_ports, strict=True)):
@@ -186,6 +233,7 @@ def _meant_index(app: App, number: int) -> int | None:
 
 
 def _meant_value(app: App, problem: LabelProblem) -> str | None:
+    """Return the value that a label with a bad value was probably meant to have, or None."""
     value, end = app.labels[problem.label].strip(), problem.label.split("_", 2)[-1]
     if end == "VHOST":
         url = re.fullmatch(r"(?:https?://)?([\w.-]+)(?::[0-9]+)?/?", value)
@@ -197,28 +245,33 @@ def _meant_value(app: App, problem: LabelProblem) -> str | None:
         return f"/{value}" if re.fullmatch(r"\w[\w/.-]*", value) else None
     if end == "BACKEND_PROTOCOL" and value.lower() in ("https", "grpcs"):
         return None  # not a typo: no valid value means TLS
+
     known = _VALUES.get(end, ("true", "false"))
     near = closest(value, known) or next((word for word in known if sorted(word) == sorted(value.lower())), None)
     return near if near != value and problem.fault is LabelFault.BAD_VALUE else None
 
 
 def _group_label(app: App, index: int) -> str:
+    """Return the name of the label that sets a port's group: the port's own if it has one, or else the app's."""
     own = f"HAPROXY_{index}_GROUP"
     return own if own in app.labels else "HAPROXY_GROUP"
 
 
 def _is_for_usual_group(app: App, index: int) -> bool:
+    """Return whether a port has no group or one of `USUAL_GROUPS`, and so is probably meant for this ingress."""
     groups = app.labels.get(_group_label(app, index), "").replace(",", " ").split()
     return not groups or not USUAL_GROUPS.isdisjoint(groups)
 
 
 def _group(app: App, route: IngressRoute, ingress: IngressFacts | None) -> Iterator[Notice]:
+    """Yield a notice if none of a route's groups (`HAPROXY_GROUP`) is one that the ingress serves."""
     known = ingress.groups if ingress else USUAL_GROUPS
     if not route.groups or not known.isdisjoint(route.groups):
         return
+
     field = _field(_group_label(app, route.index))
     message = f"is {', '.join(route.groups)}, which is not a group of the ingress, so the app would not be served"
-    # A name such as external-2 is more likely that of a second load balancer.
+    # A name such as external-2 is no typo. It more likely belongs to a second load balancer.
     misspelt = (group for group in route.groups if not re.fullmatch(rf"({'|'.join(USUAL_GROUPS)})[._-]?\w+", group))
     if near := next(filter(None, (closest(group, known) for group in misspelt)), None):
         yield Notice(Code.NOT_SERVED, field, message, did_you_mean(near, ""), near)
@@ -229,6 +282,7 @@ def _group(app: App, route: IngressRoute, ingress: IngressFacts | None) -> Itera
 
 
 def _service_port(app: App, route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]:
+    """Yield a notice if an app asks for a service port outside the ranges that the ingress allows."""
     label = f"HAPROXY_{route.index}_PORT"
     if route.port and not ingress.allows(route.port) and (label in app.labels or route.groups):
         ranges = ", ".join(f"{first}-{last}" if first < last else str(first) for first, last in ingress.service_ports)
@@ -241,6 +295,7 @@ def _service_port(app: App, route: IngressRoute, ingress: IngressFacts) -> Itera
 
 
 def _https(route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]:
+    """Yield a notice for a redirect to HTTPS, and for HSTS, if the ingress cannot serve HTTPS."""
     if not (ingress.lacks_https and route.hosts):
         return
     fix = "remove it, or give the ingress a certificate"
@@ -253,6 +308,7 @@ def _https(route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]:
 
 
 def _uncertified(route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]:
+    """Yield a notice for each host name of a route that no certificate of the ingress covers."""
     if ingress.certified is None:
         return
     for name in route.hosts:
@@ -264,7 +320,7 @@ def _uncertified(route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]
 
 
 def _unpublished(routes: Sequence[IngressRoute], ingress: IngressFacts) -> Iterator[Notice]:
-    """A public group for the whole app that leaves all of its ports private."""
+    """Yield a notice if an app is in a public group, but none of its ports becomes public."""
     public = [route for route in routes if ingress.is_public(route)]
     if public and not any(route.hosts or ingress.has_public_port(route) for route in public):
         fix = f"give a port a host name, or a group of its own such as HAPROXY_{public[0].index}_GROUP"
@@ -272,4 +328,5 @@ def _unpublished(routes: Sequence[IngressRoute], ingress: IngressFacts) -> Itera
 
 
 def _field(label: str) -> str:
+    """Return the path by which a notice refers to one of the app's labels."""
     return f"/labels({shown_label(label)})"

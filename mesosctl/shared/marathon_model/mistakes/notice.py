@@ -1,4 +1,7 @@
-"""What the checks of this package yield."""
+"""Defines `Notice`, the result of this package's checks of app and pod definitions.
+
+`marathon_model.review` collects the notices, and reports each to the user as a warning or as a probable mistake.
+"""
 
 from __future__ import annotations
 
@@ -7,11 +10,11 @@ from typing import NamedTuple
 from mesosctl.shared.marathon_model.answers.verdict import Code, Finding
 
 RISKS = (Code.EMPTY_VOLUME, Code.UNPINNED_HOST_PATH, Code.EXPOSED_SECRET, Code.ABRUPT_STOP, Code.VOLUME_OWNER)
-"""Warnings about fields that do take effect."""
+"""The codes of warnings about fields that do take effect, but are risky."""
 
 
 class Notice(NamedTuple):
-    """A finding in one definition, before it is known whether a change introduces it."""
+    """A problem in one definition, before it is known whether the change under review introduces it."""
 
     code: Code
     field: str
@@ -19,13 +22,17 @@ class Notice(NamedTuple):
     fix: str = ""
     suggestion: str | None = None
     is_typo: bool = False
-    """A misspelt field. No release of the commands has let one pass, so it is a mistake in an unchanged file too."""
+    """Whether the field is misspelt.
+
+    That counts as a mistake even in an unchanged file, because no release of the commands has ever accepted one.
+    """
 
     @property
     def is_mistake(self) -> bool:
         return self.code is not Code.NO_EFFECT and self.code not in RISKS
 
     def about(self, id: str) -> Finding:
+        """Return this notice as a `Finding` about the app, pod or group with this id."""
         return Finding(self.code, id, self.field, self.message, self.fix, self.suggestion)
 
 

@@ -1,4 +1,8 @@
-"""Names in an app that refer to nothing: volumes, variables, secrets and dependencies."""
+"""Finds references in an app's definition that lead nowhere: to volumes, variables, ports, secrets and other apps.
+
+Marathon accepts such a definition, but the app would not work as its author expects. `marathon_model.review` calls
+`check_references`, and turns each `Notice` into a warning or a probable mistake.
+"""
 
 from __future__ import annotations
 
@@ -17,25 +21,30 @@ from mesosctl.shared.marathon_model.secrets import secret_uses
 
 _PORT_VARIABLE = re.compile(r"\$(?:PORT([0-9]{1,4})\b|\{PORT([0-9]{1,4})\})")
 _PLACEHOLDER = re.compile(r"\$\{([A-Z_][A-Z0-9_]*)(?::?[-?][^}]*)?\}|\$\(([A-Z_][A-Z0-9_]*)\)")
-"""A variable as Compose and Kubernetes substitute it."""
+"""Matches a variable in the syntax that Compose or Kubernetes would substitute."""
 _IN_IMAGE = re.compile(r"\$\{[^}]*\}|\$\([^)]*\)|\$\w+|\{\{.*?\}\}")
-"""No image's name can contain a variable of a shell, or of a template such as Helm's."""
+"""Matches a variable of a shell, or of a template such as Helm's. No valid image name contains one."""
 _OF_EVERY_TASK = re.compile(r"PORT|HOST\Z|MARATHON_|MESOS_")
+"""Matches the beginning of the environment variables that every task gets."""
 _ARCHIVE = re.compile(r"\.(zip|tar|tgz|tbz2|txz|gz|bz2|xz)\b")
 _IF_A_JOB = "no app can wait for a job: if it is one, run it first with mesosctl job run"
 _LONGEST_WORD = 500
-"""Characters that are searched for a variable."""
+"""The most characters that are searched for a variable."""
 _MOST_CANDIDATES = 200
-"""Ids that a dependency is compared with."""
+"""The most ids in one group with which a missing dependency is compared."""
 
 
 def dangling(spec: RunSpec, root: Group) -> Iterator[Notice]:
-    """`root` is the tree that the app or pod is in."""
+    """Yield a notice for each unused secret of an app or a pod, and for each dangling reference of an app.
+
+    `root` is the tree of groups that contains the app or pod.
+    """
     used = {use.local_name for use in secret_uses(spec)}
     for name in spec.secrets:
         if name not in used:
             fix = f"give it to a variable or a volume: {{secret: {name}}}"
             yield Notice(Code.NO_EFFECT, f"/secrets({name})", "does not reach the task", fix)
+
     if isinstance(spec, App):
         yield from _volumes(spec)
         yield from _port_variables(spec)
@@ -46,40 +55,49 @@ def dangling(spec: RunSpec, root: Group) -> Iterator[Notice]:
 
 
 def _volumes(app: App) -> Iterator[Notice]:
+    """Yield notices for mounts that refer to nothing, and for persistent volumes that a Docker app never mounts.
+
+    A relative `hostPath` must refer to something in the sandbox, such as a persistent volume or a fetched file.
+    """
     docker = app.container.docker if app.container else None
     if docker and any(parameter.key == "volume-driver" for parameter in docker.parameters):
-        return  # the driver knows the names
+        # A relative hostPath may then be the name of one of the driver's volumes.
+        return
+
     persistent = [volume.containerPath for volume in app.volumes if volume.persistent]
     files = [posixpath.basename(item.destPath or item.uri.partition("?")[0]) for item in app.fetch]
     in_sandbox = _sandbox_entries(app, files)
     unmounted = _unmounted(persistent, app)
+
     suggested = set()
     for index, volume in enumerate(app.volumes):
         if volume.hostPath and not volume.hostPath.startswith("/") and _top(volume.hostPath) not in in_sandbox:
             near = closest(_top(volume.hostPath), [*persistent, *files]) or next(iter(unmounted), None)
             suggested.add(near)
             yield _unknown_volume(app, volume, f"/container/volumes({index})/hostPath", near)
+
     if docker:
-        # A volume that was suggested for a misspelt mount needs no second notice.
-        # One that a rollback has kept is unmounted on purpose.
+        # A volume that was suggested for a misspelt mount needs no second notice. A volume that a rollback has kept is
+        # unmounted on purpose.
         added_by_release = {name for name, size in sizes_before(app.labels).items() if not size}
         yield from _volumes_outside_image(app, set(unmounted) - suggested - added_by_release)
 
 
 def _sandbox_entries(app: App, fetched_files: list[str]) -> set[str]:
-    """The names that a relative `hostPath` can begin with."""
+    """Return the names in the sandbox with which a relative `hostPath` can begin."""
     volumes = (_top(volume.containerPath) for volume in app.volumes if volume.hostPath is None)
     destinations = (_top(item.destPath) for item in app.fetch if item.destPath)
     return {*volumes, *fetched_files, *destinations, ".", ".."}
 
 
 def _unmounted(persistent: list[str], app: App) -> list[str]:
-    """The persistent volumes that no mount refers to, and that the program is not told about."""
+    """Return the persistent volumes that no mount refers to, and that the program is not told about."""
     mounted = {_top(volume.hostPath) for volume in app.volumes if volume.hostPath}
     return [name for name in persistent if name not in mounted and not _is_mentioned(name, app)]
 
 
 def _volumes_outside_image(app: App, unmounted: set[str]) -> Iterator[Notice]:
+    """Yield a notice for each of the `unmounted` volumes, which a Docker container would see only in its sandbox."""
     for index, volume in enumerate(app.volumes):
         name = volume.containerPath
         if volume.persistent and name in unmounted:
@@ -89,6 +107,7 @@ def _volumes_outside_image(app: App, unmounted: set[str]) -> Iterator[Notice]:
 
 
 def _unknown_volume(app: App, volume: AppVolume, field: str, near: str | None) -> Notice:
+    """Return the notice for a mount whose relative `hostPath` refers to nothing in the sandbox."""
     nothing = f"is {volume.hostPath}, which names no persistent volume and no fetched file"
     if near is None and any(item.extract and _ARCHIVE.search(item.destPath or item.uri) for item in app.fetch):
         return Notice(Code.NO_EFFECT, field, f"{nothing}; it is empty unless a fetched archive contains it")
@@ -104,7 +123,7 @@ def _top(path: str) -> str:
 
 
 def _is_mentioned(name: str, app: App) -> bool:
-    """Whether the program may have been told to use this directory of its sandbox."""
+    """Return whether the app's command, arguments, environment or Docker options mention this sandbox directory."""
     docker = app.container.docker if app.container else None
     options = (parameter.value for parameter in (docker.parameters if docker else ()))
     texts = (app.cmd or "", *app.args, *map(str, app.env.values()), *options)
@@ -112,6 +131,7 @@ def _is_mentioned(name: str, app: App) -> bool:
 
 
 def _port_variables(app: App) -> Iterator[Notice]:
+    """Yield a notice for each variable such as `$PORT1` in `cmd` for which the app has no port."""
     count, command = len(app.ports), app.cmd or ""
     for number in dict.fromkeys(match[1] or match[2] for match in _PORT_VARIABLE.finditer(command)):
         name = f"PORT{number}"
@@ -122,9 +142,10 @@ def _port_variables(app: App) -> Iterator[Notice]:
 
 
 def _placeholders(app: App) -> Iterator[Notice]:
-    """Some frameworks substitute variables themselves, which works if the task has the variable.
+    """Yield a notice for each value in `env` with a placeholder such as `${NAME}`, which Marathon does not substitute.
 
-    A value with spaces is left alone, because it may be a script or a template.
+    It is only a warning if the task has that variable, because some programs substitute variables themselves. A value
+    with spaces is left alone, because it may be a script or a template.
     """
     for name, value in app.env.items():
         if not isinstance(value, str):
@@ -139,6 +160,7 @@ def _placeholders(app: App) -> Iterator[Notice]:
 
 
 def _image_placeholder(app: App) -> Iterator[Notice]:
+    """Yield a notice if the Docker image's name contains a variable, or ends as if a variable had been empty."""
     docker = app.container.docker if app.container else None
     if docker and (match := _IN_IMAGE.search(docker.image[:_LONGEST_WORD])):
         message = f"cannot be pulled: {match[0]} is not substituted"
@@ -150,9 +172,13 @@ def _image_placeholder(app: App) -> Iterator[Notice]:
 
 
 def _check_ports(app: App) -> Iterator[Notice]:
-    """In Kubernetes a check's `port` is the container's. For a check that Marathon runs, it is one of the agent."""
+    """Yield a notice for each health check whose `port` was probably meant as a port of the container.
+
+    In Kubernetes, a check's `port` is the container's. In a check that Marathon runs, it is a port of the agent.
+    """
     if app.network != "container/bridge":
         return
+
     mappings = [port for port in app.ports if isinstance(port, PortMapping)]
     inside = [port.containerPort for port in mappings]
     for index, check in enumerate(app.healthChecks):
@@ -164,6 +190,7 @@ def _check_ports(app: App) -> Iterator[Notice]:
 
 
 def _dependencies(app: App, root: Group) -> Iterator[Notice]:
+    """Yield a notice for each dependency that does not exist. It is a probable mistake if a similar id does."""
     for id in app.dependencies:
         if not (find_spec(root, id) or find_group(root, id)):
             near = _similar_id(id, app, root)
@@ -173,7 +200,10 @@ def _dependencies(app: App, root: Group) -> Iterator[Notice]:
 
 
 def _similar_id(id: str, app: App, root: Group) -> str | None:
-    """A neighbour of the missing id or of the app, whose own name is similar."""
+    """Return the id of an app or a pod whose name resembles that of a missing dependency, or None.
+
+    The search covers the group of the missing id, the app's own group, and the root group, in that order.
+    """
     for group in filter(None, (find_group(root, parent(id)), find_group(root, parent(app.id)), root)):
         neighbours = islice((other for part in (group.apps, group.pods) for other in part), _MOST_CANDIDATES)
         by_name = {posixpath.basename(other): other for other in neighbours if other != app.id}

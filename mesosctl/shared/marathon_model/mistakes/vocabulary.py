@@ -1,4 +1,8 @@
-"""What an unknown name was meant to be: a misspelling, a field in the wrong place, or another tool's word."""
+"""Guesses what the author of an app, pod or job meant by a field that Marathon does not know.
+
+The field may be misspelt, may be in the wrong place, or may come from Docker Compose or Kubernetes. The tables here
+translate the fields of those tools. The checks of definitions use the guesses for advice such as "did you mean mem?".
+"""
 
 from __future__ import annotations
 
@@ -9,11 +13,13 @@ from typing import NamedTuple
 from mesosctl.shared.marathon_model.field_table import TABLES, Implemented, Kind
 
 _SIMILAR = 0.8
-"""From 0 to 1: how similar a name must be to a known one to count as a typing error."""
+"""How similar a name must be to a known one to count as a typo, from 0 to 1."""
 _LONGEST_NAME = 200
 
 
 class Equivalent(NamedTuple):
+    """The field of Marathon to use in place of an unknown one, and advice on how to use it."""
+
     field: str | None
     """None if Marathon has no such field."""
     how: str = ""
@@ -26,11 +32,12 @@ class Equivalent(NamedTuple):
 
 
 def _same(names: str, field: str | None, how: str = "") -> dict[str, Equivalent]:
+    """Return table entries that give each of the space-separated `names` the same equivalent."""
     return {_plain(name): Equivalent(field, how) for name in names.split()}
 
 
 def _plain(name: str) -> str:
-    """Without what `health_check`, `health-check` and `HealthCheck` differ in."""
+    """Return a name in a form in which `health_check`, `health-check` and `HealthCheck` are equal."""
     return name[:_LONGEST_NAME].lower().replace("_", "").replace("-", "").strip()
 
 
@@ -110,6 +117,7 @@ _OF_PARTS_OF_APPS: dict[str, dict[str, Equivalent]] = {
     },
     "fetch": _same("url", "uri"),
 }
+"""Equivalents that apply only inside one part of an app, by the path of that part."""
 _OF_PODS: dict[str, Equivalent] = {
     **_OF_ANY_TOOL,
     **_same("replicas count", "scaling.instances"),
@@ -130,12 +138,13 @@ _OF_JOBS: dict[str, Equivalent] = {
     **_same("suspend", "enabled", "It belongs to the schedule."),
 }
 _DESCRIPTIVE = frozenset({"name", "id", "version", "kind"})
-"""Known elsewhere, but people also write them as notes."""
+"""Fields that are never reported as misplaced. They exist in other places, but people also write them as notes."""
 
 
 def closest(name: str, known: Iterable[str]) -> str | None:
-    """The known name of which this one is probably a misspelling."""
-    import difflib  # a definition without a mistake is read without it
+    """Return the known name of which `name` is probably a misspelling, or None."""
+    # Imported here, so that reading a definition without a mistake does not have to load it.
+    import difflib
 
     by_plain_form = {_plain(candidate): candidate for candidate in known}
     near = difflib.get_close_matches(_plain(name), by_plain_form, 1, _SIMILAR)
@@ -143,10 +152,15 @@ def closest(name: str, known: Iterable[str]) -> str | None:
 
 
 def equivalent(kind: Kind, within: str, name: str) -> Equivalent | None:
-    """What does the job of a field of Compose or Kubernetes, or where a misplaced field of Marathon belongs."""
+    """Return Marathon's equivalent of a field of Compose or Kubernetes, or the right place for a misplaced field.
+
+    `within` is the path of the object in which the unknown field `name` stands. The result is None if there is no
+    guess.
+    """
     plain = _plain(name)
     if kind == "app" and plain in _OF_PARTS_OF_APPS.get(within, ()):
         return _OF_PARTS_OF_APPS[within][plain]
+
     foreign = _OF_PODS if kind == "pod" else _OF_APPS
     if kind == "group":
         is_of_app = plain in foreign or plain in _places("app")
@@ -158,7 +172,7 @@ def equivalent(kind: Kind, within: str, name: str) -> Equivalent | None:
 
 
 def job_field_advice(name: str, siblings: Iterable[str]) -> str:
-    """What to write in place of an unknown field of a job."""
+    """Return advice on what to write in place of an unknown field of a job, or "" if there is none."""
     if near := closest(name, siblings):
         return Equivalent(near).advice
     meant = _OF_JOBS.get(_plain(name))
@@ -167,7 +181,10 @@ def job_field_advice(name: str, siblings: Iterable[str]) -> str:
 
 @cache
 def _places(kind: Kind) -> dict[str, str]:
-    """The shortest path of each field in its present form, by its plain name."""
+    """Return the shortest path at which each field of a definition may stand, by the field's normalized name.
+
+    Older forms of fields, which Marathon converts to newer ones, are left out.
+    """
     places: dict[str, str] = {}
     for path, treatment in TABLES[kind].items():
         if isinstance(treatment, Implemented) and not treatment.becomes:
