@@ -38,59 +38,68 @@ def with_volume_names_of(old: App, new: App) -> App:
 
     Mounts are adjusted or added, so that the program still finds every volume at the path that `new` asks for.
     """
-    before, after = volume_paths(old), volume_paths(new)
+    old_paths, new_paths = volume_paths(old), volume_paths(new)
     # An invalid name is left as it is, so that validation can refuse it.
-    has_invalid_name = any("/" in name or name in ("", ".", "..") for name in after)
-    if new.container is None or not before or has_invalid_name:
+    has_invalid_name = any("/" in name or name in ("", ".", "..") for name in new_paths)
+    if new.container is None or not old_paths or has_invalid_name:
         return new
 
     # Map each name in the new definition to the name under which the volume is stored.
-    names = _stored_names(before, after)
-    names |= _moved(old, new, names)
+    stored_names = _stored_names(old_paths, new_paths)
+    stored_names |= _moved(old, new, stored_names)
     # An added volume must not take the name, and with it the data, of a stored one.
-    for added in sorted(after.keys() - names.keys()):
-        names[added] = _unused_name(added, {*before, *after, *names.values()}) if added in before else added
+    for added in sorted(new_paths.keys() - stored_names.keys()):
+        stored_names[added] = (
+            _unused_name(added, {*old_paths, *new_paths, *stored_names.values()}) if added in old_paths else added
+        )
 
-    mounts = (AppVolume(name, "RW", hostPath=names[name]) for name in after if after[name] == name != names[name])
-    volumes = (*(_renamed(volume, names) for volume in new.volumes), *mounts)
+    # A renamed volume that was only a directory in the sandbox needs a mount to stay at its path.
+    mounts: list[AppVolume] = []
+    for name, path in new_paths.items():
+        if path == name and stored_names[name] != name:
+            mounts.append(AppVolume(name, "RW", hostPath=stored_names[name]))
+
+    volumes = (*(_renamed(volume, stored_names) for volume in new.volumes), *mounts)
     if sorted(map(repr, volumes)) == sorted(map(repr, old.volumes)):
         volumes = old.volumes  # a different order alone must not cause a restart
     return replace(new, container=replace(new.container, volumes=volumes))
 
 
-def _stored_names(before: dict[str, str], after: dict[str, str]) -> dict[str, str]:
+def _stored_names(old_paths: dict[str, str], new_paths: dict[str, str]) -> dict[str, str]:
     """Map the new name of each volume that keeps its name or its path to its stored name.
 
     Both arguments are results of `volume_paths`. Each stored volume is matched at most once.
     """
-    at_path = {path: name for name, path in before.items()}
-    by_name = [(name, name) for name in after if name in before]
-    by_chosen_name = [(name, name) for name, _ in by_name if name != volume_name_for(after[name])]
-    by_path = [(name, at_path[path]) for name, path in after.items() if path in at_path]
+    stored_name_at = {path: name for name, path in old_paths.items()}
+    by_name = [(name, name) for name in new_paths if name in old_paths]
+    by_chosen_name = [(name, name) for name, _ in by_name if name != volume_name_for(new_paths[name])]
+    by_path = [(name, stored_name_at[path]) for name, path in new_paths.items() if path in stored_name_at]
 
-    names: dict[str, str] = {}
-    unmatched = set(before)
+    stored_names: dict[str, str] = {}
+    unmatched = set(old_paths)
     # A name that the user chose counts most, then the path. A name that was only derived from a path counts least,
     # because the stored volume with that name may have moved to another path since.
     for name, stored in (*by_chosen_name, *by_path, *by_name):
-        if name not in names and stored in unmatched:
-            names[name] = stored
+        if name not in stored_names and stored in unmatched:
+            stored_names[name] = stored
             unmatched.remove(stored)
-    return names
+    return stored_names
 
 
-def _moved(old: App, new: App, names: dict[str, str]) -> dict[str, str]:
+def _moved(old: App, new: App, stored_names: dict[str, str]) -> dict[str, str]:
     """Return `{new name: stored name}` for a volume that has moved to a new path, or an empty dict.
 
     A volume counts as moved if `stored_names` leaves exactly one old and one new volume unmatched. If the app has other
     volumes too, the two must also have the same size and settings. Otherwise the new one might be meant to replace the
     old one.
     """
-    matched = set(names.values())
-    gone = [volume for volume in old.volumes if volume.persistent and volume.containerPath not in matched]
-    unknown = [volume for volume in new.volumes if volume.persistent and volume.containerPath not in names]
-    if len(gone) == len(unknown) == 1 and (not names or gone[0].persistent == unknown[0].persistent):
-        return {unknown[0].containerPath: gone[0].containerPath}
+    matched = set(stored_names.values())
+    unmatched_old = [volume for volume in old.volumes if volume.persistent and volume.containerPath not in matched]
+    unmatched_new = [volume for volume in new.volumes if volume.persistent and volume.containerPath not in stored_names]
+    if len(unmatched_old) == len(unmatched_new) == 1 and (
+        not stored_names or unmatched_old[0].persistent == unmatched_new[0].persistent
+    ):
+        return {unmatched_new[0].containerPath: unmatched_old[0].containerPath}
     return {}
 
 
@@ -98,9 +107,9 @@ def _unused_name(name: str, taken: Collection[str]) -> str:
     return next(f"{name}-{number}" for number in count(2) if f"{name}-{number}" not in taken)
 
 
-def _renamed(volume: AppVolume, names: dict[str, str]) -> AppVolume:
+def _renamed(volume: AppVolume, stored_names: dict[str, str]) -> AppVolume:
     """Return a persistent volume under its stored name, or a mount whose `hostPath` begins with that name."""
     if volume.persistent:
-        return replace(volume, containerPath=names[volume.containerPath])
+        return replace(volume, containerPath=stored_names[volume.containerPath])
     top, slash, rest = (volume.hostPath or "").partition("/")
-    return replace(volume, hostPath=f"{names[top]}{slash}{rest}") if top in names else volume
+    return replace(volume, hostPath=f"{stored_names[top]}{slash}{rest}") if top in stored_names else volume

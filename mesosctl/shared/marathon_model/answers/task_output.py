@@ -45,9 +45,9 @@ def own_lines(lines: Iterable[str]) -> list[str]:
 
     The executor's text is also cut from the end of a line, where it lands if the task has left that line unfinished.
     """
-    kept = []
+    task_lines = []
     for line in lines:
-        own = _APACHE_ROUTINE.split(line.partition(EXECUTOR_TAG)[0], maxsplit=1)[0]
-        if own or not line:
-            kept.append(own)
-    return kept
+        task_text = _APACHE_ROUTINE.split(line.partition(EXECUTOR_TAG)[0], maxsplit=1)[0]
+        if task_text or not line:
+            task_lines.append(task_text)
+    return task_lines

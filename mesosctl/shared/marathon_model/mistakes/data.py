@@ -45,9 +45,9 @@ def _writable_paths(spec: RunSpec) -> Iterator[tuple[str, str]]:
                 yield f"/container/volumes({index})/hostPath", mount.hostPath
         return
 
-    written = {use.name for container in spec.containers for use in container.volumeMounts if not use.readOnly}
+    writable_volumes = {use.name for container in spec.containers for use in container.volumeMounts if not use.readOnly}
     for index, volume in enumerate(spec.volumes):
-        if volume.host and volume.name in written:
+        if volume.host and volume.name in writable_volumes:
             yield f"/volumes({index})/host", volume.host
 
 
@@ -95,8 +95,9 @@ class DataBehindVips:
         """The ids of the apps and pods that have data behind each VIP."""
         holders: dict[str, list[str]] = {}
         for spec in run_specs(self._root).values():
-            for vip in _vips(spec) if spec.resident and self._with_volumes(spec) else ():
-                holders.setdefault(vip, []).append(spec.id)
+            if spec.resident and self._with_volumes(spec):
+                for vip in _vips(spec):
+                    holders.setdefault(vip, []).append(spec.id)
         return holders
 
 

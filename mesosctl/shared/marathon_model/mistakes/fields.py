@@ -30,9 +30,9 @@ def lost_fields(kind: Kind, raw: Json, spec: RunSpec | None) -> Iterator[Notice]
 
     `spec` is the parsed form of `raw`. It is None for a group, and for a definition that was refused.
     """
-    own = {name: value for name, value in raw.items() if kind != "group" or name not in ("apps", "groups")}
-    yield from (_unknown(kind, field, spec) for field in unknown_fields(kind, own))
-    for ignored in ignored_fields(kind, own):
+    own_fields = {name: value for name, value in raw.items() if kind != "group" or name not in ("apps", "groups")}
+    yield from (_unknown(kind, field, spec) for field in unknown_fields(kind, own_fields))
+    for ignored in ignored_fields(kind, own_fields):
         if ignored.path != "/residency":  # Marathon itself writes it into every export
             yield Notice(Code.NO_EFFECT, ignored.path, f"is ignored. {ignored.message}")
 
@@ -47,17 +47,19 @@ def _unknown(kind: Kind, field: StrayField, spec: RunSpec | None) -> Notice:
     A misspelt field is a probable mistake. So is a misplaced field or one of another tool, unless it only asks for what
     happens anyway. Any other name gets a warning.
     """
-    meant = equivalent(kind, field.within, field.name)
-    if near := closest(field.name, field.siblings):
+    counterpart = equivalent(kind, field.within, field.name)
+    if suggestion := closest(field.name, field.siblings):
         # A known equivalent beats a similar name: periodSeconds only looks like gracePeriodSeconds.
-        if meant and meant.field and meant.field in field.siblings:
-            near = meant.field
-        return Notice(Code.UNKNOWN_FIELD, field.pointer, _UNKNOWN, did_you_mean(near, ""), near, is_typo=True)
+        if counterpart and counterpart.field and counterpart.field in field.siblings:
+            suggestion = counterpart.field
+        return Notice(
+            Code.UNKNOWN_FIELD, field.pointer, _UNKNOWN, did_you_mean(suggestion, ""), suggestion, is_typo=True
+        )
 
-    if meant is None:
+    if counterpart is None:
         return Notice(Code.NO_EFFECT, field.pointer, _UNKNOWN, "remove it, or begin its name with _ as a comment")
     code = Code.NO_EFFECT if _changes_nothing(field, spec) else Code.UNKNOWN_FIELD
-    return Notice(code, field.pointer, _UNKNOWN, meant.advice, meant.field)
+    return Notice(code, field.pointer, _UNKNOWN, counterpart.advice, counterpart.field)
 
 
 def _changes_nothing(field: StrayField, spec: RunSpec | None) -> bool:
@@ -75,7 +77,8 @@ def _on_host_network(raw: Json, app: App) -> Iterator[Notice]:
         message = "is dropped, because the app uses the host's network: the program would listen on the agent itself"
         yield Notice(Code.DROPPED_FIELD, field, message, _ADD_NETWORK)
 
-    if any(raw.get("ports") or ()) and not app.requirePorts and not _mentions_port_variable(app):
+    expects_fixed_ports = any(raw.get("ports") or ()) and not app.requirePorts and not _mentions_port_variable(app)
+    if expects_fixed_ports:
         has_image = bool(app.container and app.container.docker)
         message = "are ports of the ingress, not of the task, which gets other ports in $PORT0, $PORT1 …"
         fix = f"use container.portMappings, and {_ADD_NETWORK}" if has_image else "use $PORT0, or set requirePorts"
@@ -124,9 +127,9 @@ def _mentions_port_variable(app: App) -> bool:
 
 def _health_checks(raw: Json, app: App) -> Iterator[Notice]:
     """Yield a notice for each `command` or `path` of a health check that its protocol ignores."""
-    for index, (written, check) in enumerate(zip(raw.get("healthChecks") or (), app.healthChecks, strict=False)):
-        field, ignored = f"/healthChecks({index})", f"is ignored by a check with the protocol {check.protocol}"
-        if written.get("command") and check.protocol != "COMMAND":
-            yield Notice(Code.DROPPED_FIELD, f"{field}/command", ignored, "add protocol: COMMAND")
+    for index, (raw_check, check) in enumerate(zip(raw.get("healthChecks") or (), app.healthChecks, strict=False)):
+        field, message = f"/healthChecks({index})", f"is ignored by a check with the protocol {check.protocol}"
+        if raw_check.get("command") and check.protocol != "COMMAND":
+            yield Notice(Code.DROPPED_FIELD, f"{field}/command", message, "add protocol: COMMAND")
         if check.path not in (None, "", "/") and "HTTP" not in check.protocol:
-            yield Notice(Code.NO_EFFECT, f"{field}/path", ignored, "remove it, or set protocol: HTTP")
+            yield Notice(Code.NO_EFFECT, f"{field}/path", message, "remove it, or set protocol: HTTP")

@@ -98,11 +98,11 @@ def unshared_tasks(spec: RunSpec, root: Group) -> Iterator[Notice]:
     partners = (app for app in siblings if app.id != spec.id and not names.isdisjoint(group_names(app)))
     routes = {route.owner: route for route in exposure(spec).routes}
 
-    for other in (route for app in islice(partners, _MOST_PARTNERS) for route in exposure(app).routes):
-        if other.owner in routes and (labels := differing_labels(routes[other.owner], other)):
-            own = f"HAPROXY_{other.index}_DEPLOYMENT_GROUP"
-            field = _field(own if own in spec.labels else "HAPROXY_DEPLOYMENT_GROUP")
-            message = f"shares no tasks with {other.app}, because they differ in {labels}"
+    for partner_route in (route for app in islice(partners, _MOST_PARTNERS) for route in exposure(app).routes):
+        if partner_route.owner in routes and (labels := differing_labels(routes[partner_route.owner], partner_route)):
+            port_label = f"HAPROXY_{partner_route.index}_DEPLOYMENT_GROUP"
+            field = _field(port_label if port_label in spec.labels else "HAPROXY_DEPLOYMENT_GROUP")
+            message = f"shares no tasks with {partner_route.app}, because they differ in {labels}"
             yield Notice(Code.NO_EFFECT, field, message, "only the one with instances gets a common name or port")
 
 
@@ -118,7 +118,8 @@ def hidden_paths(spec: RunSpec, root: Group, ingress: IngressFacts) -> Iterator[
         if (label := f"HAPROXY_{route.index}_BACKEND_WEIGHT") not in spec.labels:
             continue
         for other in filter(ingress.serves, _routes_with_paths(root, route.hosts)):
-            if other.app != spec.id and other.owner != route.owner and (url := _hidden_url(route, other)):
+            is_unrelated = other.app != spec.id and other.owner != route.owner
+            if is_unrelated and (url := _hidden_url(route, other)):
                 message = f"is higher than that of {other.app}, whose requests for {url} would go to this app"
                 yield Notice(Code.NOT_SERVED, _field(label), message, f"remove it, or give {other.app} a higher one")
 
@@ -159,7 +160,8 @@ def vips(spec: RunSpec, *, has_names: bool) -> Iterator[Notice]:
 
     for index, port in enumerate(ports_of(spec)):
         for name, value in port.labels.items():
-            if not name.upper().startswith("VIP") and re.fullmatch(r"/[\w./-]+:[0-9]+", value):
+            is_misnamed = not name.upper().startswith("VIP") and re.fullmatch(r"/[\w./-]+:[0-9]+", value)
+            if is_misnamed:
                 field = f"{port_field(spec, index)}/labels({shown_label(name)})"
                 yield Notice(Code.UNKNOWN_LABEL, field, "gives no VIP", "did you mean VIP_0?", "VIP_0")
 
@@ -169,19 +171,21 @@ def _problem(app: App, problem: LabelProblem, *, has_ingress: bool) -> Iterator[
 
     Without an ingress, only unknown labels and labels for missing ports are reported.
     """
-    field, is_theirs = _field(problem.label), _OF_MARATHON_LB.fullmatch(problem.label)
+    field, is_marathon_lb_label = _field(problem.label), _OF_MARATHON_LB.fullmatch(problem.label)
     if problem.fault is LabelFault.NO_SUCH_PORT:
-        near = _meant_label(app, problem.label)
-        yield Notice(Code.UNKNOWN_LABEL, field, problem.reason, did_you_mean(near, "ports count from 0"), near)
-    elif problem.fault in (LabelFault.UNSUPPORTED, LabelFault.MAY_RESTRICT) and not is_theirs:
-        near = _meant_label(app, problem.label)
-        fix = did_you_mean(near, "docs/ingress.md lists the labels")
-        yield Notice(Code.UNKNOWN_LABEL, field, "is not a known label", fix, near)
+        suggestion = _meant_label(app, problem.label)
+        yield Notice(
+            Code.UNKNOWN_LABEL, field, problem.reason, did_you_mean(suggestion, "ports count from 0"), suggestion
+        )
+    elif problem.fault in (LabelFault.UNSUPPORTED, LabelFault.MAY_RESTRICT) and not is_marathon_lb_label:
+        suggestion = _meant_label(app, problem.label)
+        fix = did_you_mean(suggestion, "docs/ingress.md lists the labels")
+        yield Notice(Code.UNKNOWN_LABEL, field, "is not a known label", fix, suggestion)
     elif has_ingress and problem.ends_service:
-        near = _meant_value(app, problem)
+        suggestion = _meant_value(app, problem)
         message = f"{problem.reason}, so the port with the index {problem.port_index} would not be served"
         code = Code.NOT_SERVED if _is_for_usual_group(app, problem.port_index or 0) else Code.NO_EFFECT
-        yield Notice(code, field, message, did_you_mean(near, ""), near)
+        yield Notice(code, field, message, did_you_mean(suggestion, ""), suggestion)
     elif has_ingress:
         yield Notice(Code.NO_EFFECT, field, problem.reason)
 
@@ -189,8 +193,10 @@ def _problem(app: App, problem: LabelProblem, *, has_ingress: bool) -> Iterator[
 def _unread(app: App) -> Iterator[Notice]:
     """Yield a notice for each label that the ingress never reads, because its prefix is misspelt or it is misplaced."""
     for name in app.labels:
-        if not name.startswith("HAPROXY_") and (near := _meant_label(app, name)):
-            yield Notice(Code.UNKNOWN_LABEL, _field(name), "is not a known label", did_you_mean(near, ""), near)
+        if not name.startswith("HAPROXY_") and (suggestion := _meant_label(app, name)):
+            yield Notice(
+                Code.UNKNOWN_LABEL, _field(name), "is not a known label", did_you_mean(suggestion, ""), suggestion
+            )
 
     misplaced = [f"/env({shown_label(name)})" for name in app.env if _is_ingress_label(name)]
     for index, port in enumerate(app.ports):
@@ -211,12 +217,16 @@ def _meant_label(app: App, name: str) -> str | None:
     if not match or not closest(match["prefix"], ["HAPROXY"]):
         return None
 
-    written = match["end"]
-    end = _SYNONYMS.get(written) or closest(written, PORT_LABELS) or closest(written.partition("_")[2], PORT_LABELS)
-    if end in APP_LABELS and match["index"] is None:
-        return f"HAPROXY_{end}"
+    written_ending = match["end"]
+    ending = (
+        _SYNONYMS.get(written_ending)
+        or closest(written_ending, PORT_LABELS)
+        or closest(written_ending.partition("_")[2], PORT_LABELS)
+    )
+    if ending in APP_LABELS and match["index"] is None:
+        return f"HAPROXY_{ending}"
     index = _meant_index(app, int(match["index"] or 0))
-    return f"HAPROXY_{index}_{end}" if end and index is not None else None
+    return f"HAPROXY_{index}_{ending}" if ending and index is not None else None
 
 
 def _meant_index(app: App, number: int) -> int | None:
@@ -234,27 +244,29 @@ def _meant_index(app: App, number: int) -> int | None:
 
 def _meant_value(app: App, problem: LabelProblem) -> str | None:
     """Return the value that a label with a bad value was probably meant to have, or None."""
-    value, end = app.labels[problem.label].strip(), problem.label.split("_", 2)[-1]
-    if end == "VHOST":
+    value, ending = app.labels[problem.label].strip(), problem.label.split("_", 2)[-1]
+    if ending == "VHOST":
         url = re.fullmatch(r"(?:https?://)?([\w.-]+)(?::[0-9]+)?/?", value)
         return url[1] if url and url[1] != value else None
-    if end == "TIMEOUT":
+    if ending == "TIMEOUT":
         duration = re.fullmatch(r"([0-9]{1,5}) ?(s|m|h)[a-z]*", value) if not value.endswith("ms") else None
         return str(int(duration[1]) * {"s": 1, "m": 60, "h": 3600}[duration[2]]) if duration else None
-    if end == "PATH":
+    if ending == "PATH":
         return f"/{value}" if re.fullmatch(r"\w[\w/.-]*", value) else None
-    if end == "BACKEND_PROTOCOL" and value.lower() in ("https", "grpcs"):
+    if ending == "BACKEND_PROTOCOL" and value.lower() in ("https", "grpcs"):
         return None  # not a typo: no valid value means TLS
 
-    known = _VALUES.get(end, ("true", "false"))
-    near = closest(value, known) or next((word for word in known if sorted(word) == sorted(value.lower())), None)
-    return near if near != value and problem.fault is LabelFault.BAD_VALUE else None
+    valid_values = _VALUES.get(ending, ("true", "false"))
+    suggestion = closest(value, valid_values) or next(
+        (word for word in valid_values if sorted(word) == sorted(value.lower())), None
+    )
+    return suggestion if suggestion != value and problem.fault is LabelFault.BAD_VALUE else None
 
 
 def _group_label(app: App, index: int) -> str:
     """Return the name of the label that sets a port's group: the port's own if it has one, or else the app's."""
-    own = f"HAPROXY_{index}_GROUP"
-    return own if own in app.labels else "HAPROXY_GROUP"
+    port_label = f"HAPROXY_{index}_GROUP"
+    return port_label if port_label in app.labels else "HAPROXY_GROUP"
 
 
 def _is_for_usual_group(app: App, index: int) -> bool:
@@ -265,18 +277,20 @@ def _is_for_usual_group(app: App, index: int) -> bool:
 
 def _group(app: App, route: IngressRoute, ingress: IngressFacts | None) -> Iterator[Notice]:
     """Yield a notice if none of a route's groups (`HAPROXY_GROUP`) is one that the ingress serves."""
-    known = ingress.groups if ingress else USUAL_GROUPS
-    if not route.groups or not known.isdisjoint(route.groups):
+    known_groups = ingress.groups if ingress else USUAL_GROUPS
+    if not route.groups or not known_groups.isdisjoint(route.groups):
         return
 
     field = _field(_group_label(app, route.index))
     message = f"is {', '.join(route.groups)}, which is not a group of the ingress, so the app would not be served"
     # A name such as external-2 is no typo. It more likely belongs to a second load balancer.
     misspelt = (group for group in route.groups if not re.fullmatch(rf"({'|'.join(USUAL_GROUPS)})[._-]?\w+", group))
-    if near := next(filter(None, (closest(group, known) for group in misspelt)), None):
-        yield Notice(Code.NOT_SERVED, field, message, did_you_mean(near, ""), near)
+    if suggestion := next(filter(None, (closest(group, known_groups) for group in misspelt)), None):
+        yield Notice(Code.NOT_SERVED, field, message, did_you_mean(suggestion, ""), suggestion)
     elif ingress and ingress.is_reported:
-        yield Notice(Code.NOT_SERVED, field, message, f"use {' or '.join(sorted(known))}, or add it to ingress.groups")
+        yield Notice(
+            Code.NOT_SERVED, field, message, f"use {' or '.join(sorted(known_groups))}, or add it to ingress.groups"
+        )
     elif ingress:
         yield Notice(Code.NO_EFFECT, field, f"is {', '.join(route.groups)}, which the ingress may not have")
 
@@ -284,7 +298,8 @@ def _group(app: App, route: IngressRoute, ingress: IngressFacts | None) -> Itera
 def _service_port(app: App, route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]:
     """Yield a notice if an app asks for a service port outside the ranges that the ingress allows."""
     label = f"HAPROXY_{route.index}_PORT"
-    if route.port and not ingress.allows(route.port) and (label in app.labels or route.groups):
+    is_requested = label in app.labels or bool(route.groups)
+    if route.port and not ingress.allows(route.port) and is_requested:
         ranges = ", ".join(f"{first}-{last}" if first < last else str(first) for first, last in ingress.service_ports)
         message = f"asks for port {route.port} of the ingress, which is not in ingress.service_ports ({ranges})"
         fix = "choose a port in that range, or have it added to the inventory"

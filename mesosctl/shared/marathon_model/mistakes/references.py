@@ -64,17 +64,18 @@ def _volumes(app: App) -> Iterator[Notice]:
         # A relative hostPath may then be the name of one of the driver's volumes.
         return
 
-    persistent = [volume.containerPath for volume in app.volumes if volume.persistent]
+    persistent_names = [volume.containerPath for volume in app.volumes if volume.persistent]
     files = [posixpath.basename(item.destPath or item.uri.partition("?")[0]) for item in app.fetch]
     in_sandbox = _sandbox_entries(app, files)
-    unmounted = _unmounted(persistent, app)
+    unmounted = _unmounted(persistent_names, app)
 
     suggested = set()
     for index, volume in enumerate(app.volumes):
-        if volume.hostPath and not volume.hostPath.startswith("/") and _top(volume.hostPath) not in in_sandbox:
-            near = closest(_top(volume.hostPath), [*persistent, *files]) or next(iter(unmounted), None)
-            suggested.add(near)
-            yield _unknown_volume(app, volume, f"/container/volumes({index})/hostPath", near)
+        if not volume.hostPath or volume.hostPath.startswith("/") or _top(volume.hostPath) in in_sandbox:
+            continue
+        suggestion = closest(_top(volume.hostPath), [*persistent_names, *files]) or next(iter(unmounted), None)
+        suggested.add(suggestion)
+        yield _unknown_volume(app, volume, f"/container/volumes({index})/hostPath", suggestion)
 
     if docker:
         # A volume that was suggested for a misspelt mount needs no second notice. A volume that a rollback has kept is
@@ -106,16 +107,16 @@ def _volumes_outside_image(app: App, unmounted: set[str]) -> Iterator[Notice]:
             yield Notice(Code.UNKNOWN_VOLUME, f"/container/volumes({index})/containerPath", message, fix)
 
 
-def _unknown_volume(app: App, volume: AppVolume, field: str, near: str | None) -> Notice:
+def _unknown_volume(app: App, volume: AppVolume, field: str, suggestion: str | None) -> Notice:
     """Return the notice for a mount whose relative `hostPath` refers to nothing in the sandbox."""
-    nothing = f"is {volume.hostPath}, which names no persistent volume and no fetched file"
-    if near is None and any(item.extract and _ARCHIVE.search(item.destPath or item.uri) for item in app.fetch):
-        return Notice(Code.NO_EFFECT, field, f"{nothing}; it is empty unless a fetched archive contains it")
+    problem = f"is {volume.hostPath}, which names no persistent volume and no fetched file"
+    if suggestion is None and any(item.extract and _ARCHIVE.search(item.destPath or item.uri) for item in app.fetch):
+        return Notice(Code.NO_EFFECT, field, f"{problem}; it is empty unless a fetched archive contains it")
     if volume.mode == "RO":
-        fix = did_you_mean(near, "files on your machine are not sent; use a secret as a file, or fetch")
-        return Notice(Code.UNKNOWN_VOLUME, field, f"{nothing}, so it would be an empty directory", fix, near)
-    fix = did_you_mean(near, "to keep the data, replace hostPath and mode with persistent: {size: MB}")
-    return Notice(Code.UNKNOWN_VOLUME, field, f"{nothing}, so its data would be lost at each restart", fix, near)
+        fix = did_you_mean(suggestion, "files on your machine are not sent; use a secret as a file, or fetch")
+        return Notice(Code.UNKNOWN_VOLUME, field, f"{problem}, so it would be an empty directory", fix, suggestion)
+    fix = did_you_mean(suggestion, "to keep the data, replace hostPath and mode with persistent: {size: MB}")
+    return Notice(Code.UNKNOWN_VOLUME, field, f"{problem}, so its data would be lost at each restart", fix, suggestion)
 
 
 def _top(path: str) -> str:
@@ -132,13 +133,16 @@ def _is_mentioned(name: str, app: App) -> bool:
 
 def _port_variables(app: App) -> Iterator[Notice]:
     """Yield a notice for each variable such as `$PORT1` in `cmd` for which the app has no port."""
-    count, command = len(app.ports), app.cmd or ""
+    port_count, command = len(app.ports), app.cmd or ""
     for number in dict.fromkeys(match[1] or match[2] for match in _PORT_VARIABLE.finditer(command)):
         name = f"PORT{number}"
-        if int(number) >= count and name not in app.env and f"{name}=" not in command:
-            near = "$PORT0" if count == 1 else None
+        is_set_by_app = name in app.env or f"{name}=" in command
+        if int(number) >= port_count and not is_set_by_app:
+            suggestion = "$PORT0" if port_count == 1 else None
             message = f"uses ${name}, which would be empty: the app has no port with the index {number}"
-            yield Notice(Code.UNKNOWN_REFERENCE, "/cmd", message, did_you_mean(near, "ports count from 0"), near)
+            yield Notice(
+                Code.UNKNOWN_REFERENCE, "/cmd", message, did_you_mean(suggestion, "ports count from 0"), suggestion
+            )
 
 
 def _placeholders(app: App) -> Iterator[Notice]:
@@ -153,8 +157,8 @@ def _placeholders(app: App) -> Iterator[Notice]:
         is_one_word = len(value.split(maxsplit=1)) == 1 and len(value) <= _LONGEST_WORD
         if match := _PLACEHOLDER.search(value) if is_one_word else _PLACEHOLDER.fullmatch(value):
             variable = match[1] or match[2]
-            task_has_it = _OF_EVERY_TASK.match(variable) or (variable in app.env and variable != name)
-            code = Code.NO_EFFECT if task_has_it else Code.UNKNOWN_REFERENCE
+            task_has_variable = _OF_EVERY_TASK.match(variable) or (variable in app.env and variable != name)
+            code = Code.NO_EFFECT if task_has_variable else Code.UNKNOWN_REFERENCE
             message = f"reaches the task as it is written: {variable} is not substituted"
             yield Notice(code, f"/env({name})", message, "write the value, use a secret, or set it in cmd")
 
@@ -180,12 +184,13 @@ def _check_ports(app: App) -> Iterator[Notice]:
         return
 
     mappings = [port for port in app.ports if isinstance(port, PortMapping)]
-    inside = [port.containerPort for port in mappings]
+    container_ports = [port.containerPort for port in mappings]
     for index, check in enumerate(app.healthChecks):
         is_published = any(port.hostPort == check.port for port in mappings)
-        if check.protocol in ("HTTP", "HTTPS", "TCP") and check.port and check.port in inside and not is_published:
+        is_run_by_marathon = check.protocol in ("HTTP", "HTTPS", "TCP")
+        if is_run_by_marathon and check.port and check.port in container_ports and not is_published:
             message = f"checks port {check.port} of the agent, not that of the container"
-            fix = f"replace it with portIndex: {inside.index(check.port)}"
+            fix = f"replace it with portIndex: {container_ports.index(check.port)}"
             yield Notice(Code.UNKNOWN_REFERENCE, f"/healthChecks({index})/port", message, fix)
 
 
@@ -193,10 +198,10 @@ def _dependencies(app: App, root: Group) -> Iterator[Notice]:
     """Yield a notice for each dependency that does not exist. It is a probable mistake if a similar id does."""
     for id in app.dependencies:
         if not (find_spec(root, id) or find_group(root, id)):
-            near = _similar_id(id, app, root)
-            code = Code.UNKNOWN_REFERENCE if near else Code.NO_EFFECT
+            suggestion = _similar_id(id, app, root)
+            code = Code.UNKNOWN_REFERENCE if suggestion else Code.NO_EFFECT
             message = f"lists {id}, which does not exist, so the app does not wait for it"
-            yield Notice(code, "/dependencies", message, did_you_mean(near, _IF_A_JOB), near)
+            yield Notice(code, "/dependencies", message, did_you_mean(suggestion, _IF_A_JOB), suggestion)
 
 
 def _similar_id(id: str, app: App, root: Group) -> str | None:

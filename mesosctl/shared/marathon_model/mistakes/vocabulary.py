@@ -146,9 +146,9 @@ def closest(name: str, known: Iterable[str]) -> str | None:
     # Imported here, so that reading a definition without a mistake does not have to load it.
     import difflib
 
-    by_plain_form = {_plain(candidate): candidate for candidate in known}
-    near = difflib.get_close_matches(_plain(name), by_plain_form, 1, _SIMILAR)
-    return by_plain_form[near[0]] if near else None
+    by_normalized_name = {_plain(candidate): candidate for candidate in known}
+    matches = difflib.get_close_matches(_plain(name), by_normalized_name, 1, _SIMILAR)
+    return by_normalized_name[matches[0]] if matches else None
 
 
 def equivalent(kind: Kind, within: str, name: str) -> Equivalent | None:
@@ -157,26 +157,26 @@ def equivalent(kind: Kind, within: str, name: str) -> Equivalent | None:
     `within` is the path of the object in which the unknown field `name` stands. The result is None if there is no
     guess.
     """
-    plain = _plain(name)
-    if kind == "app" and plain in _OF_PARTS_OF_APPS.get(within, ()):
-        return _OF_PARTS_OF_APPS[within][plain]
+    normalized = _plain(name)
+    if kind == "app" and normalized in _OF_PARTS_OF_APPS.get(within, ()):
+        return _OF_PARTS_OF_APPS[within][normalized]
 
-    foreign = _OF_PODS if kind == "pod" else _OF_APPS
+    foreign_fields = _OF_PODS if kind == "pod" else _OF_APPS
     if kind == "group":
-        is_of_app = plain in foreign or plain in _places("app")
+        is_of_app = normalized in foreign_fields or normalized in _places("app")
         return Equivalent(None, "a group passes nothing on to its apps; set it in each") if is_of_app else None
-    if plain in foreign:
-        return foreign[plain]
-    place = _places(kind).get(plain)
+    if normalized in foreign_fields:
+        return foreign_fields[normalized]
+    place = _places(kind).get(normalized)
     return Equivalent(place) if place else None
 
 
 def job_field_advice(name: str, siblings: Iterable[str]) -> str:
     """Return advice on what to write in place of an unknown field of a job, or "" if there is none."""
-    if near := closest(name, siblings):
-        return Equivalent(near).advice
-    meant = _OF_JOBS.get(_plain(name))
-    return meant.advice if meant else ""
+    if suggestion := closest(name, siblings):
+        return Equivalent(suggestion).advice
+    counterpart = _OF_JOBS.get(_plain(name))
+    return counterpart.advice if counterpart else ""
 
 
 @cache
@@ -190,7 +190,7 @@ def _places(kind: Kind) -> dict[str, str]:
         if isinstance(treatment, Implemented) and not treatment.becomes:
             steps = path.partition(".*")[0].split(".")
             for depth, name in enumerate(steps, 1):
-                known = places.get(_plain(name))
-                if name not in _DESCRIPTIVE and (known is None or known.count(".") >= depth):
+                known_path = places.get(_plain(name))
+                if name not in _DESCRIPTIVE and (known_path is None or known_path.count(".") >= depth):
                     places[_plain(name)] = ".".join(steps[:depth])
     return places
