@@ -1,8 +1,9 @@
-"""The definition of a pod as Marathon 1.5 keeps it: containers that run together on one agent and share its networks
-and volumes.
+"""The definition of a Marathon pod, as it is stored, with all defaults filled in.
 
-Conventions are those of `app`. The differences are Marathon's own: constraints are objects here, and a health check
-names the endpoint that it asks.
+A pod is a set of containers that run together on one agent, and share networks and volumes. `Pod` is the top-level
+struct, and the others are its parts. As for apps (see `app.py`), fields have their JSON names from Marathon 1.5, ids
+are absolute, and memory and disk are in megabytes. Two differences from apps come from Marathon's API: constraints are
+objects here, and a health check gives the name of the endpoint that it checks.
 
 Source: Marathon's RAML, docs/rest-api/public/api/v2/types/{pod,podContainer,network,resources,volumes}.raml.
 """
@@ -36,7 +37,7 @@ from mesosctl.shared.marathon_model.app import (
 
 
 class PodConstraint(msgspec.Struct, frozen=True):
-    """A rule where instances may run."""
+    """A rule that restricts where instances may run."""
 
     fieldName: str
     operator: Operator
@@ -60,7 +61,7 @@ class ContainerResources(msgspec.Struct, frozen=True):
 
 
 class ExecutorResources(msgspec.Struct, frozen=True):
-    """Resources of an instance in addition to its containers'."""
+    """The resources that each instance needs for its executor, in addition to those of its containers."""
 
     cpus: float = 0.1
     mem: float = 32.0
@@ -73,7 +74,7 @@ class PodEndpoint(msgspec.Struct, frozen=True):
     name: str
     containerPort: int | None = None
     hostPort: int | None = None
-    """0: any port of the offer; None: no host port."""
+    """The port on the agent. 0 means any free port, and None means that the endpoint needs no host port."""
     protocol: tuple[str, ...] = ("tcp",)
     labels: dict[str, str] = {}
     networkNames: tuple[str, ...] = ()
@@ -90,7 +91,7 @@ class PodImage(msgspec.Struct, frozen=True):
 
 
 class EndpointCheck(msgspec.Struct, frozen=True):
-    """An HTTP request or a TCP connection to an endpoint."""
+    """A health check that sends an HTTP request or opens a TCP connection to an endpoint."""
 
     endpoint: str
     path: str | None = None
@@ -100,13 +101,13 @@ class EndpointCheck(msgspec.Struct, frozen=True):
 
 
 class PodExecCheck(msgspec.Struct, frozen=True):
-    """A command in the container."""
+    """A health check that runs a command in the container."""
 
     command: ShellCommand
 
 
 class PodHealthCheck(msgspec.Struct, frozen=True):
-    """A check whether a container is healthy: one of `http`, `tcp`, `exec`. Times are in seconds."""
+    """The health check of a container. Exactly one of `http`, `tcp` and `exec` is set. Times are in seconds."""
 
     http: EndpointCheck | None = None
     tcp: EndpointCheck | None = None
@@ -119,7 +120,7 @@ class PodHealthCheck(msgspec.Struct, frozen=True):
 
 
 class VolumeMount(msgspec.Struct, frozen=True):
-    """The place of a pod's volume in a container."""
+    """Where a volume of the pod is mounted in a container."""
 
     name: str
     mountPath: str
@@ -151,7 +152,10 @@ class PodContainer(msgspec.Struct, frozen=True):
 
 
 class PodVolume(msgspec.Struct, frozen=True):
-    """Disk space that the containers share: from the host, persistent, or deleted with the instance."""
+    """A volume that the containers can share.
+
+    It is a path on the host, a secret or a persistent volume. If none of these is set, it is deleted with the instance.
+    """
 
     name: str
     host: str | None = None
@@ -168,7 +172,7 @@ class Scaling(msgspec.Struct, frozen=True):
 
 
 class PodBackoff(msgspec.Struct, frozen=True):
-    """The delay after failures. Times are in seconds."""
+    """How long Marathon waits before it starts an instance again after failures. Times are in seconds."""
 
     backoff: float = 1.0
     backoffFactor: float = 1.15
@@ -193,7 +197,7 @@ class Scheduling(msgspec.Struct, frozen=True):
 
 
 class Pod(msgspec.Struct, frozen=True):
-    """A pod, in the form described at the top of this module."""
+    """The definition of a pod."""
 
     id: str
     containers: tuple[PodContainer, ...]
@@ -208,9 +212,9 @@ class Pod(msgspec.Struct, frozen=True):
     scheduling: Scheduling = Scheduling()
     executorResources: ExecutorResources = ExecutorResources()
     versionInfo: AppVersionInfo | None = None
-    """Not part of the API."""
+    """Marathon's own record of the pod's changes. It is not part of the API for pods."""
 
-    # What an app has under the same names.
+    # These properties have the names of an app's fields, so that the same code can handle apps and pods.
 
     @property
     def instances(self) -> int:
@@ -262,12 +266,12 @@ class Pod(msgspec.Struct, frozen=True):
 
     @property
     def ports(self) -> tuple[PortDefinition | PortMapping, ...]:
-        """Empty: pods have endpoints instead."""
+        """Always empty, because pods have endpoints instead."""
         return ()
 
     @property
     def host_ports(self) -> tuple[int | None, ...]:
-        """What each of its endpoints needs of an agent: this port, any port (0), or none (None)."""
+        """The host port that each endpoint needs: a fixed port, any port (0), or no port (None)."""
         return tuple(endpoint.hostPort for endpoint in self.endpoints)
 
     @property
@@ -276,7 +280,7 @@ class Pod(msgspec.Struct, frozen=True):
 
     @property
     def healthChecks(self) -> tuple[AppHealthCheck, ...]:
-        """Empty: the health checks of a pod's containers are run by agents."""
+        """Always empty, because the agents run the health checks of a pod's containers."""
         return ()
 
     @property
@@ -285,10 +289,10 @@ class Pod(msgspec.Struct, frozen=True):
 
     @property
     def checked(self) -> bool:
-        """Whether its containers have health checks."""
+        """Whether any of the containers has a health check."""
         return any(container.healthCheck for container in self.containers)
 
     @property
     def resident(self) -> bool:
-        """Whether its instances keep their agent and their volumes."""
+        """Whether the pod has persistent volumes, so that each instance keeps its agent and its volumes."""
         return any(volume.persistent for volume in self.volumes)

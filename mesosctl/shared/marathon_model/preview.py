@@ -1,7 +1,8 @@
-"""The verdict on a change, as far as it can be given without the server.
+"""Checks a change to apps, pods, groups and jobs on the client, for Marathons that offer no dry run.
 
-It is for Marathons without a dry run: Apache's, and our releases before 0.4. It knows nothing of the caller's rights,
-of secrets and of running deployments.
+The result is a `Verdict`, as from the dry run `POST /v2/verdict`: the reasons to refuse the change, its probable
+mistakes, and what it would do. Apache's Marathon and our releases before 0.4 lack that route. Without the server, the
+preview cannot take the user's rights, secrets or running deployments into account.
 """
 
 from __future__ import annotations
@@ -26,6 +27,7 @@ from mesosctl.shared.marathon_model.service_ports import keep_service_ports
 from mesosctl.shared.marathon_model.validation import validate_group
 
 _LENIENT = Setup("default", ("gpu_resources",), apache_mesos=True, secrets=True)
+"""The settings that are assumed for Apache's Marathon. They allow as much as possible."""
 _NO_SERVICES = ClusterServices()
 
 
@@ -35,26 +37,30 @@ def preview(
     setup: Setup | None = None,
     services: ClusterServices = _NO_SERVICES,
 ) -> Verdict:
-    """`stored` are the apps and pods as Marathon shows them.
+    """Apply a change to a copy of Marathon's apps and pods, and return the verdict on it.
 
-    `setup` is None for Apache's Marathon, whose rules are not ours: then nothing is refused, and a definition that our
-    model does not take is only checked for unknown fields.
+    `stored` is the JSON of the current apps and pods, as Marathon shows them. `setup` has Marathon's settings. It is
+    None for Apache's Marathon, whose rules differ from ours. In that case nothing is refused, and a definition that our
+    model does not accept is only checked for unknown fields.
     """
     review = ChangeReview(services)
     old = root = put_all(Group(), _readable(stored))
+
     for edits in requests_of(change):
         draft = TreeDraft(root, setup or _LENIENT)
-        # Empty groups are not among `stored`.
+        # `stored` has no empty groups, so the removal of an unknown id may be valid. Skip it instead of refusing it.
         review.apply(draft, (edit for edit in edits if edit.kind != "removal" or _exists(root, edit.id)))
         new = _with_kept_ports(root, draft.tree)
         if setup and (violations := list(_tree_violations(root, new, setup, services))):
             review.refuse(ValidationError(*violations), edits[0].id if len(edits) == 1 else "")
         root = new
+
     for raw in change.jobs:
         try:
             review.compare_job(None, admit_job(raw, setup or _LENIENT))
         except ModelError as error:
             review.refuse(error, str(raw.get("id", "")), raw)
+
     if setup is None:
         review.refusals.clear()
     review.compare(old, root, change.restarts)
@@ -66,7 +72,10 @@ def _exists(root: Group, id: str) -> bool:
 
 
 def _readable(stored: Iterable[dict[str, Any]]) -> Iterator[RunSpec]:
-    """A later Marathon may have definitions that the model cannot read."""
+    """Yield the apps and pods in `stored`, skipping groups.
+
+    Definitions that cannot be parsed are skipped too, because a later release of Marathon may have written them.
+    """
     for raw in stored:
         if raw.get("id") != ROOT and not raw.keys() & {"apps", "groups"}:
             with suppress(ModelError):
@@ -74,12 +83,14 @@ def _readable(stored: Iterable[dict[str, Any]]) -> Iterator[RunSpec]:
 
 
 def _with_kept_ports(old: Group, new: Group) -> Group:
+    """Return the new tree, in which changed apps keep their old service ports where they ask for any port (0)."""
     pairs = touched(old, new).values()
     kept = [keep_service_ports(was, app) for was, app in pairs if isinstance(was, App) and isinstance(app, App)]
     return put_all(new, kept)
 
 
 def _tree_violations(old: Group, new: Group, setup: Setup, services: ClusterServices) -> Iterator[Violation]:
+    """Yield the violations that do not show in a single definition, such as name conflicts and dependency cycles."""
     if services.ingress:
         yield from ingress_conflicts(old, new, is_own=lambda _: True, has_ingress=True)
     if services.has_names:

@@ -1,8 +1,12 @@
-"""Completes the verdict on a change: its probable mistakes, its warnings and its consequences.
+"""Builds the verdict on a change to apps, pods, groups or jobs, which is the result of a dry run.
 
-A mistake is held against a change only if the change introduces it; otherwise it is a warning. Most mistakes show in
-the stored definition, so the old and the new one are compared. A lost field leaves no trace. It counts as introduced
-whenever the app changes, so an unchanged file passes.
+A verdict has refusals, probable mistakes, warnings and consequences. A refusal means that Marathon rejects the change.
+A "mistake" is something valid that is probably unintended, and that the user must accept explicitly. A "notice" is what
+a check finds in one definition, before it is classified as a mistake or a warning.
+
+A notice counts as a mistake only if the change introduces it, and is otherwise a warning. For most notices, that is
+decided by checking both the old and the new definition. A "lost" field, which is unknown or ignored, leaves no trace in
+the stored definition. It counts as introduced whenever the app changes, so an unchanged file passes.
 """
 
 from __future__ import annotations
@@ -36,12 +40,16 @@ from mesosctl.shared.marathon_model.mistakes.references import dangling
 from mesosctl.shared.marathon_model.type_errors import explain
 
 MOST_FINDINGS = 50
-"""For one definition, from one kind of check."""
+"""The most findings that one kind of check may report for one definition."""
 _DEEPEST_GROUP = 100
 
 
 class ChangeReview:
-    """Collects the parts of a verdict. `with_volumes` counts the instances of a stored app that have volumes."""
+    """Collects the findings and consequences of one change, and returns them as a `Verdict`.
+
+    Call `apply` with the change's edits, then `compare` with the trees before and after them, and finally
+    `build_verdict`. `with_volumes` returns how many instances of a stored app have persistent volumes.
+    """
 
     def __init__(
         self, services: ClusterServices, with_volumes: Callable[[RunSpec], int] = lambda spec: spec.instances
@@ -51,15 +59,19 @@ class ChangeReview:
         self.refusals: list[Finding] = []
         self.warnings: list[Finding] = []
         self.overridden: list[str] = []
+        """The ids of the running deployments that the change would replace. The caller fills this in."""
         self._mistakes: list[Finding] = []
         self._consequences: list[Consequences] = []
         self._definitions: dict[str, tuple[Kind, dict[str, Any]]] = {}
+        """The kind and the JSON of each accepted definition, by id."""
         self._refused: dict[str, tuple[Kind, dict[str, Any]]] = {}
+        """The kind and the JSON of each refused definition, by id."""
 
     def apply(self, draft: TreeDraft, edits: Iterable[Edit]) -> None:
-        """Apply the edits that are valid, and note the refusals of the others.
+        """Apply the valid edits to the draft, and record a refusal for each of the others.
 
-        Their unknown fields are still reported, because those are often the cause: `image` at the top.
+        The unknown fields of a refused definition are still reported later, because they are often the cause. An
+        example is `image` at the top level of an app.
         """
         for edit in edits:
             try:
@@ -71,38 +83,57 @@ class ChangeReview:
                 self._definitions.update(_members(edit))
 
     def refuse(self, error: ModelError, id: str = "", raw: object = None) -> None:
-        """`id` is that of the definition `raw`, if the error is about a single one."""
+        """Record the violations of an error as refusals, with messages that people can read.
+
+        If the error is about a single definition, `raw` is its JSON and `id` is its id.
+        """
         for violation in error.violations[:MOST_FINDINGS]:
             told = explain(violation, raw)
             code = violation.code or error.code
             self.refusals.append(Finding(code, told.id or id, told.path, told.message, told.fix, status=error.status))
 
     def compare(self, old: Group, new: Group, restarted: Collection[str] = ()) -> None:
-        """Judge the tree that the accepted edits have made."""
+        """Record the mistakes, warnings and consequences for everything that the change names, alters or restarts.
+
+        `old` is the tree before the change, and `new` is the tree that the accepted edits have produced. `restarted`
+        has the ids of the apps that the change restarts.
+        """
         for id, (kind, raw) in self._refused.items():
             self._file(id, lost_fields(kind, raw, None), is_introduced=True)
+
         changed, data = touched(old, new), DataBehindVips(old, self._with_volumes)
         changes_anything = any(action_of(*pair) != "none" for pair in changed.values())
         for id in sorted({*self._definitions, *changed, *restarted}):
             before, after = find_spec(old, id), find_spec(new, id)
             kind, raw = self._definitions.get(id, ("app", {}))
+            # The id is not that of an app or a pod. For a group, only the lost fields are checked.
             if before is None and after is None:
                 if kind == "group":
                     self._file(id, lost_fields(kind, raw, None), is_introduced=changes_anything)
                 continue
+
             outcome = consequences(before, after, self._services, is_restarted=id in restarted)
             if after is not None:
                 first_mistake, first_warning = len(self._mistakes), len(self.warnings)
                 self._file(id, lost_fields(kind, raw, after), is_introduced=action_of(before, after) != "none")
                 self._stored(id, self._notices(before, old), self._notices(after, new), outcome)
+
+                # List the fields that these new findings show to have no effect.
                 findings = (*self._mistakes[first_mistake:], *self.warnings[first_warning:])
                 fields = dict.fromkeys(finding.field for finding in findings if finding.code not in RISKS)
                 outcome = replace(outcome, without_effect=tuple(fields))
+
                 if outcome.action != "none":
                     self._file(id, chain(data.empty_volumes(before, after), host_paths(after)), is_introduced=True)
             self._consequences.append(outcome)
 
     def compare_job(self, before: JobSpec | None, after: JobSpec) -> None:
+        """Record the mistakes, warnings and consequences of creating or replacing a job.
+
+        The checks run on the app that is equivalent to the job, and their paths are translated back to the job's
+        fields.
+        """
+
         def notices(job: JobSpec | None) -> Iterator[Notice]:
             if job is None:
                 return
@@ -115,6 +146,7 @@ class ChangeReview:
         self._consequences.append(outcome)
 
     def verdict(self) -> Verdict:
+        """Return everything that was recorded, without duplicates. A refused change has no consequences."""
         return Verdict(
             refusals=tuple(dict.fromkeys(self.refusals)),
             mistakes=tuple(dict.fromkeys(self._mistakes)),
@@ -124,6 +156,7 @@ class ChangeReview:
         )
 
     def _notices(self, spec: RunSpec | None, root: Group) -> Iterator[Notice]:
+        """Yield the notices of all checks for an app or a pod in the tree `root`, or nothing if `spec` is None."""
         if spec is not None:
             checks = (
                 ingress_labels(spec, self._services.ingress),
@@ -136,19 +169,28 @@ class ChangeReview:
             yield from chain.from_iterable(islice(check, MOST_FINDINGS) for check in checks)
 
     def _of_distribution(self, spec: RunSpec) -> Iterator[Notice]:
+        """If the cluster runs Apache Mesos or Clusterd, yield a notice for each field that would behave differently
+        there.
+        """
         for field, difference in differences(spec) if self._services.apache_mesos else ():
             if difference.code:
                 message = f"with Apache Mesos or Clusterd, {difference.what}"
                 yield Notice(difference.code, field, message, difference.fix)
 
     def _file(self, id: str, notices: Iterable[Notice], *, is_introduced: bool) -> None:
-        """File notices that cannot be compared with those about the stored definition."""
+        """Record notices for which the old definition offers no comparison, as mistakes or as warnings.
+
+        `is_introduced` says whether the change is taken to introduce them. A misspelt field is a mistake in any case.
+        """
         for notice in islice(notices, MOST_FINDINGS):
             is_held = notice.is_mistake and (is_introduced or notice.is_typo)
             (self._mistakes if is_held else self.warnings).append(notice.about(id))
 
     def _stored(self, id: str, before: Iterable[Notice], after: Iterable[Notice], outcome: Consequences) -> None:
-        """File the notices about a definition as it would be stored."""
+        """Record the notices about a new definition (`after`), given those about the old one (`before`).
+
+        Only a notice that the old definition did not have can be a mistake. All others become warnings.
+        """
         known = set(map(_identity, before))
         for notice in after:
             is_new = _identity(notice) not in known
@@ -158,23 +200,32 @@ class ChangeReview:
 
 
 def _identity(notice: Notice) -> tuple[str, str]:
-    """A mistake stays the same if its item moves within a list."""
+    """Return a notice's field without list indexes, and its message, so that a notice is not new if its item has
+    moved.
+    """
     return re.sub(r"\([0-9]+\)", "", notice.field), notice.message
 
 
 def _ends_service(notice: Notice, outcome: Consequences) -> Notice:
-    """A new label without effect is never harmless if a URL disappears with the same change."""
+    """Return a new notice about a label as a mistake that mentions a URL which the change takes out of service.
+
+    A new label without effect is never harmless if a URL disappears in the same change.
+    """
     code = notice.code if notice.is_mistake else Code.NOT_SERVED
     return notice._replace(code=code, message=f"{notice.message}; {outcome.urls.lost[0]} would no longer be served")
 
 
 def _members(edit: Edit) -> Iterator[tuple[str, tuple[Kind, dict[str, Any]]]]:
+    """Yield (id, (kind, JSON)) for each app, pod and group that an edit defines."""
     if edit.kind in ("app", "pod", "group") and isinstance(edit.raw, dict):
         yield from _flattened(edit.kind, edit.id, edit.raw)
 
 
 def _flattened(kind: Kind, id: str, raw: dict[str, Any], depth: int = 0) -> Iterator[tuple[str, tuple[Kind, Any]]]:
-    """A definition by its id, and for a group also those of the apps and groups in it."""
+    """Yield (id, (kind, JSON)) for a definition. For a group, also yield the apps and groups in it, at any depth.
+
+    The JSON may be invalid, so entries of the wrong shape are skipped.
+    """
     yield id, (kind, raw)
     contents: tuple[tuple[str, Kind], ...] = (("apps", "app"), ("groups", "group"))
     for name, inner in contents if kind == "group" and depth < _DEEPEST_GROUP else ():

@@ -1,7 +1,10 @@
-"""The names of secrets, and which definitions may refer to them. Values are the runtime's business.
+"""Checks the names of secrets, and the ways in which apps and pods refer to them.
 
-The syntax is that of Marathon's docs/secrets.md: `secrets` gives each `source` a local name, which variables and
-volumes use.
+A secret is a value that Marathon stores under a name such as `shop/db-password`. It belongs to a group, here `/shop`,
+and only apps and pods in that group may use it. This module never sees the values, which the runtime handles.
+
+The syntax is that of Marathon's docs/secrets.md. The field `secrets` of a definition maps a "local name" to a `source`,
+which is the name in the store. Environment variables and volumes refer to the secret by its local name.
 """
 
 from __future__ import annotations
@@ -17,33 +20,35 @@ from mesosctl.shared.marathon_model.group import RunSpec, parent, well_formed
 from mesosctl.shared.marathon_model.pod import Pod
 
 MAX_SECRET_BYTES = 64 * 1024
-"""Every launch carries the value, and it fits into a variable."""
+"""The largest value of a secret. It is sent with every launch of a task, and must fit into an environment variable."""
 SECRETS_OFF = "secrets are turned off; set marathon.secrets to true in the inventory, then run: mesosctl bootstrap"
 _LONGEST_NAME = 255
 _LAST_PART = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*")
 _OUTPUT = re.compile(r"std(out|err)([./]|$)")
-"""The task's output and its rotated copies, which every login may read."""
+"""Matches the files with a task's output, and their rotated copies. Every user may read those."""
 
 
 class SecretUse(NamedTuple):
     """A variable or a volume that takes its content from a secret."""
 
     path: str
+    """The path of the field in the definition, for error messages."""
     local_name: str
     is_variable: bool
 
 
 def secret_name(source: str) -> str:
-    """The name in the store, which has no leading slash."""
+    """Return the name under which a secret is stored, which has no leading slash."""
     return source.removeprefix("/")
 
 
 def secret_group(source: str) -> str:
-    """The group that a secret belongs to: `/shop` for `shop/db-password`."""
+    """Return the group that a secret belongs to, such as `/shop` for `shop/db-password`."""
     return parent(f"/{secret_name(source)}")
 
 
 def secret_name_problem(source: str) -> str | None:
+    """Return a message that says why this is not a valid name for a secret, or None if it is valid."""
     *groups, last = secret_name(source).split("/")
     if len(secret_name(source)) > _LONGEST_NAME:
         return f"may have at most {_LONGEST_NAME} characters"
@@ -53,16 +58,19 @@ def secret_name_problem(source: str) -> str | None:
 
 
 def may_use_secret(id: str, source: str) -> bool:
-    """Whether the secret's group is this id or a group above it."""
+    """Return whether the app or pod `id` may use a secret, which it may if the secret's group is `id` or a group above
+    it.
+    """
     return f"{id}/".startswith(secret_group(source).rstrip("/") + "/")
 
 
 def secret_sources(spec: RunSpec) -> Iterator[tuple[str, str]]:
-    """The place of each source in a definition, with its name in the store."""
+    """Yield (path of the field, name in the store) for each secret that a definition declares."""
     return ((f"/secrets({local})/source", secret_name(secret.source)) for local, secret in spec.secrets.items())
 
 
 def secret_uses(spec: RunSpec) -> Iterator[SecretUse]:
+    """Yield each environment variable and volume of an app or a pod that refers to a secret."""
     if isinstance(spec, Pod):
         yield from _variables(spec.environment, "/environment")
         for index, container in enumerate(spec.containers):
@@ -77,15 +85,17 @@ def secret_uses(spec: RunSpec) -> Iterator[SecretUse]:
 
 
 def secret_violations(spec: RunSpec) -> Iterator[Violation]:
-    """What is wrong with a definition's secrets, whatever the store contains."""
+    """Yield what is wrong with a definition's secrets. Whether the secrets exist in the store is not checked."""
     for path, name in secret_sources(spec):
         if problem := secret_name_problem(name):
             yield Violation(path, problem)
         elif not may_use_secret(spec.id, name):
             yield Violation(path, f"the secret {name} is only for {secret_group(name)}, and {spec.id} is not in it")
+
     for use in secret_uses(spec):
         if use.local_name not in spec.secrets and (use.local_name or not use.is_variable):
             yield Violation(use.path, f"there is no '{use.local_name}' in secrets")
+
     yield from _pod_files(spec) if isinstance(spec, Pod) else _app_files(spec)
 
 
@@ -96,6 +106,7 @@ def _variables(variables: Mapping[str, str | EnvSecret], path: str) -> Iterator[
 
 
 def _app_files(app: App) -> Iterator[Violation]:
+    """Yield the violations of an app's volumes that provide a secret as a file."""
     has_image = bool(app.container and (app.container.docker or app.container.appc))
     paths = [volume.containerPath for volume in app.volumes]
     for index, volume in enumerate(app.volumes):
@@ -107,10 +118,12 @@ def _app_files(app: App) -> Iterator[Violation]:
 
 
 def _pod_files(pod: Pod) -> Iterator[Violation]:
+    """Yield the violations of a pod's volumes that provide a secret as a file, and of their mounts."""
     names = {volume.name for volume in pod.volumes if volume.secret is not None}
     for index, volume in enumerate(pod.volumes):
         if volume.secret is not None and (volume.host is not None or volume.persistent):
             yield Violation(f"/volumes({index})", "only one of secret, host and persistent may be given")
+
     for index, container in enumerate(pod.containers):
         paths = [mount.mountPath for mount in container.volumeMounts]
         for number, mount in enumerate(container.volumeMounts):
@@ -119,9 +132,14 @@ def _pod_files(pod: Pod) -> Iterator[Violation]:
 
 
 def _file_problem(path: str, volumes: list[str], has_image: bool) -> str | None:
-    """Without an image an absolute path would cover a file of the host, such as /etc/sudoers."""
+    """Return a message that says why a secret cannot be mounted at `path`, or None if it can.
+
+    `volumes` has the paths of all the container's volumes. An absolute path is allowed only with an image. Without one,
+    the secret would cover a file of the host, such as /etc/sudoers.
+    """
     if path != posixpath.normpath(path) or path in (".", "/") or ".." in path.split("/") or {":", "\0"} & set(path):
         return "must be the path of a file, without a colon, . or .."
+
     if path.startswith("/"):
         return None if has_image else "must be a path in the sandbox; only a container with an image takes any path"
     if _OUTPUT.match(path):

@@ -1,6 +1,8 @@
-"""Assigns service ports to apps that ask for any: each port is used once in the whole tree.
+"""Assigns service ports, the cluster-wide ports on which a load balancer accepts connections for an app.
 
-Source: docs/ports.md of Marathon 1.5: `--local_port_min`, `--local_port_max`.
+An app asks for any free port by giving the service port 0. It then gets a port that no other app in the tree of groups
+uses, from the range between Marathon's `--local_port_min` and `--local_port_max`. Source: docs/ports.md of Marathon
+1.5.
 """
 
 from __future__ import annotations
@@ -20,24 +22,28 @@ _replace = msgspec.structs.replace
 
 
 def assign_service_ports(old: Group, new: Group, low: int, high: int) -> Group:
-    """The new tree, with a free port between `low` and `high` (exclusive) in place of each service port 0.
+    """Return the new tree with each service port 0 replaced by a free port from `low` up to, but not including, `high`.
 
-    An app keeps the ports that it has in the old tree. Raises ValidationError if there are too few.
+    An app first gets back the ports that it has in the old tree. Raise ValidationError if too few ports are free.
     """
     every, before = apps(new), apps(old)
     waiting = [app for id, app in every.items() if app is not before.get(id) and not _has_all(app)]
     if not waiting:
         return new
+
     used = {port for app in every.values() for port in app.service_ports}
     kept = {app.id: _kept(before.get(app.id), low, high, used) for app in waiting}
     used.update(port for ports in kept.values() for port in ports)
     used.update(port for app in every.values() for port in labelled_ports(app))
+
     free = (port for port in range(low, high) if port not in used)
     return put_all(new, [_assign(app, itertools.chain(kept[app.id], free)) for app in waiting])
 
 
 def keep_service_ports(old: App, new: App) -> App:
-    """The new app with the ports of the old one in place of service ports 0, as far as there are enough."""
+    """Return the new app with its service ports 0 replaced by the old app's ports. If those run out, the rest stay
+    0.
+    """
     if _has_all(new):
         return new
     kept = _kept(old, 1, MAX_PORT, set(new.service_ports))
@@ -45,15 +51,20 @@ def keep_service_ports(old: App, new: App) -> App:
 
 
 def _has_all(app: App) -> bool:
-    """Whether the app needs no service port. With `requirePorts`, 0 means any host port, and stays."""
+    """Return whether no service port needs to be assigned to the app.
+
+    With `requirePorts`, the port 0 means any host port, and is not replaced.
+    """
     return app.requirePorts or 0 not in app.service_ports
 
 
 def _kept(before: App | None, low: int, high: int, used: set[int]) -> list[int]:
+    """Return the service ports of an app's old definition that are within the range and not in `used`."""
     return [port for port in before.service_ports if low <= port < high and port not in used] if before else []
 
 
 def _assign(app: App, ports: Iterator[int]) -> App:
+    """Return the app with each service port 0 replaced by the next of `ports`."""
     if app.network == "host":
         return _replace(app, portDefinitions=tuple(_definition(port, ports) for port in app.portDefinitions or ()))
     assert app.container is not None

@@ -1,7 +1,8 @@
 """Keeps an app with the label MARATHON_SINGLE_INSTANCE_APP from running twice when its host is lost.
 
-The task on a lost host may still be running. So a new app with the label gets `unreachableStrategy: disabled`, unless
-it states a strategy. An existing app keeps the one that it has, and is warned about it.
+The task on a lost host may still be running, so starting a replacement could create a second copy. A new app with the
+label therefore gets `unreachableStrategy: disabled`, unless its definition sets a strategy. An existing app keeps the
+strategy that it has, and its user gets a warning.
 """
 
 from __future__ import annotations
@@ -26,7 +27,10 @@ def is_single_instance(spec: RunSpec) -> bool:
 
 
 def with_implied_strategy(app: App, old: App | None) -> App:
-    """Return an app whose definition states no `unreachableStrategy`, with the one that the label implies."""
+    """Return the app with the `unreachableStrategy` that its single-instance label implies.
+
+    Call this only if the definition sets no strategy. `old` is the stored app, if any, whose strategy is then kept.
+    """
     if not is_single_instance(app) or app.resident:
         return app
     return replace(app, unreachableStrategy=old.unreachableStrategy if old else "disabled")
@@ -45,7 +49,10 @@ def warn_of_lost_host(before: RunSpec | None, after: RunSpec) -> Iterator[Findin
 
 
 def warn_of_second_copy(app_id: str, hosts: Collection[str]) -> Finding:
-    """Return the warning for a command that replaces the tasks on these unreachable hosts, despite `disabled`."""
+    """Return a warning that a command may start a second copy of an app.
+
+    It is for commands that replace the tasks on these unreachable hosts despite `unreachableStrategy: disabled`.
+    """
     names = ", ".join(sorted(hosts))
     are = "is" if len(hosts) == 1 else "are"
     message = f"{names} {are} unreachable, and its task there may still be running, so this may start a second copy"

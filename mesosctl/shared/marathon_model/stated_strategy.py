@@ -1,5 +1,9 @@
-"""Tells a definition that asks for the default upgrade strategy from one that says nothing. Both look the same once
-they are stored, but only the second lets an old instance stop before its successor is ready."""
+"""Records whether a definition explicitly asks for the default upgrade strategy, or just leaves the strategy out.
+
+The difference matters in a deployment: only if the strategy was left out may Marathon stop an old instance before its
+replacement is ready. Both definitions would look the same once their defaults are filled in, so the explicit one is
+marked with `versionInfo.statesStrategy`.
+"""
 
 from __future__ import annotations
 
@@ -13,22 +17,29 @@ from mesosctl.shared.marathon_model.pod import Pod
 
 _Spec = TypeVar("_Spec", App, Pod)
 _OTHER_DEFAULTS = {"killSelection", "unreachableStrategy"}
-"""Marathon shows these next to the strategy."""
+"""Fields that Marathon always shows next to the upgrade strategy."""
 
 
 def states_strategy(spec: RunSpec) -> bool:
+    """Return whether the definition explicitly sets an upgrade strategy, even if that is the default one."""
     return spec.upgradeStrategy != UpgradeStrategy() or bool(spec.versionInfo and spec.versionInfo.statesStrategy)
 
 
 def with_strategy_noted(spec: _Spec, raw: object, old: RunSpec | None) -> _Spec:
-    """The definition that was read from `raw`, marked if that asks for the default strategy."""
+    """Return `spec`, marked with `statesStrategy` if its JSON (`raw`) explicitly asks for the default strategy.
+
+    `old` is the stored definition that it would replace, if any.
+    """
     fields, name = raw, "upgradeStrategy"
     if isinstance(spec, Pod) and isinstance(raw, dict):
         fields, name = raw.get("scheduling"), "upgrade"
     if not isinstance(fields, dict) or fields.get(name) is None or states_strategy(spec):
         return spec
-    # Editors and rollbacks send back what Marathon has shown, with all its defaults. That asks for nothing new.
+
+    # Editors and rollbacks send back the definition as Marathon showed it, with all defaults filled in. That is not a
+    # request for the default strategy.
     if old and not states_strategy(old) and fields.keys() >= _OTHER_DEFAULTS:
         return spec
+
     info = spec.versionInfo or AppVersionInfo(spec.version, spec.version)
     return replace(spec, versionInfo=replace(info, statesStrategy=True))

@@ -1,4 +1,8 @@
-"""Turns Marathon's codes for JSON of the wrong form (`error.expected.jsstring`) into the value and what is expected."""
+"""Rewrites Marathon's error codes for JSON of the wrong type as messages that people can read.
+
+For example, `error.expected.jsnumber` at `/mem` becomes `is "512M", but must be a number`, with advice on how to write
+that field. The codes are those that `json_reader` produces for apps, pods and jobs.
+"""
 
 from __future__ import annotations
 
@@ -42,25 +46,32 @@ _FORMS = {
     "secrets": "write an object: {NAME: {source: shop/db-password}}",
     "user": "write an account's name",
 }
-"""How to write the fields that have another form in Compose or Kubernetes."""
+"""Advice on how to write the fields that have a different form in Docker Compose or Kubernetes."""
 _LONGEST = 60
-"""Characters of a value in a message."""
+"""How many characters of a value a message shows."""
 
 
 def explain(violation: Violation, sent: object) -> Violation:
-    """The violation for people. `sent` is the JSON that was refused."""
+    """Return the violation with its error code replaced by a readable message, and with advice on how to fix it.
+
+    `sent` is the JSON that was refused, from which the wrong value is quoted. A violation whose message is not one of
+    the known codes is returned unchanged.
+    """
     path, code = violation.path, violation.message
     if code == "error.path.missing":
         is_variable = path.endswith(("/env/secret", "/environment/secret"))
         return replace(violation, message="is missing", fix=_VARIABLE if is_variable else violation.fix)
     if code not in _CODES:
         return violation
+
     steps = re.findall(r"[^/()]+", path)
     value, field = _at(sent, steps), next((step for step in reversed(steps) if not step.isdigit()), "")
-    if isinstance(value, dict) and field in ("env", "environment", "labels"):  # Marathon does not name a map's key
+    # Marathon's path ends at the map and lacks the key, so look for the entry with the wrong type.
+    if isinstance(value, dict) and field in ("env", "environment", "labels"):
         name = next((name for name, item in value.items() if not isinstance(item, str | dict | None)), None)
         if name is not None:
             path, value = f"{path}({name})", value[name]
+
     expected = _expected(code, steps, value)
     message = expected if value is None else f"is {_short(value)}, but {expected}"
     fix = "" if code == "error.max" else _FORMS.get(field, "")
@@ -68,21 +79,30 @@ def explain(violation: Violation, sent: object) -> Violation:
 
 
 def _expected(code: str, steps: Sequence[str], value: object) -> str:
+    """Return the part of the message that says what the field at the path `steps` must be, such as "must be a
+    number".
+    """
     if code == "error.max":
         return "must be smaller"
+
     choices = _choices(steps)
     if len(choices) > 1:
         return f"must be one of {', '.join(choices)}"
     if choices and steps[-1] == "kind":
         return f"must be {choices[0]}"
+    # The field accepts either one special word, such as `unlimited` or `disabled`, or a number or an object.
     if choices:
         return f"must be {'a number' if 'resourceLimits' in steps else 'an object'} or {choices[0]}"
+
     if code == "error.expected.jsnumber" and isinstance(value, float):
         return "must be a whole number"
     return f"must be {_EXPECTED.get(code, 'another value')}"
 
 
 def _at(value: object, steps: Sequence[str]) -> object:
+    """Return the part of a JSON value at the path `steps`, which are keys and list indexes, or None if there is
+    none.
+    """
     for step in steps:
         if isinstance(value, list) and step.isdigit() and int(step) < len(value):
             value = value[int(step)]
@@ -92,14 +112,16 @@ def _at(value: object, steps: Sequence[str]) -> object:
 
 
 def _short(value: object) -> str:
-    if isinstance(value, dict | list):  # it may contain secrets
+    """Return a short form of a JSON value for a message."""
+    # Do not show the contents, because they may include secrets.
+    if isinstance(value, dict | list):
         return "an object" if isinstance(value, dict) else "a list"
     text = json.dumps(value, ensure_ascii=False, default=str)
     return text if len(text) <= _LONGEST else f"{text[:_LONGEST]}…"
 
 
 def _choices(steps: Sequence[str]) -> list[str]:
-    """The words that a field of an app, a pod or a job takes."""
+    """Return the enumerated values that the field at the path `steps` accepts in an app, a pod or a job."""
     names = [step for step in steps if not step.isdigit() and step not in ("apps", "pods", "groups")]
     return list(dict.fromkeys(word for form in _forms() for word in _words(form, names)))
 
@@ -110,6 +132,7 @@ def _forms() -> tuple[types.Type, ...]:
 
 
 def _words(form: types.Type, names: Sequence[str]) -> Iterator[str]:
+    """Yield the `Literal` values of the field that is reached from the type `form` by following the field `names`."""
     if isinstance(form, types.UnionType):
         for alternative in form.types:
             yield from _words(alternative, names)

@@ -1,7 +1,11 @@
-"""Finds what is wrong with an app or a tree of groups that can be read. See `validation_pod` for pods.
+"""Checks a parsed app, or a whole tree of groups, against Marathon's rules.
 
-Rules and paths are Marathon's: its RAML, and docs/{constraints,health-checks,ports,persistent-volumes,networking,
-application-groups}.md of 1.5.
+`validate_app` and `validate_group` are the entry points. Each of the other functions checks one part of a definition,
+and yields a `Violation` with the field's path and a message for each broken rule. `validation_pod` checks pods, and
+reuses the public functions for the parts that pods have in common with apps.
+
+The rules and paths are those of Marathon 1.5. Source: its RAML, and its
+docs/{constraints,health-checks,ports,persistent-volumes,networking,application-groups}.md.
 """
 
 from __future__ import annotations
@@ -33,11 +37,14 @@ from mesosctl.shared.patterns import PatternError, check_pattern
 
 MAX_INT = 2**31 - 1
 LARGEST_AMOUNT = 2**53
-"""Megabytes that fit into a resource, which is a double."""
+"""The largest amount of a resource, such as megabytes. Mesos stores amounts as doubles, which are exact up to this."""
 NAME = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?")
 _LONGEST_ID = 198
-"""Characters. Tasks of apps were named `<id>.instance-<UUID>._app.<number>` by earlier releases, and so are their
-directories, whose names may have 255."""
+"""The most characters in an id.
+
+Earlier releases named an app's tasks `<id>.instance-<UUID>._app.<number>`. A task's directory has the same name, which
+may have at most 255 characters.
+"""
 _EXECUTOR = re.compile(r"//cmd|/?[^/]+(/[^/]+)*|")
 SINGLE_INSTANCE = "MARATHON_SINGLE_INSTANCE_APP"
 NO_COMMAND = Violation("/", "AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'.")
@@ -62,7 +69,10 @@ CHECK_MINIMA = {
 
 
 def validate(app: App, *, features: Collection[str] = ()) -> list[Violation]:
-    """Everything that is wrong with the app; empty if it can run. `features`: those of `--enable_features`."""
+    """Return everything that is wrong with the app, or an empty list if it can run.
+
+    `features` are those that Marathon's `--enable_features` turns on.
+    """
     return [
         *id_violations(app.id),
         *numbers(app, _MINIMA),
@@ -82,7 +92,7 @@ def validate(app: App, *, features: Collection[str] = ()) -> list[Violation]:
 
 
 def id_violations(id: str, path: str = "/id") -> Iterator[Violation]:
-    """Violations of an absolute id."""
+    """Yield the violations of an absolute id."""
     if id == ROOT:
         yield Violation("/", "must not be root")
     elif not well_formed(id):
@@ -96,7 +106,10 @@ def id_violations(id: str, path: str = "/id") -> Iterator[Violation]:
 
 
 def numbers(item: object, minima: Mapping[str, float], path: str = "") -> Iterator[Violation]:
-    """Violations of numbers below their minimum or beyond Marathon's range. None means that a field was not given."""
+    """Yield a violation for each numeric field of `item` that is below its minimum or too large for Marathon.
+
+    `minima` has the smallest value of each field to check. Fields that are None were not given, and are skipped.
+    """
     for name, minimum in minima.items():
         value = getattr(item, name)
         if value is None:
@@ -111,8 +124,10 @@ def _command(app: App) -> Iterator[Violation]:
     image = app.container is not None and (app.container.docker is not None or app.container.appc is not None)
     if app.cmd == "":
         yield Violation("/cmd", "must not be an empty string")
+
     if (app.cmd and app.args) or not (app.cmd or app.args or image):
         yield NO_COMMAND
+
     if not _EXECUTOR.fullmatch(app.executor):
         yield Violation("/executor", "must be empty, //cmd or a path")
 
@@ -123,7 +138,7 @@ def _environment(app: App) -> Iterator[Violation]:
 
 
 def limit_violations(limits: ResourceLimits | None, cpus: float, mem: float, path: str) -> Iterator[Violation]:
-    """Violations of the limits for these requests."""
+    """Yield the violations of `resourceLimits`, given the CPUs and the memory that the container requests."""
     for name, request in (("cpus", cpus), ("mem", mem)):
         limit = getattr(limits, name, None)
         if limit is not None and not request:
@@ -135,6 +150,7 @@ def limit_violations(limits: ResourceLimits | None, cpus: float, mem: float, pat
 
 
 def _places(app: App) -> Iterator[Violation]:
+    """Yield the violations of an app's constraints, accepted roles and dependencies."""
     for i, constraint in enumerate(app.constraints):
         yield from constraint_violations(constraint, f"/constraints({i})")
     if app.acceptedResourceRoles is not None:
@@ -146,17 +162,18 @@ def _places(app: App) -> Iterator[Violation]:
 
 
 def dependency_violations(ids: tuple[str, ...]) -> Iterator[Violation]:
-    """Violations of the ids that an app or group depends on. They need not exist."""
+    """Yield a violation for each malformed id that an app or a group depends on. The ids need not exist."""
     for i, id in enumerate(ids):
         if not well_formed(id):
             yield Violation(f"/dependencies({i})", f"{id} is not a valid id")
 
 
 def constraint_violations(constraint: Constraint | PodConstraint, path: str) -> Iterator[Violation]:
-    """Violations of a constraint."""
+    """Yield the violations of a placement constraint: it needs a field, and a value that suits its operator."""
     value = constraint.value
     if not constraint.fieldName:
         yield Violation(path, "Missing field and operator")
+
     match constraint.operator:
         case "UNIQUE":
             if value:
@@ -189,16 +206,22 @@ def _expression(value: str | None, path: str) -> Iterator[Violation]:
 
 
 def _strategies(app: App) -> Iterator[Violation]:
+    """Yield the violations of an app's upgrade strategy and unreachable strategy.
+
+    Stricter rules apply to single-instance apps, and to resident apps, which are those with persistent volumes.
+    """
     upgrade = app.upgradeStrategy
     for name in ("maximumOverCapacity", "minimumHealthCapacity"):
         if not 0 <= getattr(upgrade, name) <= 1:
             yield Violation(f"/upgradeStrategy/{name}", "must be between 0 and 1")
+
     if app.labels.get(SINGLE_INSTANCE) == "true":
         if app.instances > 1:
             yield Violation("/", "Single instance app may only have one instance")
         for name in ("maximumOverCapacity", "minimumHealthCapacity"):
             if getattr(upgrade, name) != 0:
                 yield Violation(f"/upgradeStrategy/{name}", f"must be 0 with the label {SINGLE_INSTANCE}")
+
     if app.residency is not None:
         yield from numbers(app.residency, {"relaunchEscalationTimeoutSeconds": 0}, "/residency")
         if upgrade.maximumOverCapacity != 0:
@@ -207,11 +230,12 @@ def _strategies(app: App) -> Iterator[Violation]:
             yield Violation("/", "App must contain persistent volumes and define residency")
         if app.unreachableStrategy != "disabled":
             yield Violation("/", "unreachableStrategy must be disabled for resident tasks")
+
     yield from unreachable_violations(app.unreachableStrategy, "/unreachableStrategy")
 
 
 def unreachable_violations(strategy: UnreachableStrategy | str, path: str) -> Iterator[Violation]:
-    """Violations of an unreachable strategy."""
+    """Yield the violations of an `unreachableStrategy`. The value `disabled` is always valid."""
     if isinstance(strategy, UnreachableStrategy):
         yield from numbers(strategy, {"inactiveAfterSeconds": 0, "expungeAfterSeconds": 0}, path)
         if strategy.inactiveAfterSeconds > strategy.expungeAfterSeconds:
@@ -219,24 +243,28 @@ def unreachable_violations(strategy: UnreachableStrategy | str, path: str) -> It
 
 
 def command_violations(command: ShellCommand, path: str) -> Iterator[Violation]:
-    """Violations of a command, which has either a line for the shell or arguments."""
+    """Yield a violation unless a command has exactly one of `shell` and `argv`."""
     if bool(command.shell) == bool(command.argv):
         yield Violation(path, "must have either shell or argv")
 
 
 def _check(app: App) -> Iterator[Violation]:
+    """Yield the violations of an app's field `check`, a Mesos check that is separate from the health checks."""
     check = app.check
     if check is None:
         return
+
     yield from numbers(check, {"intervalSeconds": 0, "timeoutSeconds": 0, "delaySeconds": 0}, "/check")
     if sum(kind is not None for kind in (check.http, check.tcp, check.exec)) != 1:
         yield Violation("/check", "must have exactly one of http, tcp and exec")
+
     for name, kind in (("http", check.http), ("tcp", check.tcp)):
         if kind is not None and kind.port is not None:
             if not 0 < kind.port <= 65535 or kind.portIndex:
                 yield Violation(f"/check/{name}/port", "must be between 1 and 65535, and given without portIndex")
         elif kind is not None and kind.portIndex not in range(len(app.ports)):
             yield Violation(f"/check/{name}/portIndex", "must be the index of one of the app's ports")
+
     if check.http is not None and check.http.scheme == "HTTPS":
         yield Violation("/check/http/scheme", "Mesos' checks support only HTTP")
     if check.exec is not None:
@@ -251,14 +279,17 @@ def _health_checks(app: App) -> Iterator[Violation]:
 
 
 def _health_check(app: App, check: AppHealthCheck, path: str) -> Iterator[Violation]:
+    """Yield the violations of one health check. A `COMMAND` check needs a command, and any other needs a port."""
     yield from numbers(check, CHECK_MINIMA, path)
     yield from check_host_violations(check.host, path)
     if check.host is not None and "HTTP" not in check.protocol:
         yield Violation(f"{path}/host", f"is only for HTTP and HTTPS checks, not for {check.protocol}")
+
     if check.protocol == "COMMAND":
         if check.command is None or not check.command.value:
             yield Violation(f"{path}/command", "must not be empty")
         return
+
     if check.port is not None and not 0 <= check.port <= 65535:
         yield Violation(f"{path}/port", "must be between 0 and 65535")
     known = range(len(app.ports))
@@ -271,7 +302,9 @@ def _health_check(app: App, check: AppHealthCheck, path: str) -> Iterator[Violat
 
 
 def check_host_violations(host: str | None, path: str) -> Iterator[Violation]:
-    """Violations of the host name that the check at `path` sends."""
+    """Yield a violation if the `host` of the check at `path`, which it sends as its `Host` header, is not a host
+    name.
+    """
     if host is not None and not re.fullmatch(r"[A-Za-z0-9_-]{1,63}(\.[A-Za-z0-9_-]{1,63})*", host):
         yield Violation(f"{path}/host", "must be a host name without a scheme or a port, such as shop.example.com")
 
@@ -295,7 +328,7 @@ def _readiness_check(app: App, check: ReadinessCheck, path: str) -> Iterator[Vio
 
 
 def fetch_violations(items: tuple[Fetch, ...], path: str) -> Iterator[Violation]:
-    """Violations of the files to fetch."""
+    """Yield the violations of the files that a task downloads before it starts."""
     for i, item in enumerate(items):
         if not 0 < len(item.uri) <= 1024 or any(char.isspace() for char in item.uri):
             yield Violation(f"{path}({i})/uri", "URI has invalid syntax.")
@@ -315,7 +348,7 @@ def _resources(app: App, features: Collection[str]) -> Iterator[Violation]:
 
 
 def container_violations(app: App) -> Iterator[Violation]:
-    """Violations of an app's container and ports."""
+    """Yield the violations of an app's container, including its image and volumes, and of its ports."""
     if app.container is not None:
         yield from _image(app.container)
         for i, volume in enumerate(app.container.volumes):
@@ -323,6 +356,7 @@ def container_violations(app: App) -> Iterator[Violation]:
         paths = [volume.containerPath for volume in app.container.volumes]
         if len(set(paths)) < len(paths):
             yield Violation("/container/volumes", "each containerPath may be used only once")
+
         if app.container.type == "DOCKER" and sum(network.mode == "container" for network in app.networks) > 1:
             yield Violation("/", "may only specify a single container network when using the Docker container engine")
         yield from _mappings(app.container.portMappings or (), app.networks)
@@ -330,15 +364,20 @@ def container_violations(app: App) -> Iterator[Violation]:
 
 
 def network_violations(networks: tuple[Network, ...], path: str) -> Iterator[Violation]:
-    """Violations of an app's or pod's networks: a single host or bridge network, or several named ones."""
+    """Yield the violations of an app's or a pod's networks.
+
+    There must be either a single host or bridge network, or any number of container networks with different names.
+    """
     modes = {network.mode for network in networks}
     if len(modes) > 1:
         yield Violation(path, "networks of different modes may not be mixed")
     elif len(networks) > 1 and modes != {"container"}:
         yield Violation(path, f"there may be only one network of mode {networks[0].mode}")
+
     names = [network.name for network in networks if network.name is not None]
     if len(set(names)) < len(names):
         yield Violation(path, "each network may be joined only once")
+
     for i, network in enumerate(networks):
         if network.mode == "container" and not network.name:
             yield Violation(f"{path}({i})/name", "must be given, as there is no --default_network_name")
@@ -347,13 +386,14 @@ def network_violations(networks: tuple[Network, ...], path: str) -> Iterator[Vio
 
 
 def persistent_violations(volume: PersistentVolume, path: str) -> Iterator[Violation]:
-    """Violations of a persistent volume."""
+    """Yield the violations of a persistent volume's size and constraints."""
     if not 0 < volume.size <= LARGEST_AMOUNT:
         yield Violation(f"{path}/size", "must be greater than 0" if volume.size <= 0 else "error.max")
     if volume.maxSize is not None and volume.type != "mount":
         yield Violation(path, "Only mount volumes can have maxSize")
     elif volume.maxSize is not None and volume.maxSize <= volume.size:
         yield Violation(path, "Max size must be larger than size")
+
     if volume.constraints and volume.type == "root":
         yield Violation(path, "Constraints on root volumes are not supported")
     for i, constraint in enumerate(volume.constraints):
@@ -364,12 +404,15 @@ def persistent_violations(volume: PersistentVolume, path: str) -> Iterator[Viola
 
 
 def port_violation(port: int | None, path: str) -> Iterator[Violation]:
-    """Violations of a port number."""
+    """Yield a violation if a port number is out of range."""
     if port is not None and not 0 <= port <= 65535:
         yield Violation(path, "must be between 0 and 65535")
 
 
 def _image(container: Container) -> Iterator[Violation]:
+    """Yield the violations of a container's Docker or AppC image, and check that the image suits the container's
+    type.
+    """
     if container.docker is not None:
         if not container.docker.image:
             yield Violation("/container/docker/image", "must not be empty")
@@ -378,11 +421,13 @@ def _image(container: Container) -> Iterator[Violation]:
         for i, parameter in enumerate(container.docker.parameters):
             if not parameter.key:
                 yield Violation(f"/container/docker/parameters({i})/key", "must not be empty")
+
     if container.appc is not None:
         if not container.appc.image:
             yield Violation("/container/appc/image", "must not be empty")
         if container.appc.id is not None and not re.fullmatch(r"sha512-.+", container.appc.id):
             yield Violation("/container/appc/id", "must be sha512- and a digest")
+
     if container.type == "DOCKER" and container.docker is None:
         yield Violation("/container/docker", "not defined")
     if (container.type == "DOCKER" or container.docker is not None) and container.appc is not None:
@@ -390,6 +435,9 @@ def _image(container: Container) -> Iterator[Violation]:
 
 
 def _volume(volume: AppVolume, path: str) -> Iterator[Violation]:
+    """Yield the violations of one volume of an app. It must be persistent, external or a secret, or have a
+    `hostPath`.
+    """
     if not volume.containerPath:
         yield Violation(f"{path}/containerPath", "must not be empty")
     if volume.persistent is not None:
@@ -413,6 +461,9 @@ def _definitions(ports: tuple[PortDefinition, ...]) -> Iterator[Violation]:
 
 
 def _mappings(ports: tuple[PortMapping, ...], networks: tuple[Network, ...]) -> Iterator[Violation]:
+    """Yield the violations of a container's port mappings, including references to networks that the app does not
+    join.
+    """
     known = {network.name for network in networks if network.mode == "container"}
     for i, port in enumerate(ports):
         path = f"/container/portMappings({i})"
@@ -423,6 +474,7 @@ def _mappings(ports: tuple[PortMapping, ...], networks: tuple[Network, ...]) -> 
             yield Violation(f"{path}/networkNames", f"there is no network {strange[0]} in networks")
         if port.hostPort is not None and len(known) > 1 and len(port.networkNames) != 1:
             yield Violation(f"{path}/hostPort", "must be empty, or networkNames must name the one network it is for")
+
     names = [port.name for port in ports if port.name]
     yield from _unique(names, "/container/portMappings", "Port names must be unique.")
     fixed = [(port.hostPort, port.protocol) for port in ports if port.hostPort]
@@ -445,10 +497,15 @@ def _unique(items: Sequence[Hashable], path: str, message: str) -> Iterator[Viol
 def validate_group(
     root: Group, before: Group | None = None, existing: Callable[[RunSpec], VolumeSizes] = defined_sizes
 ) -> list[Violation]:
-    """Everything that is wrong with the tree, and with its change from `before`. `existing` gives an app's volumes."""
+    """Return everything that is wrong with the tree as a whole: duplicate ids and dependency cycles.
+
+    If `before` is the tree before a change, also return the changes to persistent volumes that are not allowed.
+    `existing` returns the sizes of the volumes that an app's instances really have.
+    """
     wrong = [violation for group in walk(root) for violation in _ids(group)]
     if ids := cycle(root):
         wrong.append(Violation("/", f"Dependency graph has cyclic dependencies: {', '.join(ids)}"))
+
     if before is not None and before is not root:
         old = run_specs(before)
         for id, spec in run_specs(root).items():
@@ -458,6 +515,7 @@ def validate_group(
 
 
 def _ids(group: Group) -> Iterator[Violation]:
+    """Yield a violation for each id that is used by more than one of a group's apps, pods and subgroups."""
     twice = (group.apps.keys() & group.groups.keys()) | (group.pods.keys() & (group.apps.keys() | group.groups.keys()))
     for id in sorted(twice):
         yield Violation("/", f"there may be only one app, group or pod with the id {id}")

@@ -1,7 +1,11 @@
-"""Applies the limits of `field_table` to definitions and to the tree of groups, in time linear in their size.
+"""Checks definitions, and the whole tree of groups, against the size limits in `field_table`.
 
-Other checks may assume that a definition is within the limits, so these come first. What a stored definition already
-has is tolerated: an app that is over a limit can be changed and scaled down, but cannot grow further.
+These checks take time linear in the size of their input. They run before all others, which may therefore assume that a
+definition is within the limits. The functions named `…_excess` return a list of violations, which is empty if nothing
+is too large.
+
+What is already stored is tolerated. An app that is over a limit can be changed and scaled down, but cannot grow
+further.
 """
 
 from __future__ import annotations
@@ -35,41 +39,54 @@ _replace = msgspec.structs.replace
 
 
 class _Overrun(NamedTuple):
+    """A measured size in a definition, together with the limit that applies to it."""
+
     limit: InputLimit
     amount: int
     place: str
-    """In Marathon's notation: `/healthChecks(0)/path`."""
+    """The path of the value in Marathon's notation, such as `/healthChecks(0)/path`."""
     field: str
-    """The same for every item of a list, to compare two definitions."""
+    """The path without list indexes, by which the sizes in an old and a new definition are compared."""
 
 
 def excess(new: Limited, limits: ServerLimits, old: Limited | None = None) -> list[Violation]:
-    """Where a definition is over a limit, and larger than the stored one. Of a group, only its own fields."""
+    """Return a violation for each size in a definition that is over its limit and larger than in the stored one
+    (`old`).
+
+    For a group, only its own fields are checked, and not its contents.
+    """
     if next(_overruns(new, limits), None) is None:
         return []
+
     tolerated: dict[tuple[InputLimit, str], int] = {}
     for overrun in _overruns(old, limits) if old else ():
         key = overrun.limit, overrun.field
         tolerated[key] = max(overrun.amount, tolerated.get(key, 0))
+
     grown = (over for over in _overruns(new, limits) if over.amount > tolerated.get((over.limit, over.field), 0))
     return [_violation(over, limits) for over in islice(grown, _MOST_REPORTED)]
 
 
 def tree_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]:
-    """The same for a change of the tree: for its totals, and for each app, pod and group that has changed."""
+    """Return the violations of a changed tree: those of its totals, or else those of each changed app, pod and
+    group.
+    """
     if new is old:
         return []
     return _total_excess(old, new, limits) or list(islice(_changed_excess(old, new, limits), _MOST_REPORTED))
 
 
 def change_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]:
-    """The violation, if any, of storing this change in one step. What is unchanged must be the same object in both.
+    """Return a violation if a change creates or alters too many apps and pods, or too many groups, to store in one
+    step.
 
-    Removals do not count: whatever is stored can be deleted.
+    Unchanged definitions must be the same objects in both trees. Removals do not count, so that whatever is stored can
+    always be deleted.
     """
     specs = sum(after is not None for _, after in touched(old, new).values())
     known = {group.id: group.dependencies for group in walk(old)}
     groups = sum(known.get(group.id) != group.dependencies for group in walk(new))
+
     size, limit = max(specs, groups), field_table.CHANGE_SIZE
     if size <= limits.of(limit):
         return []
@@ -77,7 +94,7 @@ def change_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violatio
 
 
 def request_excess(body: bytes, limits: ServerLimits) -> list[Violation]:
-    """The violation, if any, of decoding this JSON, which nothing can interrupt."""
+    """Return a violation if a request body has too many JSON values to decode, since decoding cannot be interrupted."""
     values, limit = sum(map(body.count, (b",", b"[", b"{"))), field_table.REQUEST_VALUES
     if values <= limits.of(limit):
         return []
@@ -85,12 +102,12 @@ def request_excess(body: bytes, limits: ServerLimits) -> list[Violation]:
 
 
 def room_for_one_more(limit: InputLimit, count: int, limits: ServerLimits) -> list[Violation]:
-    """The violation, if any, of adding a job or a secret to `count` others."""
+    """Return a violation if adding one job or secret to `count` existing ones would exceed the limit."""
     return [_total_violation(limit, count + 1, limits)] if count >= limits.of(limit) else []
 
 
 def job_pattern_excess(job: JobSpec, stored: Iterable[JobSpec], limits: ServerLimits) -> list[Violation]:
-    """The violation, if any, of adding this job's regular expressions to those of the stored jobs."""
+    """Return a violation if this job would raise the total size of all jobs' regular expressions above the limit."""
     if not any(_patterns(job)):
         return []
     jobs = list(stored)
@@ -101,14 +118,17 @@ def job_pattern_excess(job: JobSpec, stored: Iterable[JobSpec], limits: ServerLi
 
 
 def overlong_volumes(spec: RunSpec) -> list[Violation]:
-    """The persistent volumes that no agent can create."""
+    """Return a violation for each persistent volume whose directory name would be too long for an agent to create."""
     limit = field_table.VOLUME_NAME
     overlong = (size for size in _volume_names(spec) if size.amount > limit.default)
     return [_violation(size, ServerLimits()) for size in overlong]
 
 
 def definition_size(item: RunSpec | JobSpec) -> int:
-    """Its bytes as JSON, without what scaling changes: a definition at or over the limit can still be scaled."""
+    """Return the size of a definition as JSON, in bytes.
+
+    The fields that scaling changes are not counted, so that a definition at or over the limit can still be scaled.
+    """
     if isinstance(item, JobSpec):
         return len(_encode(item))
     if isinstance(item, App):
@@ -122,21 +142,24 @@ def _violation(overrun: _Overrun, limits: ServerLimits) -> Violation:
     return Violation(overrun.place, limits.refusal(overrun.limit, overrun.amount), code=Code.OVER_LIMIT)
 
 
-# One definition.
+# The limits of one definition.
 
 
 @dataclass
 class _LimitedField:
+    """A node in the tree of a definition's fields, with the limits that apply to that field."""
+
     path: str = ""
     entries: InputLimit | None = None
+    """The limit on the number of entries, if the field is a list or a map."""
     value: InputLimit | None = None
-    """For a number or a text, also in a list."""
+    """The limit on a number or on the length of a string. In a list, it applies to each item."""
     children: dict[str, _LimitedField] = field(default_factory=dict)
 
 
 @cache
 def _limited_fields(kind: str) -> _LimitedField:
-    """The table as a tree."""
+    """Return the limit table for an app, a pod, a group or a job as a tree of fields."""
     root = _LimitedField()
     for limit, paths in field_table.LIMIT_TABLES[kind].items():
         for path in paths.split():
@@ -151,11 +174,13 @@ def _limited_fields(kind: str) -> _LimitedField:
 
 
 def _overruns(item: Limited, limits: ServerLimits) -> Iterator[_Overrun]:
+    """Yield each size in a definition that is over its limit."""
     yield from _field_overruns(item, _limited_fields(_KINDS[type(item)]), "", limits)
     yield from (size for size in _combined_sizes(item) if size.amount > limits.of(size.limit))
 
 
 def _field_overruns(value: object, node: _LimitedField, place: str, limits: ServerLimits) -> Iterator[_Overrun]:
+    """Yield the sizes over a limit in `value` and everything in it. `node` has its limits, and `place` is its path."""
     if isinstance(value, msgspec.Struct):
         for name, child in node.children.items():
             if content := getattr(value, name):
@@ -172,6 +197,7 @@ def _field_overruns(value: object, node: _LimitedField, place: str, limits: Serv
 def _entry_overruns(
     entries: tuple[object, ...] | dict[str, object], node: _LimitedField, place: str, limits: ServerLimits
 ) -> Iterator[_Overrun]:
+    """Yield the sizes over a limit in the items of a list, or in the keys and values of a map."""
     if isinstance(entries, tuple):
         for index, item in enumerate(entries):
             yield from _field_overruns(item, node, f"{place}({index})", limits)
@@ -185,11 +211,12 @@ def _entry_overruns(
 def _over(
     limit: InputLimit | None, amount: int, place: str, node: _LimitedField, limits: ServerLimits
 ) -> list[_Overrun]:
+    """Return a list with one overrun if there is a limit and `amount` is above it, or else an empty list."""
     return [_Overrun(limit, amount, place, node.path)] if limit and amount > limits.of(limit) else []
 
 
 def _combined_sizes(item: Limited) -> Iterator[_Overrun]:
-    """The sizes that several fields make up together, whether or not they are over their limits."""
+    """Yield the sizes that depend on several fields together, whether or not they are over their limits."""
     if isinstance(item, Group):
         return
     yield _Overrun(field_table.DEFINITION_SIZE, definition_size(item), "/", "/")
@@ -201,6 +228,9 @@ def _combined_sizes(item: Limited) -> Iterator[_Overrun]:
 
 
 def _volume_names(spec: RunSpec) -> Iterator[_Overrun]:
+    """Yield for each persistent volume the bytes of the app's id plus the volume's name, whether or not they are too
+    many.
+    """
     if isinstance(spec, Pod):
         names = {f"/volumes({i})/name": volume.name for i, volume in enumerate(spec.volumes) if volume.persistent}
     else:
@@ -214,12 +244,16 @@ def _volume_names(spec: RunSpec) -> Iterator[_Overrun]:
 
 
 def _pattern_total(items: Iterable[RunSpec | JobSpec]) -> int:
-    """A measure of the time that a new leader needs to compile their regular expressions, in its event loop."""
+    """Return the total length of the distinct regular expressions in these definitions.
+
+    This estimates how long a new Marathon leader blocks its event loop to compile them.
+    """
     different = {pattern for item in items for pattern in _patterns(item)}
     return sum(max(len(pattern), field_table.SHORTEST_PATTERN) for pattern in different)
 
 
 def _patterns(item: RunSpec | JobSpec) -> list[str]:
+    """Return the regular expressions in a definition's constraints, including the constraints of its volumes."""
     if isinstance(item, JobSpec):
         rules = item.run.placement.constraints
         return [rule.value for rule in rules if rule.value and rule.operator in _PATTERN_OPERATORS]
@@ -230,19 +264,23 @@ def _patterns(item: RunSpec | JobSpec) -> list[str]:
     return [rule.value for rule in constraints if rule.value and rule.operator in _PATTERN_OPERATORS]
 
 
-# The tree.
+# The limits of the whole tree.
 
 
 def _changed_excess(old: Group, new: Group, limits: ServerLimits) -> Iterator[Violation]:
+    """Yield the violations of each app, pod and group at or below `new` that differs from its counterpart in `old`."""
     if new is old:
         return
+    # A group without a version has not been stored yet, so none of its sizes are tolerated.
     if new.dependencies != old.dependencies or not old.version:
         yield from _naming(new, excess(new, limits, old if old.version else None))
+
     stored: Mapping[str, RunSpec] = {**old.apps, **old.pods}
     specs: list[RunSpec] = [*new.apps.values(), *new.pods.values()]
     for spec in specs:
         if spec is not stored.get(spec.id):
             yield from _naming(spec, excess(spec, limits, stored.get(spec.id)))
+
     for id, group in new.groups.items():
         yield from _changed_excess(old.groups.get(id) or Group(id), group, limits)
 
@@ -253,6 +291,7 @@ def _naming(item: RunSpec | Group, violations: list[Violation]) -> Iterator[Viol
 
 
 def _total_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]:
+    """Return a violation for each total of the tree that is over its limit and has grown."""
     over = {limit: total for limit, total in _totals(new, limits).items() if total > limits.of(limit)}
     before = _totals(old, limits) if over else {}
     return [_total_violation(limit, total, limits) for limit, total in over.items() if total > before[limit]]
@@ -263,6 +302,7 @@ def _total_violation(limit: InputLimit, total: int, limits: ServerLimits) -> Vio
 
 
 def _totals(root: Group, limits: ServerLimits) -> dict[InputLimit, int]:
+    """Return the amount that counts towards each limit on the whole tree, such as the number of apps."""
     specs, groups = run_specs(root), list(walk(root))
     most_instances = limits.of(field_table.INSTANCES)
     # An app has patterns only in its own constraints, and in those of its container's volumes.
@@ -270,7 +310,7 @@ def _totals(root: Group, limits: ServerLimits) -> dict[InputLimit, int]:
     return {
         field_table.TOTAL_APPS: len(specs),
         field_table.TOTAL_GROUPS: len(groups) - 1,
-        # One stored app with a million instances must not leave the others without room.
+        # Cap each app's count, so that one stored app with a million instances does not leave the others without room.
         field_table.TOTAL_INSTANCES: sum(min(spec.instances, most_instances) for spec in specs.values()),
         field_table.TOTAL_DEPENDENCIES: _dependency_pairs(groups),
         field_table.TOTAL_PATTERNS: _pattern_total(constrained),
@@ -278,14 +318,21 @@ def _totals(root: Group, limits: ServerLimits) -> dict[InputLimit, int]:
 
 
 def _dependency_pairs(groups: list[Group]) -> int:
-    """An upper bound that is computed without listing the pairs. `groups` has parents first."""
+    """Return an upper bound for the number of pairs of apps in which one waits for the other, without listing the
+    pairs.
+
+    `groups` must be all groups of the tree, with parents before their children.
+    """
     dependents: list[App | Group] = [group for group in groups if group.dependencies]
     dependents += [app for group in groups for app in group.apps.values() if app.dependencies]
     if not dependents:
         return 0
+
+    # Count the apps and pods in and below each group, children first. An id that is not a group's counts as 1.
     members: Counter[str] = Counter()
     for group in reversed(groups):
         members[group.id] += len(group.apps) + len(group.pods)
         if group is not groups[0]:
             members[parent(group.id)] += members[group.id]
+
     return sum(max(1, members[item.id]) * sum(max(1, members[id]) for id in item.dependencies) for item in dependents)

@@ -1,6 +1,8 @@
-"""Finds what is wrong with a pod that can be read.
+"""Checks a parsed pod against Marathon's rules.
 
-Rules and paths are Marathon's: its RAML (types/{pod,podContainer,network,resources}.raml) and docs/pods.md.
+`validate_pod` is the entry point. Each of the other functions checks one part of the pod, and yields a `Violation` with
+the field's path and a message for each broken rule. The rules and paths come from Marathon's RAML
+(types/{pod,podContainer,network,resources}.raml) and its docs/pods.md.
 """
 
 from __future__ import annotations
@@ -28,12 +30,18 @@ from mesosctl.shared.marathon_model.validation import (
 )
 
 _LONGEST_IDS = 202
-"""Characters. A task is named `<id>.instance-<UUID>.<container>.<number>`, and so is its directory, which may have
-255."""
+"""The most characters that a pod's id and a container's name may have together.
+
+A task is named `<id>.instance-<UUID>.<container>.<number>`. Its directory has the same name, which may have at most 255
+characters.
+"""
 
 
 def validate_pod(pod: Pod, *, features: Collection[str] = ()) -> list[Violation]:
-    """Everything that is wrong with the pod; empty if it can run. `features`: those of `--enable_features`."""
+    """Return everything that is wrong with the pod, or an empty list if it can run.
+
+    `features` are those that Marathon's `--enable_features` turns on.
+    """
     return [
         *_id(pod),
         *_environment(pod.environment, "/environment"),
@@ -56,6 +64,7 @@ def _id(pod: Pod) -> Iterator[Violation]:
 
 
 def _residency(pod: Pod) -> Iterator[Violation]:
+    """Yield the violations of the stricter scheduling rules for a pod with persistent volumes."""
     if pod.resident:
         if pod.scheduling.upgrade.maximumOverCapacity != 0:
             yield Violation("/scheduling/upgrade/maximumOverCapacity", "must be 0 for a pod with persistent volumes")
@@ -71,14 +80,19 @@ def _gpus(pod: Pod, features: Collection[str]) -> Iterator[Violation]:
 
 
 def _whole(pod: Pod) -> Iterator[Violation]:
+    """Yield a violation if the pod has no container, or repeats a port or the name of a container, volume or
+    endpoint.
+    """
     if not pod.containers:
         yield Violation("/containers", "must not be empty")
+
     for path, names in {
         "/containers": [container.name for container in pod.containers],
         "/volumes": [volume.name for volume in pod.volumes],
     }.items():
         if len(set(names)) < len(names):
             yield Violation(path, "each name may be used only once")
+
     endpoints = [endpoint for container in pod.containers for endpoint in container.endpoints]
     if len({endpoint.name for endpoint in endpoints}) < len(endpoints):
         yield Violation("/containers", "each endpoint name may be used only once in a pod")
@@ -89,8 +103,10 @@ def _whole(pod: Pod) -> Iterator[Violation]:
 
 
 def _scheduling(pod: Pod) -> Iterator[Violation]:
+    """Yield the violations of a pod's scaling, executor resources, backoff, strategies and constraints."""
     yield from numbers(pod.scaling, {"instances": 0, "maxInstances": 0}, "/scaling")
     yield from numbers(pod.executorResources, {"cpus": 0.001, "mem": 0.001, "disk": 0}, "/executorResources")
+
     policy = pod.scheduling
     minima = {"backoff": 0, "backoffFactor": 1, "maxLaunchDelay": 0}
     yield from numbers(policy.backoff, minima, "/scheduling/backoff")
@@ -119,6 +135,7 @@ def _volume(volume: PodVolume, path: str) -> Iterator[Violation]:
 
 
 def _container(pod: Pod, container: PodContainer, path: str) -> Iterator[Violation]:
+    """Yield the violations of one container, whose path in the pod is `path`."""
     if not NAME.fullmatch(container.name) or len(container.name) > 63:
         yield Violation(f"{path}/name", f"must fully match regular expression '^{NAME.pattern}$'")
     yield from numbers(container.resources, {"cpus": 0.001, "mem": 0.001, "disk": 0, "gpus": 0}, f"{path}/resources")
@@ -126,6 +143,7 @@ def _container(pod: Pod, container: PodContainer, path: str) -> Iterator[Violati
     yield from limit_violations(container.resourceLimits, requested.cpus, requested.mem, f"{path}/resourceLimits")
     yield from _environment(container.environment, f"{path}/environment")
     yield from fetch_violations(container.artifacts, f"{path}/artifacts")
+
     if container.exec is not None:
         yield from command_violations(container.exec.command, f"{path}/exec/command")
     elif container.image is None:
@@ -135,6 +153,7 @@ def _container(pod: Pod, container: PodContainer, path: str) -> Iterator[Violati
             yield Violation(f"{path}/image/id", "must not be empty")
         if container.image.pullConfig is not None:
             yield Violation(f"{path}/image/pullConfig", LOGIN.message)
+
     for i, endpoint in enumerate(container.endpoints):
         yield from _endpoint(pod, endpoint, f"{path}/endpoints({i})")
     yield from _volume_mounts(pod, container, f"{path}/volumeMounts")
@@ -154,10 +173,12 @@ def _volume_mounts(pod: Pod, container: PodContainer, path: str) -> Iterator[Vio
 
 
 def _endpoint(pod: Pod, endpoint: PodEndpoint, path: str) -> Iterator[Violation]:
+    """Yield the violations of one endpoint. Which ports it must have depends on the mode of the pod's network."""
     if not NAME.fullmatch(endpoint.name):
         yield Violation(f"{path}/name", f"must fully match regular expression '^{NAME.pattern}$'")
     yield from port_violation(endpoint.containerPort, f"{path}/containerPort")
     yield from port_violation(endpoint.hostPort, f"{path}/hostPort")
+
     names = {network.name for network in pod.networks if network.mode == "container"}
     if pod.networks[0].mode == "host":
         if endpoint.hostPort is None:
@@ -166,6 +187,7 @@ def _endpoint(pod: Pod, endpoint: PodEndpoint, path: str) -> Iterator[Violation]
             yield Violation(f"{path}/containerPort", "is not allowed when using host-mode networking")
     elif endpoint.containerPort is None:
         yield Violation(f"{path}/containerPort", "is required when using container-mode networking")
+
     if strange := [name for name in endpoint.networkNames if name not in names]:
         yield Violation(f"{path}/networkNames", f"there is no network {strange[0]} in networks")
     if endpoint.hostPort is not None and len(names) > 1 and len(endpoint.networkNames) != 1:
@@ -176,11 +198,13 @@ def _health_check(container: PodContainer, check: PodHealthCheck, path: str) -> 
     yield from numbers(check, CHECK_MINIMA, path)
     if sum(kind is not None for kind in (check.http, check.tcp, check.exec)) != 1:
         yield Violation(path, "must have one of http, tcp and exec")
+
     endpoints = {endpoint.name for endpoint in container.endpoints}
     for name in ("http", "tcp"):
         kind = getattr(check, name)
         if kind is not None and kind.endpoint not in endpoints:
             yield Violation(f"{path}/{name}/endpoint", f"there is no endpoint {kind.endpoint} in the container")
+
     if check.http is not None:
         yield from check_host_violations(check.http.host, f"{path}/http")
     if check.exec is not None:

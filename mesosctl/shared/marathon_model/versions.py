@@ -1,8 +1,8 @@
-"""Versions of definitions, and what a change between two of them means for instances.
+"""Gives versions to changed apps, pods and groups, and decides whether a change restarts their instances.
 
-A version is a time. Each change of the tree gets a new one, and so do the apps, pods and groups that it changes. A
-change of nothing but the number of instances keeps the time of the last change of the configuration, by which instances
-are compared.
+A version is a timestamp. Each change of the tree of groups gets a new one, and so do the apps, pods and groups that it
+changes. An app or a pod also has a "config version", which is the time of its last change other than scaling. Instances
+are up to date if they have the current config version, so scaling does not restart them.
 """
 
 from __future__ import annotations
@@ -23,46 +23,51 @@ _Spec = TypeVar("_Spec", bound=RunSpec)
 
 
 def version_text(seconds: float) -> str:
-    """A time since the epoch as in all of Marathon's JSON: `2026-01-31T12:00:00.000Z`."""
+    """Return seconds since the epoch in the format of all times in Marathon's JSON: `2026-01-31T12:00:00.000Z`."""
     at = datetime.fromtimestamp(round(seconds, 3), UTC)
     return f"{at:%Y-%m-%dT%H:%M:%S}.{at.microsecond // 1000:03}Z"
 
 
 def seconds(version: str) -> float:
-    """The time of a version, since the epoch."""
+    """Return the time of a version in seconds since the epoch."""
     return datetime.fromisoformat(version).timestamp()
 
 
 def next_version(now: float, last: str) -> str:
-    """A version later than the last one, even within the same millisecond or after the clock was set back."""
+    """Return the version for the time `now`.
+
+    It is always later than `last`, even within the same millisecond or after the clock was set back.
+    """
     version = version_text(now)
     return version if version > last else version_text(seconds(last) + 0.001)
 
 
 def config_version(spec: RunSpec) -> str:
-    """The time of the last change of anything but the number of instances."""
+    """Return the time of the last change to anything but the number of instances."""
     if spec.versionInfo is not None:
         return spec.versionInfo.lastConfigChangeAt
     return spec.version
 
 
 def same_config(old: RunSpec, new: RunSpec) -> bool:
-    """Whether two definitions differ at most in the number of instances and in their versions."""
+    """Return whether two definitions differ at most in the number of instances and in their versions."""
     return _config(old) == _config(new)
 
 
 def needs_restart(old: RunSpec, new: RunSpec) -> bool:
-    """Whether instances of the old definition must be replaced: it differs, or a restart was requested."""
+    """Return whether the old definition's instances must be replaced, because it changed or a restart was requested."""
     return not same_config(old, new) or config_version(old) != config_version(new)
 
 
 def only_scales(old: RunSpec, new: RunSpec) -> bool:
-    """Whether the number of instances changes, and nothing else."""
+    """Return whether the number of instances changes, and nothing else."""
     return old.instances != new.instances and not needs_restart(old, new)
 
 
 def _config(spec: RunSpec) -> RunSpec:
-    """The fields that count in a comparison; the order of constraints and health checks does not."""
+    """Return a copy for comparisons, without versions and instance count, and with constraints and health checks
+    sorted.
+    """
     if isinstance(spec, Pod):
         return _replace(spec, version="", versionInfo=None, scaling=_replace(spec.scaling, instances=0))
     return _replace(
@@ -78,19 +83,21 @@ def _config(spec: RunSpec) -> RunSpec:
 def versioned(
     old: Group, new: Group, version: str, *, restart: Collection[str] = (), returned: Collection[str] = ()
 ) -> Group:
-    """The new tree with this version in everything that differs from the old tree, and in the groups above it.
+    """Return the new tree with `version` set on everything that differs from the old tree, and on the groups above it.
 
-    `restart`: apps that count as changed. `returned`: apps that are back at an earlier definition, whose instances are
-    used again.
+    `restart` has the ids of apps that count as changed even if they are not. `returned` has the ids of apps that were
+    rolled back to an earlier definition. These keep that definition's config version, so that its instances are reused.
     """
     if new is old and not restart:
         return old
+
     apps = {id: _versioned(old.apps.get(id), app, version, restart, returned) for id, app in new.apps.items()}
     pods = {id: _versioned(old.pods.get(id), pod, version, restart, returned) for id, pod in new.pods.items()}
     groups = {
         id: versioned(old.groups.get(id) or Group(id), group, version, restart=restart, returned=returned)
         for id, group in new.groups.items()
     }
+
     candidate = _replace(new, apps=apps, pods=pods, groups=groups, version=old.version)
     return old if candidate == old and old.version else _replace(candidate, version=version)
 
@@ -98,8 +105,14 @@ def versioned(
 def _versioned(
     before: _Spec | None, spec: _Spec, version: str, restart: Collection[str], returned: Collection[str]
 ) -> _Spec:
+    """Return an app or a pod with its new `version` and `versionInfo`, or the stored one (`before`) if nothing changed.
+
+    `restart` and `returned` are as for `stamp_versions`.
+    """
     if spec is before and spec.id not in restart:
         return spec
+
+    # Choose the config version. A new one restarts the instances.
     if spec.id in restart:
         configured = version
     elif spec.id in returned:
@@ -110,10 +123,13 @@ def _versioned(
         configured = config_version(before)
     else:
         return before
+
     has_hashed_name = is_shortened(spec.id) and not keeps_cut_name(before or spec)
+    # As long as the configuration stays the same, the stored definition decides whether the app may run as root.
     defined = before if before is not None and same_config(before, spec) else spec
     is_never_root = isinstance(defined, App) and defined.is_never_root
     states_strategy = spec.versionInfo is not None and spec.versionInfo.statesStrategy
+
     info = AppVersionInfo(
         version, configured, hashedName=has_hashed_name, neverRoot=is_never_root, statesStrategy=states_strategy
     )

@@ -1,4 +1,9 @@
-"""The changes that persistent volumes allow. A definition always covers the volumes that its instances have."""
+"""The rules for changing the persistent volumes of an app or a pod.
+
+A definition must always include every volume that its instances have. So a change may add or enlarge a volume, but
+cannot drop it, shrink it or move it to another disk. For the same reason, a rollback keeps the volumes that have been
+added or enlarged since. An app or a pod with persistent volumes is called "resident".
+"""
 
 from __future__ import annotations
 
@@ -14,13 +19,13 @@ from mesosctl.shared.marathon_model.pod import Pod, PodVolume
 from mesosctl.shared.marathon_model.volume_names import volume_paths
 
 VolumeSizes = Mapping[str, int]
-"""The volumes that exist, by name, each with its largest size among the instances."""
+"""The volumes that instances really have, by name, each with its largest size among the instances in MB."""
 
 _COPY = "copy the data to a new app with `mesosctl volume export` and `mesosctl volume import`"
 
 
 def persistent_volumes(spec: RunSpec) -> tuple[tuple[str, PersistentVolume], ...]:
-    """Each persistent volume with its name, which is its path in the sandbox."""
+    """Return each persistent volume with its name. In an app, the name is the volume's path in the sandbox."""
     if isinstance(spec, Pod):
         return tuple((volume.name, volume.persistent) for volume in spec.volumes if volume.persistent)
     return tuple((volume.containerPath, volume.persistent) for volume in spec.volumes if volume.persistent)
@@ -31,12 +36,18 @@ def defined_sizes(spec: RunSpec) -> VolumeSizes:
 
 
 def shown_names(spec: RunSpec) -> dict[str, str]:
-    """What people call each volume, by name: an app's goes by its path."""
+    """Return what messages call each volume, by the volume's name. For an app, that is the path at which it is
+    mounted.
+    """
     return volume_paths(spec) if isinstance(spec, App) else {name: name for name in defined_sizes(spec)}
 
 
 def volume_violations(old: RunSpec, new: RunSpec, existing: VolumeSizes) -> Iterator[Violation]:
-    """Why a resident app or pod cannot make this change. A volume or a size that no instance has got binds nobody."""
+    """Yield the reasons why a resident app or pod cannot change from `old` to `new`.
+
+    Only what is in `existing` is protected. A volume or a size that was defined, but that no instance has got, can be
+    given up.
+    """
     if type(old) is not type(new):
         yield Violation("/", f"{new.id}, which is resident, cannot change between app and pod")
         return
@@ -46,6 +57,7 @@ def volume_violations(old: RunSpec, new: RunSpec, existing: VolumeSizes) -> Iter
 
 
 def _problems(old: RunSpec, new: RunSpec, existing: VolumeSizes) -> Iterator[tuple[str, str]]:
+    """Yield (message, fix) for volumes that would be dropped, moved to another disk or shrunk, or that cannot grow."""
     before, after, shown = dict(persistent_volumes(old)), dict(persistent_volumes(new)), shown_names(old)
     dropped = ", ".join(shown[name] for name in before if name in existing and name not in after)
     added = ", ".join(path for name, path in shown_names(new).items() if name not in before)
@@ -69,9 +81,10 @@ def _problems(old: RunSpec, new: RunSpec, existing: VolumeSizes) -> Iterator[tup
 
 
 def with_kept_volumes(earlier: RunSpec, present: RunSpec, existing: VolumeSizes) -> RunSpec:
-    """An earlier definition with the volumes that have been enlarged or added since, and a label that names them.
+    """Return the definition `earlier` for a rollback, with the volumes that have been enlarged or added since.
 
-    An added one is not mounted, because its mount may be what broke the release.
+    A label records their earlier sizes (see `kept_label`). An added volume is kept but not mounted, because its mount
+    may be what broke the release. A definition without any persistent volumes is returned unchanged.
     """
     sizes = defined_sizes(earlier)
     kept = {
@@ -81,11 +94,13 @@ def with_kept_volumes(earlier: RunSpec, present: RunSpec, existing: VolumeSizes)
     }
     if not kept or not sizes:
         return earlier
+
     earlier = replace(earlier, labels=with_sizes_before(earlier.labels, {name: sizes.get(name, 0) for name in kept}))
     added = [name for name in kept if name not in sizes]
     if isinstance(earlier, Pod):
         of_pod = [replace(volume, persistent=kept.get(volume.name, volume.persistent)) for volume in earlier.volumes]
         return replace(earlier, volumes=(*of_pod, *(PodVolume(name, persistent=kept[name]) for name in added)))
+
     assert earlier.container
     volumes = [
         replace(volume, persistent=kept.get(volume.containerPath, volume.persistent)) if volume.persistent else volume
