@@ -84,8 +84,10 @@ def _readable(stored: Iterable[dict[str, Any]]) -> Iterator[RunSpec]:
 
 def _with_kept_ports(old: Group, new: Group) -> Group:
     """Return the new tree, in which changed apps keep their old service ports where they ask for any port (0)."""
-    pairs = touched(old, new).values()
-    kept = [keep_service_ports(was, app) for was, app in pairs if isinstance(was, App) and isinstance(app, App)]
+    kept: list[App] = []
+    for before, after in touched(old, new).values():
+        if isinstance(before, App) and isinstance(after, App):
+            kept.append(keep_service_ports(before, after))
     return put_all(new, kept)
 
 

@@ -88,9 +88,11 @@ class ChangeReview:
         If the error is about a single definition, `raw` is its JSON and `id` is its id.
         """
         for violation in error.violations[:MOST_FINDINGS]:
-            told = explain(violation, raw)
+            explained = explain(violation, raw)
             code = violation.code or error.code
-            self.refusals.append(Finding(code, told.id or id, told.path, told.message, told.fix, status=error.status))
+            self.refusals.append(
+                Finding(code, explained.id or id, explained.path, explained.message, explained.fix, status=error.status)
+            )
 
     def compare(self, old: Group, new: Group, restarted: Collection[str] = ()) -> None:
         """Record the mistakes, warnings and consequences for everything that the change names, alters or restarts.
@@ -101,7 +103,7 @@ class ChangeReview:
         for id, (kind, raw) in self._refused.items():
             self._file(id, lost_fields(kind, raw, None), is_introduced=True)
 
-        changed, data = touched(old, new), DataBehindVips(old, self._with_volumes)
+        changed, data_check = touched(old, new), DataBehindVips(old, self._with_volumes)
         changes_anything = any(action_of(*pair) != "none" for pair in changed.values())
         for id in sorted({*self._definitions, *changed, *restarted}):
             before, after = find_spec(old, id), find_spec(new, id)
@@ -120,11 +122,13 @@ class ChangeReview:
 
                 # List the fields that these new findings show to have no effect.
                 findings = (*self._mistakes[first_mistake:], *self.warnings[first_warning:])
-                fields = dict.fromkeys(finding.field for finding in findings if finding.code not in RISKS)
-                outcome = replace(outcome, without_effect=tuple(fields))
+                ineffective_fields = dict.fromkeys(finding.field for finding in findings if finding.code not in RISKS)
+                outcome = replace(outcome, without_effect=tuple(ineffective_fields))
 
                 if outcome.action != "none":
-                    self._file(id, chain(data.empty_volumes(before, after), host_paths(after)), is_introduced=True)
+                    self._file(
+                        id, chain(data_check.empty_volumes(before, after), host_paths(after)), is_introduced=True
+                    )
             self._consequences.append(outcome)
 
     def compare_job(self, before: JobSpec | None, after: JobSpec) -> None:
@@ -183,17 +187,17 @@ class ChangeReview:
         `is_introduced` says whether the change is taken to introduce them. A misspelt field is a mistake in any case.
         """
         for notice in islice(notices, MOST_FINDINGS):
-            is_held = notice.is_mistake and (is_introduced or notice.is_typo)
-            (self._mistakes if is_held else self.warnings).append(notice.about(id))
+            counts_as_mistake = notice.is_mistake and (is_introduced or notice.is_typo)
+            (self._mistakes if counts_as_mistake else self.warnings).append(notice.about(id))
 
     def _stored(self, id: str, before: Iterable[Notice], after: Iterable[Notice], outcome: Consequences) -> None:
         """Record the notices about a new definition (`after`), given those about the old one (`before`).
 
         Only a notice that the old definition did not have can be a mistake. All others become warnings.
         """
-        known = set(map(_identity, before))
+        old_keys = set(map(_identity, before))
         for notice in after:
-            is_new = _identity(notice) not in known
+            is_new = _identity(notice) not in old_keys
             if is_new and outcome.urls.lost and notice.field.startswith("/labels"):
                 notice = _ends_service(notice, outcome)
             (self._mistakes if is_new and notice.is_mistake else self.warnings).append(notice.about(id))
@@ -227,11 +231,15 @@ def _flattened(kind: Kind, id: str, raw: dict[str, Any], depth: int = 0) -> Iter
     The JSON may be invalid, so entries of the wrong shape are skipped.
     """
     yield id, (kind, raw)
+    if kind != "group" or depth >= _DEEPEST_GROUP:
+        return
+
     contents: tuple[tuple[str, Kind], ...] = (("apps", "app"), ("groups", "group"))
-    for name, inner in contents if kind == "group" and depth < _DEEPEST_GROUP else ():
-        for member in raw[name] if isinstance(raw.get(name), list) else ():
+    for name, member_kind in contents:
+        members = raw[name] if isinstance(raw.get(name), list) else ()
+        for member in members:
             if isinstance(member, dict) and isinstance(member.get("id"), str):
-                yield from _flattened(inner, absolute(member["id"], id or "/"), member, depth + 1)
+                yield from _flattened(member_kind, absolute(member["id"], id or "/"), member, depth + 1)
 
 
 def _job_action(before: JobSpec | None, after: JobSpec) -> Action:

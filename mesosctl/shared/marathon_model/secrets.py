@@ -75,13 +75,13 @@ def secret_uses(spec: RunSpec) -> Iterator[SecretUse]:
         yield from _variables(spec.environment, "/environment")
         for index, container in enumerate(spec.containers):
             yield from _variables(container.environment, f"/containers({index})/environment")
-        volumes, files = "/volumes", [volume.secret for volume in spec.volumes]
+        volumes_path, volume_secrets = "/volumes", [volume.secret for volume in spec.volumes]
     else:
         yield from _variables(spec.env, "/env")
-        volumes, files = "/container/volumes", [volume.secret for volume in spec.volumes]
-    for index, local_name in enumerate(files):
+        volumes_path, volume_secrets = "/container/volumes", [volume.secret for volume in spec.volumes]
+    for index, local_name in enumerate(volume_secrets):
         if local_name is not None:
-            yield SecretUse(f"{volumes}({index})/secret", local_name, is_variable=False)
+            yield SecretUse(f"{volumes_path}({index})/secret", local_name, is_variable=False)
 
 
 def secret_violations(spec: RunSpec) -> Iterator[Violation]:
@@ -93,7 +93,8 @@ def secret_violations(spec: RunSpec) -> Iterator[Violation]:
             yield Violation(path, f"the secret {name} is only for {secret_group(name)}, and {spec.id} is not in it")
 
     for use in secret_uses(spec):
-        if use.local_name not in spec.secrets and (use.local_name or not use.is_variable):
+        is_unnamed_variable = use.is_variable and not use.local_name
+        if use.local_name not in spec.secrets and not is_unnamed_variable:
             yield Violation(use.path, f"there is no '{use.local_name}' in secrets")
 
     yield from _pod_files(spec) if isinstance(spec, Pod) else _app_files(spec)
@@ -110,16 +111,19 @@ def _app_files(app: App) -> Iterator[Violation]:
     has_image = bool(app.container and (app.container.docker or app.container.appc))
     paths = [volume.containerPath for volume in app.volumes]
     for index, volume in enumerate(app.volumes):
+        if volume.secret is None:
+            continue
         place = f"/container/volumes({index})"
-        if volume.secret is not None and (volume.hostPath is not None or volume.persistent or volume.external):
+        has_other_source = volume.hostPath is not None or volume.persistent or volume.external
+        if has_other_source:
             yield Violation(place, "only one of secret, hostPath, persistent and external may be given")
-        elif volume.secret is not None and (problem := _file_problem(volume.containerPath, paths, has_image)):
+        elif problem := _file_problem(volume.containerPath, paths, has_image):
             yield Violation(f"{place}/containerPath", problem)
 
 
 def _pod_files(pod: Pod) -> Iterator[Violation]:
     """Yield the violations of a pod's volumes that provide a secret as a file, and of their mounts."""
-    names = {volume.name for volume in pod.volumes if volume.secret is not None}
+    secret_volumes = {volume.name for volume in pod.volumes if volume.secret is not None}
     for index, volume in enumerate(pod.volumes):
         if volume.secret is not None and (volume.host is not None or volume.persistent):
             yield Violation(f"/volumes({index})", "only one of secret, host and persistent may be given")
@@ -127,7 +131,9 @@ def _pod_files(pod: Pod) -> Iterator[Violation]:
     for index, container in enumerate(pod.containers):
         paths = [mount.mountPath for mount in container.volumeMounts]
         for number, mount in enumerate(container.volumeMounts):
-            if mount.name in names and (problem := _file_problem(mount.mountPath, paths, bool(container.image))):
+            if mount.name in secret_volumes and (
+                problem := _file_problem(mount.mountPath, paths, bool(container.image))
+            ):
                 yield Violation(f"/containers({index})/volumeMounts({number})/mountPath", problem)
 
 
@@ -137,7 +143,9 @@ def _file_problem(path: str, volumes: list[str], has_image: bool) -> str | None:
     `volumes` has the paths of all the container's volumes. An absolute path is allowed only with an image. Without one,
     the secret would cover a file of the host, such as /etc/sudoers.
     """
-    if path != posixpath.normpath(path) or path in (".", "/") or ".." in path.split("/") or {":", "\0"} & set(path):
+    is_normalized = path == posixpath.normpath(path) and ".." not in path.split("/")
+    has_forbidden_character = ":" in path or "\0" in path
+    if not is_normalized or path in (".", "/") or has_forbidden_character:
         return "must be the path of a file, without a colon, . or .."
 
     if path.startswith("/"):

@@ -26,18 +26,18 @@ def assign_service_ports(old: Group, new: Group, low: int, high: int) -> Group:
 
     An app first gets back the ports that it has in the old tree. Raise ValidationError if too few ports are free.
     """
-    every, before = apps(new), apps(old)
-    waiting = [app for id, app in every.items() if app is not before.get(id) and not _has_all(app)]
-    if not waiting:
+    new_apps, old_apps = apps(new), apps(old)
+    unassigned = [app for id, app in new_apps.items() if app is not old_apps.get(id) and not _has_all(app)]
+    if not unassigned:
         return new
 
-    used = {port for app in every.values() for port in app.service_ports}
-    kept = {app.id: _kept(before.get(app.id), low, high, used) for app in waiting}
+    used = {port for app in new_apps.values() for port in app.service_ports}
+    kept = {app.id: _kept(old_apps.get(app.id), low, high, used) for app in unassigned}
     used.update(port for ports in kept.values() for port in ports)
-    used.update(port for app in every.values() for port in labelled_ports(app))
+    used.update(port for app in new_apps.values() for port in labelled_ports(app))
 
     free = (port for port in range(low, high) if port not in used)
-    return put_all(new, [_assign(app, itertools.chain(kept[app.id], free)) for app in waiting])
+    return put_all(new, [_assign(app, itertools.chain(kept[app.id], free)) for app in unassigned])
 
 
 def keep_service_ports(old: App, new: App) -> App:

@@ -121,11 +121,13 @@ def numbers(item: object, minima: Mapping[str, float], path: str = "") -> Iterat
 
 
 def _command(app: App) -> Iterator[Violation]:
-    image = app.container is not None and (app.container.docker is not None or app.container.appc is not None)
+    has_image = app.container is not None and (app.container.docker is not None or app.container.appc is not None)
     if app.cmd == "":
         yield Violation("/cmd", "must not be an empty string")
 
-    if (app.cmd and app.args) or not (app.cmd or app.args or image):
+    has_cmd_and_args = app.cmd and app.args
+    has_something_to_run = app.cmd or app.args or has_image
+    if has_cmd_and_args or not has_something_to_run:
         yield NO_COMMAND
 
     if not _EXECUTOR.fullmatch(app.executor):
@@ -255,14 +257,14 @@ def _check(app: App) -> Iterator[Violation]:
         return
 
     yield from numbers(check, {"intervalSeconds": 0, "timeoutSeconds": 0, "delaySeconds": 0}, "/check")
-    if sum(kind is not None for kind in (check.http, check.tcp, check.exec)) != 1:
+    if sum(probe is not None for probe in (check.http, check.tcp, check.exec)) != 1:
         yield Violation("/check", "must have exactly one of http, tcp and exec")
 
-    for name, kind in (("http", check.http), ("tcp", check.tcp)):
-        if kind is not None and kind.port is not None:
-            if not 0 < kind.port <= 65535 or kind.portIndex:
+    for name, probe in (("http", check.http), ("tcp", check.tcp)):
+        if probe is not None and probe.port is not None:
+            if not 0 < probe.port <= 65535 or probe.portIndex:
                 yield Violation(f"/check/{name}/port", "must be between 1 and 65535, and given without portIndex")
-        elif kind is not None and kind.portIndex not in range(len(app.ports)):
+        elif probe is not None and probe.portIndex not in range(len(app.ports)):
             yield Violation(f"/check/{name}/portIndex", "must be the index of one of the app's ports")
 
     if check.http is not None and check.http.scheme == "HTTPS":
@@ -292,10 +294,9 @@ def _health_check(app: App, check: AppHealthCheck, path: str) -> Iterator[Violat
 
     if check.port is not None and not 0 <= check.port <= 65535:
         yield Violation(f"{path}/port", "must be between 0 and 65535")
-    known = range(len(app.ports))
-    if (check.portIndex is None and check.port is None) or (
-        check.portIndex is not None and check.portIndex not in known
-    ):
+    lacks_port = check.portIndex is None and check.port is None
+    has_unknown_index = check.portIndex is not None and check.portIndex not in range(len(app.ports))
+    if lacks_port or has_unknown_index:
         yield Violation(
             path, "Health check port indices must address an element of the ports array or container port mappings."
         )
@@ -464,21 +465,21 @@ def _mappings(ports: tuple[PortMapping, ...], networks: tuple[Network, ...]) -> 
     """Yield the violations of a container's port mappings, including references to networks that the app does not
     join.
     """
-    known = {network.name for network in networks if network.mode == "container"}
+    network_names = {network.name for network in networks if network.mode == "container"}
     for i, port in enumerate(ports):
         path = f"/container/portMappings({i})"
         for name in ("containerPort", "hostPort", "servicePort"):
             yield from port_violation(getattr(port, name), f"{path}/{name}")
         yield from _name(port.name, f"{path}/name")
-        if strange := [name for name in port.networkNames if name not in known]:
-            yield Violation(f"{path}/networkNames", f"there is no network {strange[0]} in networks")
-        if port.hostPort is not None and len(known) > 1 and len(port.networkNames) != 1:
+        if unknown_networks := [name for name in port.networkNames if name not in network_names]:
+            yield Violation(f"{path}/networkNames", f"there is no network {unknown_networks[0]} in networks")
+        if port.hostPort is not None and len(network_names) > 1 and len(port.networkNames) != 1:
             yield Violation(f"{path}/hostPort", "must be empty, or networkNames must name the one network it is for")
 
     names = [port.name for port in ports if port.name]
     yield from _unique(names, "/container/portMappings", "Port names must be unique.")
-    fixed = [(port.hostPort, port.protocol) for port in ports if port.hostPort]
-    yield from _unique(fixed, "/container/portMappings", "Host ports must be unique.")
+    fixed_host_ports = [(port.hostPort, port.protocol) for port in ports if port.hostPort]
+    yield from _unique(fixed_host_ports, "/container/portMappings", "Host ports must be unique.")
 
 
 def _name(name: str | None, path: str) -> Iterator[Violation]:
@@ -502,20 +503,22 @@ def validate_group(
     If `before` is the tree before a change, also return the changes to persistent volumes that are not allowed.
     `existing` returns the sizes of the volumes that an app's instances really have.
     """
-    wrong = [violation for group in walk(root) for violation in _ids(group)]
-    if ids := cycle(root):
-        wrong.append(Violation("/", f"Dependency graph has cyclic dependencies: {', '.join(ids)}"))
+    violations = [violation for group in walk(root) for violation in _ids(group)]
+    if cycle_ids := cycle(root):
+        violations.append(Violation("/", f"Dependency graph has cyclic dependencies: {', '.join(cycle_ids)}"))
 
     if before is not None and before is not root:
         old = run_specs(before)
         for id, spec in run_specs(root).items():
             if spec is not old.get(id, spec) and old[id].resident:
-                wrong.extend(volume_violations(old[id], spec, existing(old[id])))
-    return wrong
+                violations.extend(volume_violations(old[id], spec, existing(old[id])))
+    return violations
 
 
 def _ids(group: Group) -> Iterator[Violation]:
     """Yield a violation for each id that is used by more than one of a group's apps, pods and subgroups."""
-    twice = (group.apps.keys() & group.groups.keys()) | (group.pods.keys() & (group.apps.keys() | group.groups.keys()))
-    for id in sorted(twice):
+    duplicates = (group.apps.keys() & group.groups.keys()) | (
+        group.pods.keys() & (group.apps.keys() | group.groups.keys())
+    )
+    for id in sorted(duplicates):
         yield Violation("/", f"there may be only one app, group or pod with the id {id}")

@@ -63,8 +63,12 @@ def excess(new: Limited, limits: ServerLimits, old: Limited | None = None) -> li
         key = overrun.limit, overrun.field
         tolerated[key] = max(overrun.amount, tolerated.get(key, 0))
 
-    grown = (over for over in _overruns(new, limits) if over.amount > tolerated.get((over.limit, over.field), 0))
-    return [_violation(over, limits) for over in islice(grown, _MOST_REPORTED)]
+    grown = (
+        candidate
+        for candidate in _overruns(new, limits)
+        if candidate.amount > tolerated.get((candidate.limit, candidate.field), 0)
+    )
+    return [_violation(candidate, limits) for candidate in islice(grown, _MOST_REPORTED)]
 
 
 def tree_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]:
@@ -83,11 +87,11 @@ def change_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violatio
     Unchanged definitions must be the same objects in both trees. Removals do not count, so that whatever is stored can
     always be deleted.
     """
-    specs = sum(after is not None for _, after in touched(old, new).values())
-    known = {group.id: group.dependencies for group in walk(old)}
-    groups = sum(known.get(group.id) != group.dependencies for group in walk(new))
+    changed_specs = sum(after is not None for _, after in touched(old, new).values())
+    old_dependencies = {group.id: group.dependencies for group in walk(old)}
+    changed_groups = sum(old_dependencies.get(group.id) != group.dependencies for group in walk(new))
 
-    size, limit = max(specs, groups), field_table.CHANGE_SIZE
+    size, limit = max(changed_specs, changed_groups), field_table.CHANGE_SIZE
     if size <= limits.of(limit):
         return []
     return [Violation("/", f"this change {limits.refusal(limit, size)}", Code.OVER_LIMIT, "make it in several parts")]
@@ -203,9 +207,9 @@ def _entry_overruns(
             yield from _field_overruns(item, node, f"{place}({index})", limits)
         return
     for name, item in entries.items():
-        named = f"{place}({name[:_SHOWN_CHARACTERS]})"
-        yield from _over(field_table.NAME_LENGTH, len(name), named, node, limits)
-        yield from _field_overruns(item, node.children["*"], named, limits)
+        entry_place = f"{place}({name[:_SHOWN_CHARACTERS]})"
+        yield from _over(field_table.NAME_LENGTH, len(name), entry_place, node, limits)
+        yield from _field_overruns(item, node.children["*"], entry_place, limits)
 
 
 def _over(
@@ -329,10 +333,13 @@ def _dependency_pairs(groups: list[Group]) -> int:
         return 0
 
     # Count the apps and pods in and below each group, children first. An id that is not a group's counts as 1.
-    members: Counter[str] = Counter()
+    member_counts: Counter[str] = Counter()
     for group in reversed(groups):
-        members[group.id] += len(group.apps) + len(group.pods)
+        member_counts[group.id] += len(group.apps) + len(group.pods)
         if group is not groups[0]:
-            members[parent(group.id)] += members[group.id]
+            member_counts[parent(group.id)] += member_counts[group.id]
 
-    return sum(max(1, members[item.id]) * sum(max(1, members[id]) for id in item.dependencies) for item in dependents)
+    return sum(
+        max(1, member_counts[item.id]) * sum(max(1, member_counts[id]) for id in item.dependencies)
+        for item in dependents
+    )

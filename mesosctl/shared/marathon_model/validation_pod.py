@@ -42,7 +42,7 @@ def validate_pod(pod: Pod, *, features: Collection[str] = ()) -> list[Violation]
 
     `features` are those that Marathon's `--enable_features` turns on.
     """
-    return [
+    violations = [
         *_id(pod),
         *_environment(pod.environment, "/environment"),
         *_whole(pod),
@@ -50,16 +50,19 @@ def validate_pod(pod: Pod, *, features: Collection[str] = ()) -> list[Violation]
         *_residency(pod),
         *_gpus(pod, features),
         *network_violations(pod.networks, "/networks"),
-        *(wrong for i, volume in enumerate(pod.volumes) for wrong in _volume(volume, f"/volumes({i})")),
-        *(wrong for i, item in enumerate(pod.containers) for wrong in _container(pod, item, f"/containers({i})")),
     ]
+    for i, volume in enumerate(pod.volumes):
+        violations.extend(_volume(volume, f"/volumes({i})"))
+    for i, container in enumerate(pod.containers):
+        violations.extend(_container(pod, container, f"/containers({i})"))
+    return violations
 
 
 def _id(pod: Pod) -> Iterator[Violation]:
-    wrong = list(id_violations(pod.id))
-    yield from wrong
+    violations = list(id_violations(pod.id))
+    yield from violations
     longest = max((len(container.name) for container in pod.containers), default=0)
-    if not wrong and len(pod.id) + longest > _LONGEST_IDS:
+    if not violations and len(pod.id) + longest > _LONGEST_IDS:
         yield Violation("/id", f"may have at most {_LONGEST_IDS} characters with the longest name of a container")
 
 
@@ -179,7 +182,7 @@ def _endpoint(pod: Pod, endpoint: PodEndpoint, path: str) -> Iterator[Violation]
     yield from port_violation(endpoint.containerPort, f"{path}/containerPort")
     yield from port_violation(endpoint.hostPort, f"{path}/hostPort")
 
-    names = {network.name for network in pod.networks if network.mode == "container"}
+    network_names = {network.name for network in pod.networks if network.mode == "container"}
     if pod.networks[0].mode == "host":
         if endpoint.hostPort is None:
             yield Violation(f"{path}/hostPort", "is required when using host-mode networking")
@@ -188,22 +191,22 @@ def _endpoint(pod: Pod, endpoint: PodEndpoint, path: str) -> Iterator[Violation]
     elif endpoint.containerPort is None:
         yield Violation(f"{path}/containerPort", "is required when using container-mode networking")
 
-    if strange := [name for name in endpoint.networkNames if name not in names]:
-        yield Violation(f"{path}/networkNames", f"there is no network {strange[0]} in networks")
-    if endpoint.hostPort is not None and len(names) > 1 and len(endpoint.networkNames) != 1:
+    if unknown_networks := [name for name in endpoint.networkNames if name not in network_names]:
+        yield Violation(f"{path}/networkNames", f"there is no network {unknown_networks[0]} in networks")
+    if endpoint.hostPort is not None and len(network_names) > 1 and len(endpoint.networkNames) != 1:
         yield Violation(f"{path}/hostPort", "must be empty, or networkNames must name the one network it is for")
 
 
 def _health_check(container: PodContainer, check: PodHealthCheck, path: str) -> Iterator[Violation]:
     yield from numbers(check, CHECK_MINIMA, path)
-    if sum(kind is not None for kind in (check.http, check.tcp, check.exec)) != 1:
+    if sum(probe is not None for probe in (check.http, check.tcp, check.exec)) != 1:
         yield Violation(path, "must have one of http, tcp and exec")
 
     endpoints = {endpoint.name for endpoint in container.endpoints}
     for name in ("http", "tcp"):
-        kind = getattr(check, name)
-        if kind is not None and kind.endpoint not in endpoints:
-            yield Violation(f"{path}/{name}/endpoint", f"there is no endpoint {kind.endpoint} in the container")
+        probe = getattr(check, name)
+        if probe is not None and probe.endpoint not in endpoints:
+            yield Violation(f"{path}/{name}/endpoint", f"there is no endpoint {probe.endpoint} in the container")
 
     if check.http is not None:
         yield from check_host_violations(check.http.host, f"{path}/http")

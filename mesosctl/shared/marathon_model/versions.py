@@ -24,8 +24,8 @@ _Spec = TypeVar("_Spec", bound=RunSpec)
 
 def version_text(seconds: float) -> str:
     """Return seconds since the epoch in the format of all times in Marathon's JSON: `2026-01-31T12:00:00.000Z`."""
-    at = datetime.fromtimestamp(round(seconds, 3), UTC)
-    return f"{at:%Y-%m-%dT%H:%M:%S}.{at.microsecond // 1000:03}Z"
+    moment = datetime.fromtimestamp(round(seconds, 3), UTC)
+    return f"{moment:%Y-%m-%dT%H:%M:%S}.{moment.microsecond // 1000:03}Z"
 
 
 def seconds(version: str) -> float:
@@ -114,23 +114,23 @@ def _versioned(
 
     # Choose the config version. A new one restarts the instances.
     if spec.id in restart:
-        configured = version
+        config_changed_at = version
     elif spec.id in returned:
-        configured = config_version(spec)
+        config_changed_at = config_version(spec)
     elif before is None or before.versionInfo is None or not same_config(before, spec):
-        configured = version
+        config_changed_at = version
     elif before.instances != spec.instances:
-        configured = config_version(before)
+        config_changed_at = config_version(before)
     else:
         return before
 
     has_hashed_name = is_shortened(spec.id) and not keeps_cut_name(before or spec)
     # As long as the configuration stays the same, the stored definition decides whether the app may run as root.
-    defined = before if before is not None and same_config(before, spec) else spec
-    is_never_root = isinstance(defined, App) and defined.is_never_root
+    source_of_mark = before if before is not None and same_config(before, spec) else spec
+    is_never_root = isinstance(source_of_mark, App) and source_of_mark.is_never_root
     states_strategy = spec.versionInfo is not None and spec.versionInfo.statesStrategy
 
     info = AppVersionInfo(
-        version, configured, hashedName=has_hashed_name, neverRoot=is_never_root, statesStrategy=states_strategy
+        version, config_changed_at, hashedName=has_hashed_name, neverRoot=is_never_root, statesStrategy=states_strategy
     )
     return _replace(spec, version=version, versionInfo=info)

@@ -70,14 +70,14 @@ def _problems(old: RunSpec, new: RunSpec, existing: VolumeSizes) -> Iterator[tup
         yield f"{new.id} cannot drop a volume: {dropped}", f"keep it in the definition, or {_COPY}"
 
     for name in sorted(before.keys() & after.keys() & existing.keys()):
-        had, has, subject = before[name], after[name], f"the volume {shown[name]} of {new.id}"
-        size = min(had.size, existing[name])
-        if replace(has, size=had.size) != had:
+        old_volume, new_volume, subject = before[name], after[name], f"the volume {shown[name]} of {new.id}"
+        size = min(old_volume.size, existing[name])
+        if replace(new_volume, size=old_volume.size) != old_volume:
             yield f"{subject} cannot move to another disk", f"keep its type, maxSize and constraints, or {_COPY}"
-        elif has.size < size:
-            yield f"{subject} cannot shrink from {size} to {has.size} MB", f"set its size to {size}, or {_COPY}"
-        elif has.size > had.size and has.type == "mount":
-            yield f"{subject} is a whole mount disk, and cannot grow", f"keep its size at {had.size}, or {_COPY}"
+        elif new_volume.size < size:
+            yield f"{subject} cannot shrink from {size} to {new_volume.size} MB", f"set its size to {size}, or {_COPY}"
+        elif new_volume.size > old_volume.size and new_volume.type == "mount":
+            yield f"{subject} is a whole mount disk, and cannot grow", f"keep its size at {old_volume.size}, or {_COPY}"
 
 
 def with_kept_volumes(earlier: RunSpec, present: RunSpec, existing: VolumeSizes) -> RunSpec:
@@ -86,20 +86,24 @@ def with_kept_volumes(earlier: RunSpec, present: RunSpec, existing: VolumeSizes)
     A label records their earlier sizes (see `kept_label`). An added volume is kept but not mounted, because its mount
     may be what broke the release. A definition without any persistent volumes is returned unchanged.
     """
-    sizes = defined_sizes(earlier)
-    kept = {
-        name: replace(volume, size=size)
-        for name, volume in persistent_volumes(present)
-        if (size := min(volume.size, existing.get(name, 0))) > sizes.get(name, 0)
-    }
-    if not kept or not sizes:
+    earlier_sizes = defined_sizes(earlier)
+    kept: dict[str, PersistentVolume] = {}
+    for name, persistent in persistent_volumes(present):
+        size = min(persistent.size, existing.get(name, 0))
+        if size > earlier_sizes.get(name, 0):
+            kept[name] = replace(persistent, size=size)
+    if not kept or not earlier_sizes:
         return earlier
 
-    earlier = replace(earlier, labels=with_sizes_before(earlier.labels, {name: sizes.get(name, 0) for name in kept}))
-    added = [name for name in kept if name not in sizes]
+    earlier = replace(
+        earlier, labels=with_sizes_before(earlier.labels, {name: earlier_sizes.get(name, 0) for name in kept})
+    )
+    added = [name for name in kept if name not in earlier_sizes]
     if isinstance(earlier, Pod):
-        of_pod = [replace(volume, persistent=kept.get(volume.name, volume.persistent)) for volume in earlier.volumes]
-        return replace(earlier, volumes=(*of_pod, *(PodVolume(name, persistent=kept[name]) for name in added)))
+        pod_volumes = [
+            replace(volume, persistent=kept.get(volume.name, volume.persistent)) for volume in earlier.volumes
+        ]
+        return replace(earlier, volumes=(*pod_volumes, *(PodVolume(name, persistent=kept[name]) for name in added)))
 
     assert earlier.container
     volumes = [
