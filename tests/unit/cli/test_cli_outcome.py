@@ -39,7 +39,7 @@ def writes(monkeypatch):
     """Stands in for the hosts: each run has one change on m1. Lists whether each run was allowed to write."""
     found = []
 
-    def execute(run, steps, mode, **_):
+    def run_steps(run, steps, mode, inputs):
         found.append(mode.write)
         if mode.write:
             vault.keep(run.cluster)
@@ -52,7 +52,7 @@ def writes(monkeypatch):
     FakeHosts(monkeypatch)
     monkeypatch.setattr("mesosctl.engine.run.time", Mock(monotonic=lambda: 0.0))
     monkeypatch.setattr(socket.socket, "connect", Mock(side_effect=AssertionError("no host may be contacted")))
-    monkeypatch.setattr(workflow, "execute", execute)
+    monkeypatch.setattr(workflow, "run_steps", run_steps)
     monkeypatch.setattr(secure, "_give_data", Mock())
     return found
 

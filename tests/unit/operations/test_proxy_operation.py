@@ -150,7 +150,7 @@ def test_a_failed_download_is_blamed_on_a_refused_login(cli, hosts, proxy, monke
     def fail(run, *_, **__):
         run.fail(run.hosts[0], "packages", HostFailure(cause="package-download", message="401 Unauthorized"))
 
-    monkeypatch.setattr(workflow, "execute", fail)
+    monkeypatch.setattr(workflow, "run_steps", fail)
     give_settings(hosts, names(), declared_settings())
     proxy.answer = answer
     printed = cli("bootstrap -y", 1)
