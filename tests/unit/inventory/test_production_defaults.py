@@ -196,7 +196,7 @@ def test_the_edition_does_not_set_a_second_principal_for_marathon() -> None:
 
 def test_the_effective_settings_include_a_key_whose_field_has_another_name() -> None:
     mail = "{to: [ops@example.com], from: alerts@example.com, server: 'smtp.example.com:587'}"
-    settings = effective(f"masters: m\nmonitoring: {{alerts: {{mail: {mail}}}}}\n")
+    settings = effective(f"masters: m\nmonitors: [m]\nmonitoring: {{alerts: {{mail: {mail}}}}}\n")
     assert settings["monitoring.alerts.mail.from"].value == "alerts@example.com"
 
 
