@@ -1,11 +1,14 @@
-"""The requests that carry out a release, and those that roll it back.
+"""Sends the requests to Marathon that carry out a release, and those that roll it back.
 
-All apps go into one deployment, which Marathon accepts or refuses as a whole and orders by their dependencies. Each
-pod needs its own, so a plan with dependencies on or of pods has several waves.
+A release is the set of changes to apps, pods and groups that `app apply` or `app run` has planned. `release.py` drives
+it. All apps go into one deployment, which Marathon accepts or refuses as a whole, and orders by their dependencies.
+Each pod needs a deployment of its own. So if a dependency involves a pod, the release is sent in several "waves", one
+after the other.
 
-Cancelling a deployment is the best way back, because the old instances that still run are kept. It also destroys what
-the deployment created. So whatever has persistent volumes is first created without instances: cancelling then suspends
-it, even if someone else cancels. That definition is marked, so that the next release resumes the app.
+The best way to roll back is to cancel a deployment, because that keeps the old instances that still run. But cancelling
+also destroys whatever the deployment created. A new app or pod with persistent volumes is therefore first created with
+zero instances. Cancelling then only suspends it, even if someone else cancels. That first definition has a label, which
+tells the next release to resume the app.
 """
 
 from __future__ import annotations
@@ -31,36 +34,49 @@ from mesosctl.support.polling import retry
 from mesosctl.transport import TransportError
 
 LEADER_SECONDS = 60.0
-"""How long a rollback waits for a Marathon that answers."""
+"""How long a rollback waits for Marathon to respond again, for example while it elects a leader."""
 
 Answer = TypeVar("Answer")
 Sent = tuple[Deployment, Sequence[SpecChange]]
+"""A deployment that has been started, and the changes that it carries out."""
 
 
 class ReleaseRequests:
-    """Every method raises any refusal of Marathon; `has_changed` then says whether there is something to roll back."""
+    """Sends the requests of one release, and remembers them so that they can be rolled back.
+
+    If Marathon refuses a request, the method raises that error. `has_changed` then says whether there is anything to
+    roll back. `creates_only` is for `app run`, which must not overwrite an existing app.
+    """
 
     def __init__(self, marathon: MarathonClient, plan: ReleasePlan, *, force: bool, creates_only: bool) -> None:
         self._marathon = marathon
         self._plan = plan
         self._force = force
         self._creates_only = creates_only
+
         self._groups: list[GroupChange] = []
         self._prepared: set[str] = set()
-        """Those that were created without instances."""
+        """The ids of the apps and pods that `prepare` has created with zero instances."""
         self._with_data: set[str] = set()
-        """Those that may have been given restored data."""
+        """The ids of the apps and pods whose volumes may have received restored data. A rollback must not destroy
+        them.
+        """
         self.sent: list[Sent] = []
         self.results: dict[str, RollbackResult] = {}
+        """What the rollback has done with each app or pod, by id."""
         self.undoing: list[Deployment] = []
-        """The deployments of the rollback."""
+        """The deployments that the rollback has started."""
 
     @property
     def has_changed(self) -> bool:
         return bool(self._groups or self._prepared or self.sent)
 
     def prepare(self) -> None:
-        """Change the groups, and create whatever has volumes without instances. Restored data get their volumes."""
+        """Do what must precede the deployments.
+
+        This sets the dependencies of groups, and creates new apps and pods that have volumes with zero instances. Where
+        data from `volume restore` are waiting for an app, it reserves the app's volumes on those agents.
+        """
         for group in self._plan.groups:
             self._marathon.set_dependencies(group.id, group.after, force=self._force)
             self._groups.append(group)
@@ -76,10 +92,13 @@ class ReleaseRequests:
                 trashed_data.reserve(self._marathon, change, hostnames)
 
     def send(self, changes: Sequence[SpecChange]) -> Iterator[Sent]:
-        """Begin the deployments of one wave."""
+        """Start the deployments of one wave, one for all its apps and one for each pod, and yield each when it is
+        sent.
+        """
         if apps := [change for change in changes if not specs.is_pod(change.after)]:
             self.sent.append((self._send_apps(apps), apps))
             yield self.sent[-1]
+
         for change in changes:
             if specs.is_pod(change.after):
                 is_new = change.kind is ChangeKind.CREATE and change.id not in self._prepared
@@ -88,13 +107,19 @@ class ReleaseRequests:
                 yield self.sent[-1]
 
     def roll_back(self) -> None:
-        """Send what undoes the changes, and set `results` and `undoing`. It looks first, so it may be repeated."""
+        """Send the requests that undo the release, and record them in `results` and `undoing`.
+
+        It skips what is already undone, so it can be called again after a failure.
+        """
+        # Cancel the deployments, the latest first. Where that is impossible, undo their changes one by one.
         for deployment, changes in reversed(self.sent):
             is_begun = any(change.id in self.results for change in changes)
             if is_begun or not self._cancel(deployment, changes):
                 for change in changes:
                     if change.id not in self.results:
                         self.results[change.id] = self._undo(change, deployment)
+
+        # Clean up what `prepare` has created, if no deployment was sent for it.
         for change in self._plan.released:
             if change.id not in self._prepared or change.id in self.results:
                 continue
@@ -104,19 +129,25 @@ class ReleaseRequests:
                 with suppress(NotFound):
                     self.undoing.append(specs.destroy(self._marathon, change.after, force=True))
                 self.results[change.id] = RollbackResult.DESTROYED
+
+        # Restore the dependencies of the groups.
         for group in reversed(self._groups):
             if group.after != (group.before or ()):
                 with suppress(NotFound):
+                    # This raises NotFound if the group no longer exists, so that the next request does not create it
+                    # again.
                     self._marathon.group(group.id)
                     self._marathon.set_dependencies(group.id, group.before or ())
 
     def _send_apps(self, apps: Sequence[SpecChange]) -> Deployment:
+        """Send all apps of a wave in one request, and return its deployment."""
         is_single_new_app = self._creates_only and len(apps) == 1 and apps[0].id not in self._prepared
         if is_single_new_app:  # unlike a PUT, this fails if someone has just created it
             return self._marathon.create(apps[0].after, force=self._force)
         return self._marathon.replace_apps([change.after for change in apps], force=self._force)
 
     def _create_suspended(self, change: SpecChange) -> None:
+        """Create an app or pod with zero instances, and wait until that deployment has finished."""
         create = self._marathon.create_pod if specs.is_pod(change.after) else self._marathon.create
         deployment = create(specs.suspended_by_rollback(change.after))
         self._prepared.add(change.id)
@@ -124,13 +155,17 @@ class ReleaseRequests:
             pass
 
     def _cancel(self, deployment: Deployment, changes: Sequence[SpecChange]) -> bool:
-        """Returns False if the deployment has ended, or must not be undone as a whole."""
+        """Cancel a deployment, record the result for each of its changes, and return True.
+
+        Returns False if the deployment has already finished, or if cancelling it would give up persistent volumes.
+        """
         results = {change.id: _intended_result(change) for change in changes}
         would_be_destroyed = (
             id for id in results if results[id] is RollbackResult.SUSPENDED and id not in self._prepared
         )
         if RollbackResult.KEPT in results.values() or any(would_be_destroyed):
             return False
+
         try:
             self.undoing.append(self._marathon.cancel(deployment.id))
         except NotFound:
@@ -139,16 +174,23 @@ class ReleaseRequests:
         return True
 
     def _undo(self, change: SpecChange, deployment: Deployment) -> RollbackResult:
+        """Undo the change to one app or pod with a request of its own, and return what became of it.
+
+        If someone else has changed or destroyed it since `deployment`, it is left alone, and the result is SUPERSEDED.
+        """
         result = _intended_result(change)
         try:
             present = specs.current(self._marathon, change.id)
         except NotFound:
             return result if result is RollbackResult.DESTROYED else RollbackResult.SUPERSEDED
+
         earlier = specs.definition_of(change.before) if change.before else specs.suspended_by_rollback(change.after)
         earlier = keeping_volumes(self._marathon, earlier, present)
+
         if present.get("version") != deployment.version and differences(change.after, present, whole=True):
             is_back = result is not RollbackResult.DESTROYED and _is_back(present, earlier)
             return result if is_back else RollbackResult.SUPERSEDED
+
         if result is RollbackResult.DESTROYED:
             self.undoing.append(specs.destroy(self._marathon, present, force=True))
         elif result is not RollbackResult.KEPT:
@@ -157,22 +199,29 @@ class ReleaseRequests:
 
 
 def patiently(request: Callable[[], Answer]) -> Answer:
-    """Repeat a part of a rollback while Marathon elects a leader. Raises MesosctlError."""
+    """Call `request`, a step of a rollback, and retry while Marathon is unreachable or is electing a leader.
+
+    Raises MesosctlError if it still fails after `LEADER_SECONDS`.
+    """
     return retry(request, on=(TransportError, Unavailable), timeout=LEADER_SECONDS, interval=1.0)
 
 
 def is_uncertain(error: MesosctlError) -> bool:
-    """Whether Marathon may have made a change although the request failed."""
+    """Return whether Marathon may have made the change although the request failed with this error."""
     return isinstance(error, TransportError | Unavailable)
 
 
 def _is_back(present: Spec, earlier: Spec) -> bool:
-    """An earlier release of Marathon keeps volumes without labelling them."""
+    """Return whether the present definition equals the earlier one.
+
+    The label that lists kept volumes is ignored, because older versions of Marathon keep volumes without setting it.
+    """
     present, earlier = specs.without_labels(present, KEPT_VOLUMES), specs.without_labels(earlier, KEPT_VOLUMES)
     return not differences(earlier, present, whole=True)
 
 
 def _intended_result(change: SpecChange) -> RollbackResult:
+    """Return what a rollback should do with an app or pod, so that it never gives up persistent volumes."""
     has_volumes = specs.has_volumes(change.after)
     if change.kind is ChangeKind.CREATE:
         return RollbackResult.SUSPENDED if has_volumes else RollbackResult.DESTROYED

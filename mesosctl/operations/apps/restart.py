@@ -1,4 +1,8 @@
-"""`app restart`: new instances of the same definition, with the present values of its secrets."""
+"""Implements `mesosctl app restart`, which replaces the instances of an app or pod without changing its definition.
+
+The new instances get the current values of the app's secrets. If they do not work, the restart is rolled back, and so
+is a changed secret that may be the cause (see `secret_undo.py`).
+"""
 
 from __future__ import annotations
 
@@ -36,25 +40,32 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class RestartPlan(AppsPlan):
+    """The plan of a restart, with what is needed to judge it and to roll it back."""
+
     secret_undo: SecretUndo = SecretUndo()
+    """The secrets that have changed since the running instances started."""
     known_unserved: tuple[str, ...] = ()
-    """The app, if it already has a URL that is not served. That is not the restart's fault."""
+    """The app's id if one of its URLs was not served even before the restart. That does not count as a failure."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class RestartApp(MarathonOperation[RestartPlan, AppEvent, AppsOutcome]):
+    """The operation that restarts the app or pod `name`, waits for it, and rolls back a failure if `rolls_back`."""
+
     name: str
     options: WaitOptions
     rolls_back: bool = True
     force: bool = False
 
     def plan(self, connection: ClusterConnection) -> RestartPlan:
+        """Find the app or pod and its changed secrets, and ask Marathon whether it would accept the restart."""
         marathon, shown = connection.marathon, find(connection, self.name)
         plan = RestartPlan(
             changes=(SpecChange(id=shown.id, kind=ChangeKind.RESTART, before=shown.spec),),
             secret_undo=SecretUndo.plan(marathon, [shown.id] if shown.spec.get("secrets") else []),
             known_unserved=(shown.id,) if has_unservable_labels(specs.state_of(marathon, shown)) else (),
         )
+
         if shown.kind == "pod":
             requests = Change(pods=(specs.restarted_pod(shown.spec),), force=self.force)
         else:
@@ -62,15 +73,20 @@ class RestartApp(MarathonOperation[RestartPlan, AppEvent, AppsOutcome]):
         return admitted(plan, connection, requests, command="app restart")
 
     def apply(self, plan: RestartPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
+        """Restart the app or pod, and wait until its new instances work. If they fail, roll back and raise the
+        error.
+        """
         (change,) = plan.changes
         tracker = DeploymentTracker(connection, emit, self.options, known_unserved=plan.known_unserved)
         tracker.ports.note_open([change.id])
         deployment = specs.restart(connection.marathon, change.before, force=self.force)
         has_instances = specs.instances_of(change.before) > 0
+
         try:
             title = f"restart {change.id}"
             tracker.follow_release(change.before, deployment, title, Reached.RESTARTED, starts_new_code=has_instances)
         except DeploymentError as error:
+            # If another deployment has replaced ours, a rollback would undo someone else's change.
             if isinstance(error, DeploymentReplaced) or not self.rolls_back:
                 raise
             raise _undone(plan, tracker, deployment, error) from None
@@ -80,7 +96,12 @@ class RestartApp(MarathonOperation[RestartPlan, AppEvent, AppsOutcome]):
 def _undone(
     plan: RestartPlan, tracker: DeploymentTracker, restart: Deployment, cause: DeploymentError
 ) -> MesosctlError:
-    """Undo a restart as far as possible. Returns the error that ends the command."""
+    """Undo a failed restart as far as possible, and return the error with which the command should exit.
+
+    Changed secrets get their previous values only if a new instance has run, since they cannot be the cause otherwise.
+    The deployment is then cancelled, or the app is restarted again. The error reports both `cause` and the result of
+    the rollback.
+    """
     (change,), connection = plan.changes, tracker.connection
     secrets: tuple[SecretRollback, ...] = ()
     try:
@@ -88,16 +109,19 @@ def _undone(
             secrets = patiently(lambda: plan.secret_undo.apply(connection.marathon))
         else:
             secrets = plan.secret_undo.kept()
+
         undoing = patiently(lambda: _undo(connection.marathon, change, restart, secrets))
         tracker.emit(RollbackBegan(results={change.id: RollbackResult.RESTORED} if undoing else {}, secrets=secrets))
         if undoing:
-            # The instances crashed with the new value, so the ones with the previous value have to prove themselves.
+            # If secrets have changed, the instances must also keep running for a while. That shows that the crashes
+            # have stopped.
             goal = WaitGoal(steady=tracker.options.stable if secrets else 0.0)
             judgement = tracker.judgement({change.id: change.before})
             tracker.watch([change.id], [undoing], f"roll back {change.id}", goal, judgement=judgement)
     except MesosctlError as error:
         tracker.emit(RollbackEnded(is_complete=False))
         return incomplete_rollback(connection, cause, error, [secret.text for secret in secrets])
+
     if undoing:
         is_complete = all(secret.fate in (SecretFate.RESTORED, SecretFate.KEPT) for secret in secrets)
         tracker.emit(RollbackEnded(is_complete=is_complete, reports=tracker.rolled_back_states()))
@@ -109,7 +133,10 @@ def _undone(
 
 
 def _has_run(app: AppState | None) -> bool:
-    """Whether a new instance's program has started. One that was not placed, or lacked its image, saw no secret."""
+    """Return whether the program of a new instance has started.
+
+    An instance that was never placed, or whose image was missing, has not seen any secret.
+    """
     if app is None or app.diagnosis is None:
         return False
     failing = app.diagnosis.failing
@@ -120,7 +147,11 @@ def _has_run(app: AppState | None) -> bool:
 def _undo(
     marathon: MarathonClient, change: SpecChange, restart: Deployment, secrets: Sequence[SecretRollback]
 ) -> Deployment | None:
-    """Cancelling keeps the previous instances that still run. Afterwards only a restored secret is worth new ones."""
+    """Cancel the restart's deployment, which keeps the previous instances that still run.
+
+    If the deployment has already finished, restart the app again, but only if a secret has been rolled back. Returns
+    the deployment that undoes the restart, or None if there is nothing to do.
+    """
     with suppress(NotFound):
         return marathon.cancel(restart.id)
     if not any(secret.fate is SecretFate.RESTORED for secret in secrets):

@@ -1,4 +1,7 @@
-"""Waits after a restore until the apps run again, and says which of them find no place."""
+"""Waits until the apps run again after a cluster has been restored from a backup, and reports those that do not.
+
+This is the last step of `mesosctl restore` (`operations/recovery/restore.py`).
+"""
 
 from __future__ import annotations
 
@@ -15,11 +18,17 @@ from mesosctl.support.text import SHOWN, plural
 from mesosctl.transport import TransportError
 
 APPS_SECONDS = 600
-"""How long the apps may take to run again: their images may have to be pulled."""
+"""How long the apps may take to run again. It is generous because their images may have to be pulled."""
 DECLINED_SECONDS = 60
-"""How long to wait once Marathon declines every offer for the rest. Agents may still be registering."""
+"""How long to keep waiting without progress when Marathon declines every offer for the missing tasks.
+
+It is not zero, because more agents may still be registering.
+"""
 SETTLED_SECONDS = 5
-"""How long all tasks must run: a Marathon that has just started has not asked the master yet."""
+"""How long the number of running tasks must stay the same.
+
+A Marathon that has just started has not yet asked the master whether its tasks really run.
+"""
 
 
 def await_tasks(
@@ -31,14 +40,18 @@ def await_tasks(
     *,
     drained: Mapping[str, Sequence[str]] | None = None,
 ) -> None:
-    """Return once each app has as many running tasks as `wanted`. Raises MesosctlError if some do not come.
+    """Poll Marathon until each app has its expected number of running tasks, and report the progress through `tell`.
 
-    `drained` has, by app, the host of each instance whose agent is drained. One that finds no other place is left out.
+    `expected` has that number by app id. `drained` lists, by app id, the host of each instance whose agent is drained.
+    If such an instance cannot be placed elsewhere, it is reported but not waited for.
+
+    Raises MesosctlError if tasks are still missing after `APPS_SECONDS`, or sooner if no offer suits them.
     """
     drained = drained or {}
     total, runs = sum(wanted.values()), -1
     begin = changed = clock()
     behind: list[AppState] = []
+
     while True:
         with suppress(TransportError, Unavailable):
             apps = look(marathon, wanted)
@@ -50,14 +63,17 @@ def await_tasks(
                 if count <= len(drained.get(id, ())) and _has_no_place(apps[id])
             }
             behind = [apps[id] for id in missing if id not in excused]
+
             if now != runs:
                 runs, changed = now, clock()
                 tell(f"{runs} of {plural(total, 'task')} running" if total else "no tasks to wait for")
+
             if runs + sum(excused.values()) == total and clock() - changed >= SETTLED_SECONDS:
                 for id in excused:
                     for host in sorted(set(drained[id])):
                         tell(f"{id} waits for {host}, which is drained. To start it: mesosctl undrain {host}")
                 return
+
         is_declined = bool(behind) and all(map(_is_declined, behind))
         if clock() - begin > APPS_SECONDS or (is_declined and clock() - changed > DECLINED_SECONDS):
             lines = [f"  {app.id}: {app.waiting or app.failure or app.summary}" for app in behind[:SHOWN]]
@@ -69,14 +85,21 @@ def await_tasks(
 
 
 def _is_declined(app: AppState) -> bool:
+    """Return whether Marathon is declining offers for the app, and none of its tasks is being started."""
     return bool(app.waiting and app.waiting.reasons and not app.staged)
 
 
 def _has_no_place(app: AppState) -> bool:
-    """If all agents are drained, there are no offers to decline."""
+    """Return whether no agent can run the app's missing tasks.
+
+    Either Marathon declines the offers, or it gets none at all, as happens when all agents are drained.
+    """
     return _is_declined(app) or bool(app.waiting and not app.waiting.offers and not app.waiting.delay)
 
 
 def _running(app: AppState) -> int:
-    """Tasks of a previous configuration count too: the backup may be from the middle of a deployment."""
+    """Return how many of the app's tasks are running.
+
+    Tasks of a previous configuration count too, because the backup may have been made in the middle of a deployment.
+    """
     return sum(instance.state == "TASK_RUNNING" for instance in app.instances)

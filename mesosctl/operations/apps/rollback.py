@@ -1,4 +1,8 @@
-"""`app rollback` and `app cancel`: the ways back, to an earlier version and out of a deployment."""
+"""Implements `mesosctl app rollback` and `mesosctl app cancel`.
+
+A rollback deploys an earlier version of an app or pod from Marathon's history. Cancelling stops a deployment that is in
+progress, and normally undoes it. Each operation has a `plan`, which only reads, and an `apply`.
+"""
 
 from __future__ import annotations
 
@@ -28,22 +32,34 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class AppRollbackPlan(AppsPlan):
+    """The plan to return one app or pod to `version`."""
+
     version: str
     cancels: str | None = None
-    """The deployment whose cancellation is this rollback. That keeps the old instances which still run."""
+    """The id of a deployment in progress, if cancelling it achieves this rollback.
+
+    Cancelling is better than a new deployment, because it keeps the old instances that still run.
+    """
     force: bool = False
 
 
 @dataclass(frozen=True, kw_only=True)
 class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
+    """The operation that returns the app or pod `name` to an earlier version."""
+
     name: str
     to: str | None = None
-    """A version, or a part of it. Default: the previous one."""
+    """The version to return to, or a part of its name. The default is the previous version."""
     options: WaitOptions
     force: bool = False
     accepted: Sequence[str] = ()
+    """The codes of the probable mistakes that the user has accepted with `--accept`."""
 
     def plan(self, connection: ClusterConnection) -> AppRollbackPlan:
+        """Choose the version, decide how to return to it, and ask Marathon whether it would accept that.
+
+        Persistent volumes that have been added or enlarged since that version are kept, with a warning.
+        """
         present = find(connection, self.name)
         past = VersionHistory(connection.marathon, present)
         version = past.named(self.to) if self.to else past.previous()
@@ -53,7 +69,9 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
         change = compared(present.spec, restored, whole=True, kind=ChangeKind.ROLLBACK)
         if change.kind is ChangeKind.NONE:
             return AppRollbackPlan(pending=False, changes=(change,), version=version, warnings=kept)
-        # A deployment of this app alone is replaced even without --force: it is what the rollback undoes.
+
+        # A running deployment of only this app is replaced even without --force, because it is what the rollback
+        # undoes.
         running = deployments.in_progress(connection.marathon, [change.id])
         own = next((deployment for deployment in running if deployment.affected == (change.id,)), None)
         plan = AppRollbackPlan(
@@ -63,17 +81,24 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
             force=self.force or own is not None,
             warnings=("that version has had failures; see its history", *kept) if version in past.failed else kept,
         )
+
         requests = change_of([change.after], force=plan.force)
-        accepted = (*self.accepted, Code.UNKNOWN_VOLUME) if kept else self.accepted  # nothing mounts an added one
+        # The earlier version does not mount a volume that was added later. That is not the user's mistake.
+        accepted = (*self.accepted, Code.UNKNOWN_VOLUME) if kept else self.accepted
         return admitted(plan, connection, requests, command="app rollback", accepted=accepted)
 
     def apply(self, plan: AppRollbackPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
+        """Send the rollback and wait until the earlier version works. Raises MesosctlError if that version fails
+        too.
+        """
         if not plan.pending:
             return ()
+
         (change,) = plan.changes
         tracker = DeploymentTracker(connection, emit, self.options, known_unserved=known_unserved(plan.verdict))
         deployment = _send(connection.marathon, plan)
         has_instances = specs.instances_of(change.after) > 0
+
         try:
             title = f"roll back {change.id}"
             tracker.follow_release(change.after, deployment, title, Reached.ROLLED_BACK, starts_new_code=has_instances)
@@ -84,13 +109,20 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
 
 
 def _is_undone_by_cancelling(own: DeploymentAnswer, past: VersionHistory, change: SpecChange, version: str) -> bool:
+    """Return whether cancelling the running deployment `own` would lead exactly to `version`.
+
+    That requires that the deployment produced the latest version, that `version` is the one before it, that the
+    deployment created nothing, and that the number of instances stays the same.
+    """
     keeps_instances = specs.instances_of(past.definition(version)) == specs.instances_of(change.before)
     return past.names[:2] == [own.version, version] and not own.created and keeps_instances
 
 
 def _send(marathon: MarathonClient, plan: AppRollbackPlan) -> Deployment:
+    """Cancel the running deployment if the plan says so, or else send the earlier definition. Return the deployment."""
     if plan.cancels:
-        with suppress(NotFound):  # it has just ended
+        # If the deployment has finished since the plan was made, fall back to an update.
+        with suppress(NotFound):
             return marathon.cancel(plan.cancels)
     (change,) = plan.changes
     return specs.update(marathon, change.before, change.after, force=plan.force, whole=True)
@@ -98,27 +130,37 @@ def _send(marathon: MarathonClient, plan: AppRollbackPlan) -> Deployment:
 
 @frozen(kw_only=True)
 class CancelPlan(AppsPlan):
+    """The plan to cancel a deployment."""
+
     id: str
-    """The app or pod that was named."""
+    """The id that the user gave: that of an app, a pod or a deployment."""
     deployment: str | None = None
-    """None if it is not being deployed."""
+    """The id of the deployment, or None if the app or pod is not being deployed."""
     keeps: bool = False
+    """Whether the deployment is only stopped, and not undone."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class CancelDeployment(MarathonOperation[CancelPlan, AppEvent, AppsOutcome]):
+    """The operation that stops a deployment in progress and, unless `keeps` is set, undoes its changes."""
+
     name: str
     """The id of a deployment, or of an app or a pod in it."""
     keeps: bool = False
-    """Whether definitions and instances stay as they are."""
+    """Whether to leave the definitions and instances as they are now, instead of undoing the deployment."""
     options: WaitOptions
 
     def plan(self, connection: ClusterConnection) -> CancelPlan:
+        """Find the deployment, and work out what cancelling it does to each of its apps and pods.
+
+        The user must confirm if something would be destroyed, or if the deployment includes more than the named app.
+        """
         deployment = deployments.named(connection.marathon, self.name)
         if not deployment:
             return CancelPlan(pending=False, id=find(connection, self.name).id)
         if not self.keeps:
             deployments.refuse_release_of_volumes(connection.marathon, deployment)
+
         changes = tuple(SpecChange(id=id, kind=self._effect(deployment, id)) for id in deployment.affected)
         destroys = any(change.kind is ChangeKind.DESTROY for change in changes)
         affects_others = self.name != deployment.id and len(changes) > 1
@@ -128,11 +170,13 @@ class CancelDeployment(MarathonOperation[CancelPlan, AppEvent, AppsOutcome]):
         )
 
     def apply(self, plan: CancelPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
+        """Cancel the deployment, and wait until its apps and pods are rolled back or destroyed."""
         if not plan.deployment:
             return ()
         if plan.keeps:
             connection.marathon.abandon(plan.deployment)
             return ()
+
         restored = [change.id for change in plan.of_kind(ChangeKind.ROLLBACK)]
         destroyed = [change.id for change in plan.of_kind(ChangeKind.DESTROY)]
         tracker = DeploymentTracker(connection, emit, self.options, asked_for_none=restored)
@@ -144,6 +188,7 @@ class CancelDeployment(MarathonOperation[CancelPlan, AppEvent, AppsOutcome]):
         return tracker.outcome
 
     def _effect(self, deployment: DeploymentAnswer, id: str) -> ChangeKind:
+        """Return what cancelling the deployment does to the app or pod with this id."""
         if self.keeps:
             return ChangeKind.CANCEL
         return ChangeKind.DESTROY if id in deployment.created else ChangeKind.ROLLBACK

@@ -1,4 +1,8 @@
-"""`app run`: creates apps, pods and groups, and refuses to change existing ones."""
+"""Implements `mesosctl app run`, which creates apps, pods and groups, and refuses to change existing ones.
+
+Running the same definition again is harmless: what already exists and matches is only waited for. The planning and the
+deployment are shared with `app apply` (`release_plan.py` and `release.py`).
+"""
 
 from __future__ import annotations
 
@@ -20,21 +24,26 @@ from mesosctl.operations.apps.release_plan import DesiredTree, ReleasePlan, comp
 from mesosctl.operations.apps.tracking import WaitOptions
 
 _ARGUMENTS = {"standard input": "-", "the command line": "KEY=VALUE"}
-"""What to type instead of a source that is not a file."""
+"""For definitions that did not come from a file, the argument to show in a suggested command."""
 
 
 def definitions_to_run(
     files: Sequence[str], *, id: str | None, instances: int | None, cmd: str | None, image: str | None, port: int | None
 ) -> list[Definition]:
-    """The definitions that the arguments of `app run` stand for. Raises UsageError."""
+    """Return the definitions for `app run`: those in `files`, or one that is built from `--cmd` and `--image`.
+
+    `--id`, `--instances` and `--port` are applied to the result. Raises UsageError if the options do not fit together.
+    """
     if bool(files) == bool(cmd or image):
         raise UsageError("pass either files, or --cmd or --image", fix="see: mesosctl example")
     if port and not image:
         fix = "add portMappings to the definition" if files else "let the command listen on $PORT0, which is free"
         raise UsageError("--port works only with --image", fix=fix)
+
     given = [definition for file in files for definition in read(file)] or [of_command(cmd, image)]
     if len(given) > 1 and (id is not None or instances is not None):
         raise UsageError("--id and --instances work with a single app, but there are several")
+
     first, *others = (named(definition, id) for definition in given)
     if instances is not None and first.is_group:
         raise UsageError("--instances works with an app, but this is a group")
@@ -44,39 +53,53 @@ def definitions_to_run(
 
 @dataclass(frozen=True, kw_only=True)
 class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
+    """The operation that creates whatever is missing of `definitions`. A failed deployment is not rolled back."""
+
     definitions: Sequence[Definition]
     options: WaitOptions
     force: bool = False
     accepted: Sequence[str] = ()
+    """The codes of the probable mistakes that the user has accepted with `--accept`."""
     container_port: int | None = None
-    """The value of `--port`. The release fails if nothing listens there."""
+    """The value of `--port`. The command fails if the app does not listen on this port."""
 
     def plan(self, connection: ClusterConnection) -> ReleasePlan:
+        """Compare the definitions with what Marathon has, and plan to create what is missing.
+
+        The plan contains a refusal if something already exists with a different definition.
+        """
         tree = DesiredTree(connection.marathon, self.definitions)
         changes = {
             id: _comparison(tree.present[id], member) if id in tree.present else creation(member)
             for id, member in tree.specs.items()
         }
+
         refusals = (_refusal(connection, tree, changes, definition) for definition in self.definitions)
         plan = ReleasePlan(
             changes=tuple(changes.values()),
             groups=tuple(group for group in tree.group_changes() if group.before is None),
             refusal=next(filter(None, refusals), None),
         )
+
         created = plan.of_kind(ChangeKind.CREATE)
         plan = completed(
             plan, tree, connection, command="app run", force=self.force, accepted=self.accepted, judged=created
         )
+
+        # Marathon was not asked about definitions that already match, so add the warnings about their ineffective
+        # fields.
         matching = [change.after for change in plan.of_kind(ChangeKind.NONE)]
         return replace(plan, verdict=with_lost_fields_of(matching, plan.verdict))
 
     def apply(self, plan: ReleasePlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
+        """Deploy the new apps and pods, and then also wait for those that already existed."""
         title = f"run {', '.join(definition.id for definition in self.definitions)}"
         release = AppsRelease(
             plan, connection, emit, self.options, title=title, force=self.force, rolls_back=False, creates_only=True
         )
         if self.container_port:
             release.tracker.ports.demand(self.definitions[0].id, self.container_port)
+
         release.deploy()
         if self.options.wait:
             release.await_unchanged(Reached.RUNNING, reports_all=True)
@@ -84,7 +107,7 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
 
 
 def _comparison(present: Definition, member: Definition) -> SpecChange:
-    """Fields that the definition omits do not count."""
+    """Return how the definition `member` differs from the existing app or pod. Fields that it omits are ignored."""
     change = compared(present.body, member.body, whole=False)
     return replace(change, asks_for_none=specs.stated_instances(member.body) == 0)
 
@@ -92,6 +115,7 @@ def _comparison(present: Definition, member: Definition) -> SpecChange:
 def _refusal(
     connection: ClusterConnection, tree: DesiredTree, changes: dict[str, SpecChange], definition: Definition
 ) -> RefusedError | None:
+    """Return the error for a definition that conflicts with what already exists, or None if it does not."""
     lines = list(_conflicts(tree, changes, definition))
     if not lines:
         return None
@@ -102,10 +126,12 @@ def _refusal(
 
 
 def _conflicts(tree: DesiredTree, changes: dict[str, SpecChange], definition: Definition) -> Iterator[str]:
-    """How what exists differs from a definition, a line each."""
-    # The root always exists, and gets what it lacks. So does any group for its pods, which Marathon creates one by one.
+    """Yield a line for each difference between a definition and the apps, pods or groups that already exist."""
+    # A missing app in an existing group is a conflict, except in the root group, which always exists. A missing pod
+    # never is, because Marathon creates pods one by one.
     must_be_complete = definition.id != "/" and definition.id in tree.present
     groups = {group.id: group for group in tree.group_changes()}
+
     for member in definition.members:
         if member.is_group:
             group = groups.get(member.id)

@@ -1,8 +1,10 @@
-"""Rolls back the changed secrets that are to blame for a failed release.
+"""Rolls back a changed secret when it is the likely cause of a failed release of apps or pods.
 
-A definition only names its secrets. Returning to the previous definition is therefore not enough: every task that
-starts from then on would still get the value that has just failed. But the previous value may have been revoked or
-leaked. So it returns only if the new one was the release's only change, as in a restart, and a task has run with it.
+An app's definition refers to its secrets only by name. Returning to the previous definition is therefore not enough:
+every task that starts later would still get the value that has just failed.
+
+On the other hand, the previous value may have been revoked or leaked. So callers restore it only if the new value was
+the release's only change, as in `app restart`, and a task has run with it.
 """
 
 from __future__ import annotations
@@ -19,26 +21,32 @@ from mesosctl.support.frozen import frozen
 
 
 class SecretFate(StrEnum):
+    """What a rollback has done with a changed secret."""
+
     RESTORED = "restored"
+    """The secret has its previous value again."""
     KEPT = "kept"
-    """The release may have failed for another reason."""
+    """The new value stays, because the release may have failed for another reason."""
     SHARED = "shared"
-    """An app outside the release already runs with the new value, and might not work with the previous one."""
+    """The new value stays, because an app outside the release runs with it and might not work with the previous one."""
     SUPERSEDED = "superseded"
-    """Someone has set or removed it since."""
+    """The secret is left alone, because someone has set or removed it in the meantime."""
 
 
 @frozen(kw_only=True)
 class SecretRollback:
+    """The result of a rollback for one secret."""
+
     name: str
     fate: SecretFate
     apps: tuple[str, ...]
     """The apps and pods of the release that had the previous value."""
     others: tuple[str, ...] = ()
-    """Those outside the release that run with the new value."""
+    """The apps and pods outside the release that run with the new value."""
 
     @property
     def text(self) -> str:
+        """The sentence that reports this result to the user."""
         match self.fate:
             case SecretFate.RESTORED:
                 return f"the secret {self.name} is rolled back to its previous value"
@@ -58,33 +66,43 @@ class SecretRollback:
 
 @frozen(kw_only=True)
 class SecretUndo:
+    """Remembers which secrets a release changes for its apps, so that they can be rolled back if it fails."""
+
     ids: frozenset[str] = frozenset()
     """The apps and pods that get new instances."""
     secrets: tuple[SecretStatus, ...] = ()
-    """The secrets whose previous value one of them had when the release began."""
+    """The secrets whose previous value was still used by one of these apps or pods when the release began."""
 
     @classmethod
     def plan(cls, marathon: MarathonClient, ids: Collection[str]) -> SecretUndo:
-        """Call it before the release, while the tasks that show which value has worked are still there."""
+        """Find the secrets whose previous value is still used by the apps and pods `ids`.
+
+        Call this before the release, while the old tasks still exist. They show which value has worked.
+        """
         released = frozenset(ids)
         secrets = visible_secrets(marathon) if released else ()
         return cls(ids=released, secrets=tuple(secret for secret in secrets if _on_previous_value(secret, released)))
 
     def kept(self) -> tuple[SecretRollback, ...]:
-        """The result if the secrets are left as they are."""
+        """Return the result KEPT for each secret, without changing any."""
         return tuple(
             SecretRollback(name=secret.name, fate=SecretFate.KEPT, apps=_on_previous_value(secret, self.ids))
             for secret in self.secrets
         )
 
     def apply(self, marathon: MarathonClient) -> tuple[SecretRollback, ...]:
-        """Call it before anything is launched again. It may be repeated. Raises MesosctlError."""
+        """Restore the previous value of each secret where that is safe, and return the results.
+
+        Call this before any task is launched again. It is safe to repeat. Raises MesosctlError.
+        """
         return tuple(self._roll_back(SecretClient(marathon), secret) for secret in self.secrets)
 
     def _roll_back(self, client: SecretClient, secret: SecretStatus) -> SecretRollback:
+        """Restore one secret, unless an app outside the release uses its new value or someone else has changed it."""
         apps = _on_previous_value(secret, self.ids)
         if others := tuple(id for id in secret.up_to_date if id not in self.ids):
             return SecretRollback(name=secret.name, fate=SecretFate.SHARED, apps=apps, others=others)
+
         try:
             client.roll_back(secret)
         except (Exists, NotFound):
@@ -93,4 +111,5 @@ class SecretUndo:
 
 
 def _on_previous_value(secret: SecretStatus, ids: Collection[str]) -> tuple[str, ...]:
+    """Return those of the apps and pods `ids` that are running with the secret's previous value."""
     return tuple(id for id in secret.previous.running if id in ids) if secret.previous else ()

@@ -1,4 +1,8 @@
-"""Sets, rolls back and removes secrets. Each plan refuses what Marathon would refuse."""
+"""Implements the `mesosctl secret` commands that set, roll back and remove a secret.
+
+A secret is a value that Marathon stores and passes to the apps that refer to it by name. Each operation has a `plan`,
+which only reads, and an `apply`. The plan already refuses what Marathon would refuse, so a dry run reports it too.
+"""
 
 from __future__ import annotations
 
@@ -14,24 +18,30 @@ from mesosctl.shared.marathon_model.answers.secrets import PreviousValue, Secret
 from mesosctl.support.frozen import frozen
 
 NoEvents = Callable[[Never], None]
+"""The type of the `emit` callback for an operation that emits no events."""
 
 
 @frozen(kw_only=True)
 class SetSecretPlan(MarathonPlan):
     replaced: SecretStatus | None
+    """The existing secret of that name, or None if it is new."""
 
 
 @frozen(kw_only=True)
 class StoredSecret:
+    """The result of setting a secret: its new status, and whether it was created, updated or unchanged."""
+
     secret: SecretStatus
     change: Literal["create", "update", "none"]
 
 
 @frozen(kw_only=True)
 class SetSecret(MarathonOperation[SetSecretPlan, Never, StoredSecret]):
+    """The operation that creates a secret or gives it a new value."""
+
     name: str
     value: Callable[[], bytes]
-    """Called last, so that a user is prompted only for a value that can be stored."""
+    """Returns the value. It is called after all checks, so that the user is not prompted for a value in vain."""
     force: bool = False
 
     def plan(self, connection: ClusterConnection) -> SetSecretPlan:
@@ -55,6 +65,8 @@ class SecretRollbackPlan(MarathonPlan):
 
 @frozen(kw_only=True)
 class RollBackSecret(MarathonOperation[SecretRollbackPlan, Never, SecretStatus]):
+    """The operation that gives a secret its previous value again."""
+
     name: str
 
     def plan(self, connection: ClusterConnection) -> SecretRollbackPlan:
@@ -75,6 +87,8 @@ class SecretRemovalPlan(MarathonPlan):
 
 @frozen(kw_only=True)
 class RemoveSecret(MarathonOperation[SecretRemovalPlan, Never, SecretStatus]):
+    """The operation that deletes a secret. Without `force`, it refuses if an app or pod still refers to the secret."""
+
     name: str
     force: bool = False
 
@@ -94,6 +108,7 @@ class RemoveSecret(MarathonOperation[SecretRemovalPlan, Never, SecretStatus]):
 
 
 def _existing(connection: ClusterConnection, name: str) -> SecretStatus:
+    """Return the status of a secret. Raises NotFound if it does not exist, or if this user may not use it."""
     secret = SecretClient(connection.marathon).secrets().get(name)
     if secret is None:
         fix = f"see: {connection.command('list', 'secret')}"

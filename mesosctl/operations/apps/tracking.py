@@ -1,4 +1,9 @@
-"""Follows the deployments of an operation, and reports how its apps have ended up."""
+"""Waits for the Marathon deployments that an `app` command has started, and reports the state of its apps.
+
+Nothing is printed here. The tracker polls Marathon, and emits events that the CLI renders. A "snapshot" is the state of
+the apps at one poll. A "release" is a deployment that starts new code or configuration. It is checked by a `Judgement`,
+which recognizes a failure, such as a crash loop, long before the timeout.
+"""
 
 from __future__ import annotations
 
@@ -34,18 +39,25 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class WaitOptions:
+    """Whether and for how long a command waits for its deployment. All times are in seconds."""
+
     wait: bool = True
     timeout: float = 600.0
     patience: float = PATIENCE
-    """See `Judgement`."""
+    """How long an instance may stay unplaced, unhealthy or unreachable at its URL before the release has failed."""
     stable: float = 5.0
-    """Seconds that the new instances of a release must keep running."""
+    """How long the new instances of a release must keep running before it counts as successful."""
 
 
 class DeploymentTracker:
-    """`known_unserved`: see `Judgement`. `asked_for_none`: the apps that are meant to have no instances.
+    """Follows the deployments of one command, and collects a report for each of its apps and pods.
 
-    `lost_fields`: what the definitions ask for without effect. `risks`: warnings to repeat in the result.
+    The optional arguments refine the judgement and the reports:
+
+    - `known_unserved`: the apps with a URL that is known not to be served, which is therefore not a failure.
+    - `asked_for_none`: the apps that are meant to have zero instances, and need no hint that they are suspended.
+    - `lost_fields`: findings about fields of the definitions that have no effect.
+    - `risks`: warnings from the plan that are repeated in the final report.
     """
 
     def __init__(
@@ -68,11 +80,13 @@ class DeploymentTracker:
         self._risks = risks
         self._reports: list[AppReport] = []
         self.ports = RequiredPorts(connection.marathon)
+        """The ports that must accept connections after a release."""
         self.last = Snapshot({})
-        """The latest state that Marathon has shown."""
+        """The latest snapshot of the apps."""
 
     @property
     def outcome(self) -> AppsOutcome:
+        """The reports that have been emitted so far."""
         return tuple(self._reports)
 
     def follow(
@@ -84,10 +98,16 @@ class DeploymentTracker:
         *,
         without: Collection[str] = (),
     ) -> None:
-        """Wait for a change that starts no new code, for as long as the timeout allows. Raises DeploymentError."""
+        """Wait for a change that starts no new code, such as scaling or destroying, and then report on the apps.
+
+        Unlike `follow_release`, this does not give up early when instances fail. `reached` is the state that the apps
+        should end up in, and `without` has the ids of tasks that must have been replaced. Raises DeploymentError, for
+        example after the timeout.
+        """
         title = self._announce(ids, deployment, title)
         if not self.options.wait:
             return
+
         goal = WaitGoal(gone=reached is Reached.DESTROYED, without=without)
         try:
             self.watch(ids, [deployment] if deployment else [], title, goal, explains_crashes=not goal.gone)
@@ -100,11 +120,16 @@ class DeploymentTracker:
     def follow_release(
         self, definition: Spec, deployment: Deployment, title: str, reached: Reached, *, starts_new_code: bool = True
     ) -> None:
-        """Wait until the release of one app or pod works. Raises DeploymentError as soon as it has failed."""
+        """Wait until the release of one app or pod works, and then report on it.
+
+        With `starts_new_code`, its instances must also keep running for `options.stable` seconds. Raises
+        DeploymentError as soon as the release has failed.
+        """
         ids = [definition["id"]]
         title = self._announce(ids, deployment, title)
         if not self.options.wait:
             return
+
         try:
             self.judge(
                 {ids[0]: definition}, [deployment], title, steady=self.options.stable if starts_new_code else 0.0
@@ -117,9 +142,10 @@ class DeploymentTracker:
     def judge(
         self, definitions: Mapping[str, Spec], deployments: Sequence[Deployment], title: str, *, steady: float = 0.0
     ) -> None:
-        """Wait until these apps and pods run, are healthy and are served, and have stayed so for `steady` seconds.
+        """Wait until these apps and pods run, are healthy, are served at their URLs, and stay so for `steady` seconds.
 
-        Every release is judged here. Raises DeploymentError, after it has emitted the reason.
+        The success of every release is decided here. On a failure, this emits the reason and then raises
+        DeploymentError.
         """
         judgement = Judgement(
             definitions, self.options.patience, known_unserved=self._known_unserved, awaited_ports=self.ports.awaited
@@ -134,7 +160,10 @@ class DeploymentTracker:
             raise
 
     def judgement(self, definitions: Mapping[str, Spec]) -> Judgement:
-        """Judges definitions that ran before, as in a rollback. A closed port is not held against them."""
+        """Return a `Judgement` that does not treat a closed port as a failure.
+
+        It is for definitions that have run before, as in a rollback.
+        """
         return Judgement(definitions, self.options.patience, known_unserved=self._known_unserved)
 
     def watch(
@@ -147,9 +176,14 @@ class DeploymentTracker:
         judgement: Judgement | None = None,
         explains_crashes: bool = False,
     ) -> None:
-        """Emit snapshots until the goal is reached. Raises DeploymentError."""
+        """Poll Marathon and emit each snapshot until the goal is reached. Raises DeploymentError.
+
+        A `judgement` checks each snapshot, and ends the wait early if the release has failed. With `explains_crashes`,
+        the output of a crashed task is emitted once for each app.
+        """
         explained: set[str] = set()
         succeeded = False
+
         self.emit(WatchBegan(title=title, ids=tuple(ids)))
         try:
             for snapshot in snapshots(self.connection.marathon, ids, deployments, goal, timeout=self.options.timeout):
@@ -164,7 +198,7 @@ class DeploymentTracker:
             self.emit(WatchEnded(succeeded=succeeded))
 
     def report(self, ids: Sequence[str], reached: Reached) -> None:
-        """Emit how these apps are doing, and how to reach them."""
+        """Emit a report on each of these apps, with its state and how to reach it, and add the report to `outcome`."""
         for id in ids:
             report = AppReport(id=id, reached=reached)
             if app := self.last.apps.get(id):
@@ -181,13 +215,14 @@ class DeploymentTracker:
             self.emit(report)
 
     def rolled_back_states(self) -> tuple[AppReport, ...]:
-        """The apps of the latest snapshot, after a rollback."""
+        """Return a report on each app in the latest snapshot, marked as rolled back."""
         return tuple(
             AppReport(id=id, reached=Reached.ROLLED_BACK, state=app, addresses=self._addresses(app))
             for id, app in self.last.apps.items()
         )
 
     def _addresses(self, app: AppState) -> tuple[str, ...]:
+        """Return the addresses at which the user can reach the app, or none if it does not use its ports."""
         if self.ports.has_only_unused(app.id):
             return ()
         return tuple(map(self.connection.reachable, app.addresses))
@@ -196,6 +231,7 @@ class DeploymentTracker:
         return [AppWarning(code=risk.code, message=risk.message, fix=risk.fix) for risk in self._risks if risk.id == id]
 
     def _doubts(self, app: AppState) -> Iterator[str]:
+        """Yield the reasons why an app may not do what the user expects, although its deployment has succeeded."""
         if app.crash_loop and (crashes := self.last.crashes(app)):
             yield f"it is running at the moment, but {crashes}; see: {self.connection.command(f'logs {app.id}')}"
         for lost in self._lost_fields:
@@ -205,7 +241,10 @@ class DeploymentTracker:
             yield f"it is suspended; to start it, run: {self.connection.command(f'scale {app.id} 1')}"
 
     def _announce(self, ids: Sequence[str], deployment: Deployment | None, title: str) -> str:
-        """Returns the title with the deployment's id."""
+        """Emit that a deployment was sent, and return `title` with the deployment's id appended.
+
+        If the command does not wait, also emit that the deployment is left running.
+        """
         if deployment:
             self.emit(DeploymentSent(deployment=deployment.id, ids=tuple(ids)))
             title = f"{title}, deployment {deployment.id}"
@@ -214,10 +253,12 @@ class DeploymentTracker:
         return title
 
     def _advise_after_interrupt(self, deployment: Deployment, cancellable: Sequence[str]) -> None:
+        """Tell the user after Ctrl-C that the deployment continues, and how to cancel it."""
         undo = f"; to roll it back: {self.connection.command(f'cancel {cancellable[0]}')}" if cancellable else ""
         self.emit(Advice(text=f"the deployment {deployment.id} continues{undo}"))
 
     def _explain(self, error: DeploymentError) -> None:
+        """Emit why a release has failed, and the output of the tasks that may show the cause."""
         if not isinstance(error, ReleaseFailed):
             self.emit(ReleaseHasFailed(text=error.what))
             self._emit_crash_output()
@@ -227,7 +268,7 @@ class DeploymentTracker:
             self.emit(CrashOutput(id=error.id, excerpt=self.connection.logs().excerpt(error.id, error.instance)))
 
     def _emit_crash_output(self, skipped: Collection[str] = ()) -> set[str]:
-        """Returns the apps that had any."""
+        """Emit the output of a failed task for each app that is not in `skipped`, and return the ids of those apps."""
         crashed = set()
         for id, app in self.last.apps.items():
             if id not in skipped and (failure := self.last.failure(app)):

@@ -1,7 +1,12 @@
-"""Takes a new app or pod to the data that `volume restore` has left for it, and notices others in the agents' trash.
+"""Makes sure that a new app or pod starts on the agents where `volume restore` has left data for it.
 
-Marathon does not know where restored data wait. So the app is created without instances, and gets its volumes on those
-agents before it is scaled up. A constraint would do that too, but would also keep the volumes from ever moving.
+When a persistent volume is destroyed, its agent moves the data to a trash. `volume restore` puts a "claim" on such an
+entry: the app's next volume on that disk will start with the entry's data. Until then, the data are "waiting". The plan
+of a release uses this module to find waiting data, and to warn about entries that nobody has restored.
+
+Marathon does not know where data are waiting. So the app is created with zero instances, and its volumes are reserved
+on those agents before it is scaled up. A placement constraint would have the same effect, but would also keep the
+volumes from ever moving.
 """
 
 from __future__ import annotations
@@ -27,28 +32,45 @@ from mesosctl.tasks.common import agent_hostname
 from mesosctl.transport import server_time
 
 WAITING_DATA = "waiting-data"
+"""The code of the findings in this module. The user can override them with `--accept waiting-data`."""
 RESERVE_SECONDS = 45.0
-"""How long an agent may take to create the volumes. Less than the lease of a hold, which is not renewed."""
+"""How long an agent may take to create the volumes.
+
+Marathon holds the new instance stopped meanwhile. That hold has a lease which is not renewed, so this must be shorter.
+"""
 _REASON = "the return of restored data"
+"""The reason under which Marathon holds a new instance stopped until its volumes exist."""
 
 
 @dataclass(frozen=True, slots=True)
 class TrashedData:
-    """The agents' trash, as far as it matters to the apps and pods that are about to be created."""
+    """The contents of the agents' trash, together with the apps and pods with volumes that a release will start."""
 
     created: Sequence[SpecChange] = ()
+    """The new apps and pods that have persistent volumes."""
     entries: Sequence[StoredVolume] = ()
+    """The entries in the trash of all agents."""
     hostnames: Mapping[str, str] = field(default_factory=dict)
-    """The names under which the agents register, by their hosts."""
+    """The hostname under which each agent registers with the master, by the host's name in the inventory."""
     resumed: Sequence[SpecChange] = ()
-    """An interrupted release may have created them, and not given them their volumes yet."""
+    """The suspended apps and pods that the release resumes. An interrupted release may have left them without
+    volumes.
+    """
     can_place: bool = True
-    """False if Marathon cannot create volumes on a given agent, or if the operator does not insist on the data."""
+    """Whether volumes are reserved where data are waiting.
+
+    False if Marathon cannot create volumes on a given agent, or if the user has accepted `waiting-data`.
+    """
 
     @classmethod
     def ask(
         cls, connection: ClusterConnection, changes: Sequence[SpecChange], accepted: Collection[str] = ()
     ) -> TrashedData:
+        """Ask the agents for their trash, if these changes create or resume an app or pod with volumes.
+
+        Otherwise, or without an inventory that lists the agents, the result is empty. `accepted` has the codes that the
+        user has given to `--accept`.
+        """
         with_volumes = [change for change in changes if specs.has_volumes(change.after)]
         created = [change for change in with_volumes if change.kind is ChangeKind.CREATE]
         resumed = [change for change in with_volumes if change.resumes]
@@ -67,13 +89,20 @@ class TrashedData:
         )
 
     def places(self) -> dict[str, list[str]]:
-        """The agents on which apps and pods must get their volumes, because they might otherwise miss their data."""
+        """Return, by app or pod id, the hostnames of the agents on which its volumes must be reserved.
+
+        Only those apps and pods are listed that could otherwise start on an agent without their data.
+        """
         if not self.can_place:
             return {}
         straying = (change for change in (*self.created, *self.resumed) if self._may_stray(change))
         return {change.id: hostnames for change in straying if (hostnames := self._within_reach(change))}
 
     def mistakes(self) -> Iterator[Finding]:
+        """Yield a finding for each new app or pod that might start without the data that are waiting for it.
+
+        Either it has no volume of the right name, or it may start on another agent and that cannot be prevented here.
+        """
         places = self.places()
         for change in self.created:
             waiting = self._waiting_for(change.id)
@@ -92,7 +121,11 @@ class TrashedData:
                 )
 
     def warnings(self, suggest: Callable[[str, str], str]) -> Iterator[str]:
-        """Whoever has restored one entry has chosen, and needs no reminder of the others."""
+        """Yield a warning for each unclaimed trash entry of a new app, which will start with an empty volume instead.
+
+        If the user has restored one of an app's entries, the others are not mentioned. `suggest` formats a mesosctl
+        command for the message.
+        """
         unrestored = {change.id for change in self.created if not self._waiting_for(change.id)}
         for entry in sorted(self.entries, key=lambda entry: entry.since or 0, reverse=True):
             if entry.app in unrestored and not entry.claim:
@@ -103,26 +136,32 @@ class TrashedData:
                 )
 
     def _waiting_for(self, id: str) -> list[StoredVolume]:
+        """Return the trash entries that have been restored for the app or pod with this id."""
         return [entry for entry in self.entries if entry.claim.startswith(id_prefix(id))]
 
     def _with_data(self, change: SpecChange) -> list[str]:
         return sorted({self.hostnames[entry.host] for entry in self._waiting_for(change.id)})
 
     def _within_reach(self, change: SpecChange) -> list[str]:
+        """Return the hostnames of the agents that have data for the app, and that its constraints allow."""
         return allowed_hostnames(change.after, self._with_data(change))
 
     def _may_stray(self, change: SpecChange) -> bool:
-        """Whether data wait for it, and its constraints allow an agent without any."""
+        """Return whether data are waiting for the app, and its constraints also allow an agent that has none of
+        them.
+        """
         with_data = set(self._with_data(change))
         return bool(with_data and set(allowed_hostnames(change.after, self.hostnames.values())) - with_data)
 
 
 def reserve(marathon: MarathonClient, change: SpecChange, hostnames: Sequence[str]) -> None:
-    """Give a suspended app or pod an instance on each of these agents, as far as it needs further ones.
+    """Give a suspended app or pod a stopped instance with volumes on each of these agents.
 
-    The agents put the waiting data into the new volumes. Raises MesosctlError.
+    Agents that already have one are skipped, and no more instances are added than the app needs. The agents move the
+    waiting data into the new volumes. Raises MesosctlError.
     """
     residents = Residents(marathon, RESERVE_SECONDS)
+    # Release any holds that an interrupted release has left behind.
     for resident in residents.list():
         if (resident.app, resident.held_for) == (change.id, _REASON):  # left by an interrupted release
             residents.release(resident.id, _REASON)
@@ -134,6 +173,7 @@ def reserve(marathon: MarathonClient, change: SpecChange, hostnames: Sequence[st
 
 
 def _reserve_on(residents: Residents, id: str, hostname: str) -> None:
+    """Add a stopped instance of an app on one agent, and wait until its volumes exist there."""
     what = f"{id} cannot get a volume on {hostname}, where restored data are waiting for it"
     try:
         added = residents.add(id, _REASON, host=hostname)
@@ -146,12 +186,17 @@ def _reserve_on(residents: Residents, id: str, hostname: str) -> None:
         fix = "see that this agent is up, has room and meets the app's constraints (mesosctl nodes), and run this again"
         raise MesosctlError(what, fix=fix) from None
     finally:
-        with suppress(MesosctlError):  # the lease will end it
+        # If this request fails, the hold still ends when its lease expires.
+        with suppress(MesosctlError):
             residents.release(added.id, _REASON)
 
 
 def _under_other_names(change: SpecChange, waiting: Sequence[StoredVolume]) -> Iterator[Finding]:
-    """Data wait for a volume's name. One that was moved to another path has a name that its file no longer gives."""
+    """Yield a finding for each restored entry that is waiting for a volume name which the definition does not have.
+
+    This can happen when a volume was moved to another path. It kept its original name, but the definition's file now
+    yields a different one.
+    """
     for entry in waiting:
         name = entry.claim.removeprefix(id_prefix(change.id)).rpartition("#")[0]
         names = volume_names(change.after)
@@ -166,6 +211,7 @@ def _under_other_names(change: SpecChange, waiting: Sequence[StoredVolume]) -> I
 
 
 def _for_first_start(hostnames: Sequence[str]) -> str:
+    """Return advice on how to pin an app to these agents for its first start."""
     operator = "IS" if len(hostnames) == 1 else "LIKE"
     constraint = f'["hostname", "{operator}", "{"|".join(hostnames)}"]'
     return f"add the constraint {constraint}, and remove it once the app has started, or its volume can never move"

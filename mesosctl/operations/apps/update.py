@@ -1,4 +1,8 @@
-"""`app update` and `app scale`: each changes some fields of one app or pod."""
+"""Implements `mesosctl app update` and `mesosctl app scale`, which change some fields of one app or pod.
+
+Each operation has a `plan`, which only reads and asks Marathon whether it would accept the change, and an `apply`,
+which sends the change and waits for its deployment.
+"""
 
 from __future__ import annotations
 
@@ -28,27 +32,37 @@ class UpdatePlan(AppsPlan):
 
 @dataclass(frozen=True, kw_only=True)
 class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
+    """The operation that changes the app or pod `name`, with values from a file or from the command line."""
+
     name: str
     arguments: Sequence[str]
-    """At most one file, and any number of `KEY=VALUE` and `KEY-`."""
+    """At most one file, and any number of `KEY=VALUE` to set a field and `KEY-` to remove one."""
     replaces: bool = False
+    """Whether the file replaces the whole definition (`--replace`), instead of changing only the fields that it has."""
     options: WaitOptions
     force: bool = False
     accepted: Sequence[str] = ()
+    """The codes of the probable mistakes that the user has accepted with `--accept`."""
 
     def plan(self, connection: ClusterConnection) -> UpdatePlan:
+        """Compute the definition to send, compare it with the present one, and ask Marathon whether it would accept
+        it.
+        """
         file = self._file()
         present = find(connection, self.name).spec
         desired = changed(present, file, list(filter(is_assignment, self.arguments)))
         asks_for_none = specs.stated_instances({"containers": [], **desired} if specs.is_pod(present) else desired) == 0
-        # A pod can only be replaced, and only a whole definition can leave out a field.
+
+        # Marathon has no partial update for pods. Removing a field (a value of None) also needs the whole definition.
         needs_whole = specs.is_pod(present) or None in desired.values()
         if needs_whole and not self.replaces:
             desired = completed(present, desired)
         whole = self.replaces or needs_whole
         desired = {**desired, "id": present["id"]}
+
         change = replace(compared(present, desired, whole=whole), asks_for_none=asks_for_none)
         plan = UpdatePlan(pending=change.kind is not ChangeKind.NONE, changes=(change,), whole=whole)
+
         requests = change_of([desired], force=self.force, partial=not whole)
         sources = {change.id: file} if file else {}
         plan = admitted(plan, connection, requests, command="app update", accepted=self.accepted, sources=sources)
@@ -56,6 +70,7 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
         return plan
 
     def apply(self, plan: UpdatePlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
+        """Send the change, and wait until the app or pod works. A change that fails is not rolled back."""
         (change,) = plan.changes
         tracker = DeploymentTracker(
             connection,
@@ -66,8 +81,10 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
             lost_fields=lost_fields(plan.verdict, plan.accepted),
             risks=data_risks(plan.verdict),
         )
+
         tracker.ports.note_open([change.id])
         deployment = specs.update(connection.marathon, change.before, change.after, force=self.force, whole=plan.whole)
+
         definition = change.after if plan.whole else {**change.before, **change.after}
         starts_new_code = bool(set(change.fields) - {"instances", "scaling"}) and specs.instances_of(definition) > 0
         try:
@@ -79,6 +96,9 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
         return tracker.outcome
 
     def _file(self) -> str | None:
+        """Return the file among the arguments, or None. Raises UsageError for several, or for `--replace` without
+        one.
+        """
         files = [argument for argument in self.arguments if not is_assignment(argument)]
         if len(files) > 1:
             raise UsageError("only one file can be given")
@@ -89,6 +109,8 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
 
 @dataclass(frozen=True, kw_only=True)
 class ScaleApp(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
+    """The operation that sets the number of instances of the app or pod `name`. Zero suspends it."""
+
     name: str
     instances: int
     options: WaitOptions

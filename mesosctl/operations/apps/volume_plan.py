@@ -1,7 +1,12 @@
-"""The plan for the volumes of an agent that leaves: which instances move to where, and why the others cannot.
+"""Plans what happens to the persistent volumes on an agent that is about to leave the cluster.
 
-A volume is given up unasked only for a reason that no fault can bring about, and no waiting can end. Whatever else
-keeps it from moving, such as an agent that is down, drained or full, is a hindrance, and the host cannot leave yet.
+Marathon calls an instance with persistent volumes a "resident", and its volumes on one agent a "site". During a move,
+the site at the other end is its "spare". For each resident on the leaving agent, the plan has a move to another agent,
+a loss, or a hindrance. `operations/storage/volume_moves.py` carries the plan out.
+
+A loss means that the volumes are given up. Unless the operator asks for that, it is planned only for a permanent
+reason, which no outage can cause and no waiting can fix. Any other obstacle, such as an agent that is down, drained or
+full, is a hindrance: the host cannot leave until it is resolved.
 """
 
 from __future__ import annotations
@@ -22,30 +27,33 @@ from mesosctl.support.text import host_list
 
 
 class LossCause(StrEnum):
+    """Why the volumes of an instance are given up."""
+
     PINNED = "pinned"
-    """The app's constraints allow no other agent, so it will not start again either."""
+    """The app's constraints allow no other agent, so the instance will not start again either."""
     NO_ROOM = "no-room"
     """The inventory has no other agent, or none that would be large enough even if it were empty."""
     UNSUPPORTED = "unsupported"
+    """This Marathon cannot move volumes."""
     REQUESTED = "requested"
     """The operator has said that the host is lost, or that its volumes are to be deleted."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class VolumeMove:
-    """An instance that leaves with its volumes."""
+    """The planned move of one instance, with its volumes, to another agent."""
 
     app: str
     instance: str
     volumes: tuple[str, ...]
-    """Their persistence ids on the agent that leaves."""
+    """The persistence ids of the volumes on the agent that leaves."""
     to: str
     """The hostname of the agent that is tried first."""
     alternatives: tuple[str, ...] = ()
-    """Those of other agents that have room, the best first."""
+    """The hostnames of other agents that have room, the best first."""
     is_suspended: bool = False
     is_copied: bool = False
-    """An interrupted run has already switched it to the copy."""
+    """Whether an interrupted run has already copied the volumes, and switched the instance to the copy."""
     keeps_hostname: bool = False
 
 
@@ -70,6 +78,8 @@ class Hindrance:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class VolumePlan:
+    """The fate of each instance that has volumes on the leaving agent."""
+
     moves: tuple[VolumeMove, ...] = ()
     losses: tuple[VolumeLoss, ...] = ()
     hindrances: tuple[Hindrance, ...] = ()
@@ -90,7 +100,7 @@ class VolumePlan:
         return {volume for move in self.moves for volume in move.volumes}
 
     def check_against(self, confirmed: VolumePlan, host: str, fix: str) -> None:
-        """Raise MesosctlError if this plan gives up volumes that the one which the operator confirmed did not."""
+        """Raise MesosctlError if this plan gives up more volumes than the one that the operator has confirmed."""
         if more := sorted(self._losses_by_app() - confirmed._losses_by_app()):
             what = f"the plan has changed: the volumes of {', '.join(more)} cannot move either; nothing was deleted"
             raise MesosctlError(what, where=host, fix=fix)
@@ -108,7 +118,9 @@ def is_usable(agent: Agent) -> bool:
 
 
 def giving_up(residents: Sequence[Resident], hostnames: Collection[str]) -> VolumePlan:
-    """The plan that moves nothing."""
+    """Return a plan that gives up all volumes on the agent with these hostnames, because the operator has asked for
+    it.
+    """
     losses = (
         VolumeLoss(app=resident.app, instance=resident.id, cause=LossCause.REQUESTED)
         for resident in select_bound_to(residents, hostnames)
@@ -117,7 +129,10 @@ def giving_up(residents: Sequence[Resident], hostnames: Collection[str]) -> Volu
 
 
 def without_support(workloads: Mapping[str, AppState], hostnames: Collection[str], reason: str) -> VolumePlan:
-    """The plan for a Marathon that cannot move volumes. It lists stopped instances among the tasks."""
+    """Return the plan for a Marathon that cannot move volumes: all those on the leaving agent are lost.
+
+    Such a Marathon includes stopped instances in its lists of tasks, so they are covered too.
+    """
     losses = (
         VolumeLoss(app=workload.id, instance=instance.task, cause=LossCause.UNSUPPORTED, reason=reason)
         for workload in workloads.values()
@@ -128,10 +143,14 @@ def without_support(workloads: Mapping[str, AppState], hostnames: Collection[str
 
 
 class VolumePlanner:
-    """Places instances as Marathon would, as far as the master's totals tell: ports and kinds of disks do not count.
+    """Chooses a new agent for each instance that has volumes on the leaving agent.
 
-    `hostnames` are those of the agent that leaves. Of the other `agents`, the one named `preferred` is filled first.
-    `absent` are the hostnames of the inventory's agents that are not registered.
+    It imitates Marathon's placement, using the resource totals that the master reports. Ports and kinds of disks are
+    ignored.
+
+    `workloads` has the apps and pods by id. `hostnames` are the names of the leaving agent. Among the other `agents`,
+    the one named `preferred` is filled first. `absent` has the hostnames of the inventory's agents that are not
+    registered with the master.
     """
 
     def __init__(
@@ -147,25 +166,30 @@ class VolumePlanner:
         self._workloads = workloads
         self._hostnames = hostnames
         self._preferred = preferred
+
         self._absent = [Agent(id="", hostname=name, endpoint="", deactivated=False, state="") for name in absent]
         self._agents = {agent.hostname: agent for agent in agents if agent.hostname not in hostnames}
         self._free = {hostname: dict(agent.free) for hostname, agent in self._agents.items() if is_usable(agent)}
+        """The free resources of each usable agent, by hostname. Every planned move is subtracted."""
         self._placed: dict[str, list[Agent]] = {}
-        """The other agents that each app has volumes on."""
+        """By app id, the other agents on which the app has volumes, or will have after the moves planned so far."""
+
         for resident in self._residents:
             self._count(resident.app, resident.site, is_idle=resident.stopped)
             self._count(resident.app, resident.spare, is_idle=True)
 
     def plan(self, present: Collection[str]) -> VolumePlan:
-        """`present` are the persistence ids of the volumes that the agent has."""
+        """Return the plan. `reported_volumes` has the persistence ids of the volumes that the leaving agent reports."""
         fates: list[VolumeMove | VolumeLoss | Hindrance] = []
         for resident in self._residents:
             if resident.site and is_on(resident.site, self._hostnames):
                 fates.append(self._fate(resident, resident.site, present))
             elif resident.move is MoveStage.SWITCHED and is_on(resident.spare, self._hostnames):
+                # An interrupted run has moved this instance, and only its old volumes are left on the leaving agent.
                 assert resident.site
                 assert resident.spare
                 fates.append(_move(resident, resident.spare, resident.site.host, is_copied=True))
+
         return VolumePlan(
             moves=tuple(fate for fate in fates if isinstance(fate, VolumeMove)),
             losses=tuple(fate for fate in fates if isinstance(fate, VolumeLoss)),
@@ -175,28 +199,43 @@ class VolumePlanner:
     def _fate(
         self, resident: Resident, site: VolumeSite, present: Collection[str]
     ) -> VolumeMove | VolumeLoss | Hindrance:
+        """Decide whether one instance on the leaving agent moves, loses its volumes, or cannot move yet.
+
+        A move goes to the best agent that the app's constraints allow and that has room. That room is then counted as
+        used.
+        """
         has_usable_spare = resident.move is MoveStage.RESERVED or resident.awaits_first_start
         if any(volume.id not in present for volume in site.volumes):
             fix = "`mesosctl doctor` says why; its disk may not be mounted"
             return self._loss(resident) or Hindrance(app=resident.app, reason="the agent does not report it", fix=fix)
+
+        # Continue a move for which volumes have already been reserved on a usable agent.
         if has_usable_spare and resident.spare and resident.spare.host in self._free:
             return _move(resident, site, resident.spare.host)
+
         workload = self._workloads[resident.app]
         needs = requirements.reservation(workload)
         with_room = [name for name in self._allowed_now(workload) if not lacking(needs, self._free[name])]
         if not with_room:
             return self._loss(resident) or self._hindrance(workload)
+
         chosen, *alternatives = sorted(with_room, key=self._rank)
         self._take(resident.app, chosen, needs)
         return replace(_move(resident, site, chosen), alternatives=tuple(alternatives))
 
     def _allowed_now(self, workload: AppState) -> list[str]:
+        """Return the usable agents that the app's constraints allow for one more instance, whether or not they have
+        room.
+        """
         usable = [self._agents[hostname] for hostname in self._free]
         allowed, _ = allowed_agents(workload, usable, self._placed.get(workload.id, ()))
         return [agent.hostname for agent in allowed]
 
     def _suitable(self, workload: AppState) -> list[Agent]:
-        """The agents that might take an instance if they were up and empty. Of an absent one only the name is known."""
+        """Return the agents that could run an instance if they were up and empty.
+
+        For an agent that is not registered, only the constraints on its hostname can be checked.
+        """
         registered, _ = allowed_agents(workload, list(self._agents.values()), ())
         absent = [agent for agent in self._absent if allowed_hostnames(workload.spec, [agent.hostname])]
         return [
@@ -205,10 +244,11 @@ class VolumePlanner:
         ]
 
     def _loss(self, resident: Resident) -> VolumeLoss | None:
-        """Why it could never move; None if it might."""
+        """Return a loss with its reason if no other agent could ever run the instance, or None if one might."""
         workload = self._workloads[resident.app]
         if self._suitable(workload):
             return None
+
         others = [*self._agents.values(), *self._absent]
         allowed, rules = allowed_agents(workload, others, ())
         if not others:
@@ -221,7 +261,9 @@ class VolumePlanner:
         return VolumeLoss(app=resident.app, instance=resident.id, cause=cause, reason=reason)
 
     def _hindrance(self, workload: AppState) -> Hindrance:
+        """Return why an instance cannot move now although a suitable agent exists, and what the operator can do."""
         unusable = [agent for agent in self._suitable(workload) if agent.hostname not in self._free]
+
         if drained := next((agent.hostname for agent in unusable if agent.deactivated), None):
             reason, fix = f"{drained}, which could take it, is drained", f"mesosctl undrain {drained}"
         elif unusable:
@@ -238,14 +280,20 @@ class VolumePlanner:
         return Hindrance(app=workload.id, reason=reason, fix=fix)
 
     def _rank(self, hostname: str) -> tuple[bool, float]:
+        """Return the sort key of an agent: the preferred one comes first, then those with the most free disk."""
         return hostname != self._preferred, -self._free[hostname].get("disk", 0)
 
     def _count(self, app: str, site: VolumeSite | None, *, is_idle: bool) -> None:
-        """The master counts what is reserved as free while no task uses it."""
+        """Record that an app already has volumes on another agent.
+
+        The master reports reserved resources as free while no task uses them, so those of an idle site are subtracted
+        here.
+        """
         if site and site.host in self._agents:
             self._take(app, site.host, requirements.reservation(self._workloads[app]) if is_idle else {})
 
     def _take(self, app: str, hostname: str, needs: Mapping[str, float]) -> None:
+        """Record that an app has an instance on this agent, and subtract `needs` from the agent's free resources."""
         self._placed.setdefault(app, []).append(self._agents[hostname])
         if (free := self._free.get(hostname)) is not None:
             for name, amount in needs.items():
