@@ -113,8 +113,8 @@ class ReleaseRequests:
         """
         # Cancel the deployments, the latest first. Where that is impossible, undo their changes one by one.
         for deployment, changes in reversed(self.sent):
-            is_begun = any(change.id in self.results for change in changes)
-            if is_begun or not self._cancel(deployment, changes):
+            is_partly_undone = any(change.id in self.results for change in changes)
+            if is_partly_undone or not self._cancel(deployment, changes):
                 for change in changes:
                     if change.id not in self.results:
                         self.results[change.id] = self._undo(change, deployment)
@@ -142,7 +142,8 @@ class ReleaseRequests:
     def _send_apps(self, apps: Sequence[SpecChange]) -> Deployment:
         """Send all apps of a wave in one request, and return its deployment."""
         is_single_new_app = self._creates_only and len(apps) == 1 and apps[0].id not in self._prepared
-        if is_single_new_app:  # unlike a PUT, this fails if someone has just created it
+        if is_single_new_app:
+            # Unlike a PUT, this request fails if someone else has just created the app.
             return self._marathon.create(apps[0].after, force=self._force)
         return self._marathon.replace_apps([change.after for change in apps], force=self._force)
 
@@ -160,10 +161,10 @@ class ReleaseRequests:
         Returns False if the deployment has already finished, or if cancelling it would give up persistent volumes.
         """
         results = {change.id: _intended_result(change) for change in changes}
-        would_be_destroyed = (
+        new_with_volumes = (
             id for id in results if results[id] is RollbackResult.SUSPENDED and id not in self._prepared
         )
-        if RollbackResult.KEPT in results.values() or any(would_be_destroyed):
+        if RollbackResult.KEPT in results.values() or any(new_with_volumes):
             return False
 
         try:
@@ -187,7 +188,9 @@ class ReleaseRequests:
         earlier = specs.definition_of(change.before) if change.before else specs.suspended_by_rollback(change.after)
         earlier = keeping_volumes(self._marathon, earlier, present)
 
-        if present.get("version") != deployment.version and differences(change.after, present, whole=True):
+        # Do not overwrite a later change. It may also be our own, from an earlier attempt at this rollback.
+        has_other_version = present.get("version") != deployment.version
+        if has_other_version and differences(change.after, present, whole=True):
             is_back = result is not RollbackResult.DESTROYED and _is_back(present, earlier)
             return result if is_back else RollbackResult.SUPERSEDED
 

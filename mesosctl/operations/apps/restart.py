@@ -59,17 +59,17 @@ class RestartApp(MarathonOperation[RestartPlan, AppEvent, AppsOutcome]):
 
     def plan(self, connection: ClusterConnection) -> RestartPlan:
         """Find the app or pod and its changed secrets, and ask Marathon whether it would accept the restart."""
-        marathon, shown = connection.marathon, find(connection, self.name)
+        marathon, target = connection.marathon, find(connection, self.name)
         plan = RestartPlan(
-            changes=(SpecChange(id=shown.id, kind=ChangeKind.RESTART, before=shown.spec),),
-            secret_undo=SecretUndo.plan(marathon, [shown.id] if shown.spec.get("secrets") else []),
-            known_unserved=(shown.id,) if has_unservable_labels(specs.state_of(marathon, shown)) else (),
+            changes=(SpecChange(id=target.id, kind=ChangeKind.RESTART, before=target.spec),),
+            secret_undo=SecretUndo.plan(marathon, [target.id] if target.spec.get("secrets") else []),
+            known_unserved=(target.id,) if has_unservable_labels(specs.state_of(marathon, target)) else (),
         )
 
-        if shown.kind == "pod":
-            requests = Change(pods=(specs.restarted_pod(shown.spec),), force=self.force)
+        if target.kind == "pod":
+            requests = Change(pods=(specs.restarted_pod(target.spec),), force=self.force)
         else:
-            requests = Change(restarts=(shown.id,), force=self.force)
+            requests = Change(restarts=(target.id,), force=self.force)
         return admitted(plan, connection, requests, command="app restart")
 
     def apply(self, plan: RestartPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:

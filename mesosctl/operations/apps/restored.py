@@ -33,7 +33,7 @@ A Marathon that has just started has not yet asked the master whether its tasks 
 
 def await_tasks(
     marathon: MarathonClient,
-    wanted: Mapping[str, int],
+    expected: Mapping[str, int],
     tell: Callable[[str], None],
     clock: Callable[[], float] = time.monotonic,
     sleep: Callable[[float], None] = time.sleep,
@@ -48,37 +48,42 @@ def await_tasks(
     Raises MesosctlError if tasks are still missing after `APPS_SECONDS`, or sooner if no offer suits them.
     """
     drained = drained or {}
-    total, runs = sum(wanted.values()), -1
-    begin = changed = clock()
-    behind: list[AppState] = []
+    total, running = sum(expected.values()), -1
+    started_at = changed_at = clock()
+    incomplete_apps: list[AppState] = []
 
     while True:
         with suppress(TransportError, Unavailable):
-            apps = look(marathon, wanted)
-            now = sum(min(wanted[id], _running(app)) for id, app in apps.items())
-            missing = {id: wanted[id] - _running(app) for id, app in apps.items() if _running(app) < wanted[id]}
-            excused = {
-                id: count
-                for id, count in missing.items()
-                if count <= len(drained.get(id, ())) and _has_no_place(apps[id])
-            }
-            behind = [apps[id] for id in missing if id not in excused]
+            apps = look(marathon, expected)
+            running_now = sum(min(expected[id], _running(app)) for id, app in apps.items())
 
-            if now != runs:
-                runs, changed = now, clock()
-                tell(f"{runs} of {plural(total, 'task')} running" if total else "no tasks to wait for")
+            # Missing tasks are excused if they can only wait for a drained agent.
+            excused: dict[str, int] = {}
+            incomplete_apps = []
+            for id, app in apps.items():
+                missing = expected[id] - _running(app)
+                if missing <= 0:
+                    continue
+                if missing <= len(drained.get(id, ())) and _has_no_place(app):
+                    excused[id] = missing
+                else:
+                    incomplete_apps.append(app)
 
-            if runs + sum(excused.values()) == total and clock() - changed >= SETTLED_SECONDS:
+            if running_now != running:
+                running, changed_at = running_now, clock()
+                tell(f"{running} of {plural(total, 'task')} running" if total else "no tasks to wait for")
+
+            if running + sum(excused.values()) == total and clock() - changed_at >= SETTLED_SECONDS:
                 for id in excused:
                     for host in sorted(set(drained[id])):
                         tell(f"{id} waits for {host}, which is drained. To start it: mesosctl undrain {host}")
                 return
 
-        is_declined = bool(behind) and all(map(_is_declined, behind))
-        if clock() - begin > APPS_SECONDS or (is_declined and clock() - changed > DECLINED_SECONDS):
-            lines = [f"  {app.id}: {app.waiting or app.failure or app.summary}" for app in behind[:SHOWN]]
+        is_declined = bool(incomplete_apps) and all(map(_is_declined, incomplete_apps))
+        if clock() - started_at > APPS_SECONDS or (is_declined and clock() - changed_at > DECLINED_SECONDS):
+            lines = [f"  {app.id}: {app.waiting or app.failure or app.summary}" for app in incomplete_apps[:SHOWN]]
             raise MesosctlError(
-                "\n".join([f"everything is restored, but only {max(runs, 0)} of {total} tasks are running", *lines]),
+                "\n".join([f"everything is restored, but only {max(running, 0)} of {total} tasks are running", *lines]),
                 fix="Marathon keeps trying. mesosctl app list shows the apps, and mesosctl app update changes one",
             )
         sleep(1)

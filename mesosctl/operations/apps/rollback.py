@@ -61,30 +61,34 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
         Persistent volumes that have been added or enlarged since that version are kept, with a warning.
         """
         present = find(connection, self.name)
-        past = VersionHistory(connection.marathon, present)
-        version = past.named(self.to) if self.to else past.previous()
-        earlier = past.restored(version)
+        history = VersionHistory(connection.marathon, present)
+        version = history.named(self.to) if self.to else history.previous()
+        earlier = history.restored(version)
         restored = keeping_volumes(connection.marathon, earlier, present.spec)
-        kept = tuple(describe_kept(earlier, restored))
+        kept_volume_warnings = tuple(describe_kept(earlier, restored))
         change = compared(present.spec, restored, whole=True, kind=ChangeKind.ROLLBACK)
         if change.kind is ChangeKind.NONE:
-            return AppRollbackPlan(pending=False, changes=(change,), version=version, warnings=kept)
+            return AppRollbackPlan(pending=False, changes=(change,), version=version, warnings=kept_volume_warnings)
 
         # A running deployment of only this app is replaced even without --force, because it is what the rollback
         # undoes.
         running = deployments.in_progress(connection.marathon, [change.id])
-        own = next((deployment for deployment in running if deployment.affected == (change.id,)), None)
+        own_deployment = next((deployment for deployment in running if deployment.affected == (change.id,)), None)
         plan = AppRollbackPlan(
             changes=(change,),
             version=version,
-            cancels=own.id if own and _is_undone_by_cancelling(own, past, change, version) else None,
-            force=self.force or own is not None,
-            warnings=("that version has had failures; see its history", *kept) if version in past.failed else kept,
+            cancels=own_deployment.id
+            if own_deployment and _is_undone_by_cancelling(own_deployment, history, change, version)
+            else None,
+            force=self.force or own_deployment is not None,
+            warnings=("that version has had failures; see its history", *kept_volume_warnings)
+            if version in history.failed
+            else kept_volume_warnings,
         )
 
         requests = change_of([change.after], force=plan.force)
         # The earlier version does not mount a volume that was added later. That is not the user's mistake.
-        accepted = (*self.accepted, Code.UNKNOWN_VOLUME) if kept else self.accepted
+        accepted = (*self.accepted, Code.UNKNOWN_VOLUME) if kept_volume_warnings else self.accepted
         return admitted(plan, connection, requests, command="app rollback", accepted=accepted)
 
     def apply(self, plan: AppRollbackPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
@@ -108,14 +112,14 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
         return tracker.outcome
 
 
-def _is_undone_by_cancelling(own: DeploymentAnswer, past: VersionHistory, change: SpecChange, version: str) -> bool:
+def _is_undone_by_cancelling(own: DeploymentAnswer, history: VersionHistory, change: SpecChange, version: str) -> bool:
     """Return whether cancelling the running deployment `own` would lead exactly to `version`.
 
     That requires that the deployment produced the latest version, that `version` is the one before it, that the
     deployment created nothing, and that the number of instances stays the same.
     """
-    keeps_instances = specs.instances_of(past.definition(version)) == specs.instances_of(change.before)
-    return past.names[:2] == [own.version, version] and not own.created and keeps_instances
+    keeps_instances = specs.instances_of(history.definition(version)) == specs.instances_of(change.before)
+    return history.names[:2] == [own.version, version] and not own.created and keeps_instances
 
 
 def _send(marathon: MarathonClient, plan: AppRollbackPlan) -> Deployment:

@@ -40,11 +40,11 @@ def definitions_to_run(
         fix = "add portMappings to the definition" if files else "let the command listen on $PORT0, which is free"
         raise UsageError("--port works only with --image", fix=fix)
 
-    given = [definition for file in files for definition in read(file)] or [of_command(cmd, image)]
-    if len(given) > 1 and (id is not None or instances is not None):
+    definitions = [definition for file in files for definition in read(file)] or [of_command(cmd, image)]
+    if len(definitions) > 1 and (id is not None or instances is not None):
         raise UsageError("--id and --instances work with a single app, but there are several")
 
-    first, *others = (named(definition, id) for definition in given)
+    first, *others = (named(definition, id) for definition in definitions)
     if instances is not None and first.is_group:
         raise UsageError("--instances works with an app, but this is a group")
     body = with_port(first.body, port) if port else first.body
@@ -135,8 +135,10 @@ def _conflicts(tree: DesiredTree, changes: dict[str, SpecChange], definition: De
     for member in definition.members:
         if member.is_group:
             group = groups.get(member.id)
-            if group and group.before is not None and not set(group.after) <= set(group.before):
-                yield f"the group {member.id} has other dependencies"
+            if group and group.before is not None:
+                adds_dependencies = not set(group.after) <= set(group.before)
+                if adds_dependencies:
+                    yield f"the group {member.id} has other dependencies"
         elif changes[member.id].kind is ChangeKind.CREATE:
             if must_be_complete and not member.is_pod:
                 yield f"there is no app {member.id}"

@@ -95,8 +95,12 @@ class TrashedData:
         """
         if not self.can_place:
             return {}
-        straying = (change for change in (*self.created, *self.resumed) if self._may_stray(change))
-        return {change.id: hostnames for change in straying if (hostnames := self._within_reach(change))}
+
+        hostnames_by_id: dict[str, list[str]] = {}
+        for change in (*self.created, *self.resumed):
+            if self._may_stray(change) and (hostnames := self._within_reach(change)):
+                hostnames_by_id[change.id] = hostnames
+        return hostnames_by_id
 
     def mistakes(self) -> Iterator[Finding]:
         """Yield a finding for each new app or pod that might start without the data that are waiting for it.
@@ -163,12 +167,14 @@ def reserve(marathon: MarathonClient, change: SpecChange, hostnames: Sequence[st
     residents = Residents(marathon, RESERVE_SECONDS)
     # Release any holds that an interrupted release has left behind.
     for resident in residents.list():
-        if (resident.app, resident.held_for) == (change.id, _REASON):  # left by an interrupted release
+        if (resident.app, resident.held_for) == (change.id, _REASON):
             residents.release(resident.id, _REASON)
 
-    present = [resident.site.host for resident in residents.list() if resident.app == change.id and resident.site]
-    missing = max(0, max(1, specs.instances_of(change.after)) - len(present))
-    for hostname in [name for name in hostnames if name not in present][:missing]:
+    hosts_with_instance = [
+        resident.site.host for resident in residents.list() if resident.app == change.id and resident.site
+    ]
+    missing_count = max(0, max(1, specs.instances_of(change.after)) - len(hosts_with_instance))
+    for hostname in [name for name in hostnames if name not in hosts_with_instance][:missing_count]:
         _reserve_on(residents, change.id, hostname)
 
 

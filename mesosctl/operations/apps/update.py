@@ -51,7 +51,8 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
         file = self._file()
         present = find(connection, self.name).spec
         desired = changed(present, file, list(filter(is_assignment, self.arguments)))
-        asks_for_none = specs.stated_instances({"containers": [], **desired} if specs.is_pod(present) else desired) == 0
+        desired_as_spec = {"containers": [], **desired} if specs.is_pod(present) else desired
+        asks_for_none = specs.stated_instances(desired_as_spec) == 0
 
         # Marathon has no partial update for pods. Removing a field (a value of None) also needs the whole definition.
         needs_whole = specs.is_pod(present) or None in desired.values()

@@ -101,8 +101,10 @@ class VolumePlan:
 
     def check_against(self, confirmed: VolumePlan, host: str, fix: str) -> None:
         """Raise MesosctlError if this plan gives up more volumes than the one that the operator has confirmed."""
-        if more := sorted(self._losses_by_app() - confirmed._losses_by_app()):
-            what = f"the plan has changed: the volumes of {', '.join(more)} cannot move either; nothing was deleted"
+        if new_losses := sorted(self._losses_by_app() - confirmed._losses_by_app()):
+            what = (
+                f"the plan has changed: the volumes of {', '.join(new_losses)} cannot move either; nothing was deleted"
+            )
             raise MesosctlError(what, where=host, fix=fix)
 
     def _losses_by_app(self) -> Counter[str]:
@@ -133,12 +135,12 @@ def without_support(workloads: Mapping[str, AppState], hostnames: Collection[str
 
     Such a Marathon includes stopped instances in its lists of tasks, so they are covered too.
     """
-    losses = (
-        VolumeLoss(app=workload.id, instance=instance.task, cause=LossCause.UNSUPPORTED, reason=reason)
-        for workload in workloads.values()
-        for instance in workload.placed
-        if workload.is_resident and instance.host in hostnames
-    )
+    losses: list[VolumeLoss] = []
+    for workload in workloads.values():
+        for instance in workload.placed:
+            if workload.is_resident and instance.host in hostnames:
+                loss = VolumeLoss(app=workload.id, instance=instance.task, cause=LossCause.UNSUPPORTED, reason=reason)
+                losses.append(loss)
     return VolumePlan(losses=tuple(losses))
 
 
@@ -178,12 +180,12 @@ class VolumePlanner:
             self._count(resident.app, resident.site, is_idle=resident.stopped)
             self._count(resident.app, resident.spare, is_idle=True)
 
-    def plan(self, present: Collection[str]) -> VolumePlan:
+    def plan(self, reported_volumes: Collection[str]) -> VolumePlan:
         """Return the plan. `reported_volumes` has the persistence ids of the volumes that the leaving agent reports."""
         fates: list[VolumeMove | VolumeLoss | Hindrance] = []
         for resident in self._residents:
             if resident.site and is_on(resident.site, self._hostnames):
-                fates.append(self._fate(resident, resident.site, present))
+                fates.append(self._fate(resident, resident.site, reported_volumes))
             elif resident.move is MoveStage.SWITCHED and is_on(resident.spare, self._hostnames):
                 # An interrupted run has moved this instance, and only its old volumes are left on the leaving agent.
                 assert resident.site
@@ -197,7 +199,7 @@ class VolumePlanner:
         )
 
     def _fate(
-        self, resident: Resident, site: VolumeSite, present: Collection[str]
+        self, resident: Resident, site: VolumeSite, reported_volumes: Collection[str]
     ) -> VolumeMove | VolumeLoss | Hindrance:
         """Decide whether one instance on the leaving agent moves, loses its volumes, or cannot move yet.
 
@@ -205,7 +207,7 @@ class VolumePlanner:
         used.
         """
         has_usable_spare = resident.move is MoveStage.RESERVED or resident.awaits_first_start
-        if any(volume.id not in present for volume in site.volumes):
+        if any(volume.id not in reported_volumes for volume in site.volumes):
             fix = "`mesosctl doctor` says why; its disk may not be mounted"
             return self._loss(resident) or Hindrance(app=resident.app, reason="the agent does not report it", fix=fix)
 
