@@ -1,6 +1,8 @@
-"""The parts of Marathon's answers that Apache's Marathon defines, and that only the toolkit reads.
+"""The structs into which mesosctl's clients decode the JSON responses ("answers") of Marathon's REST API.
 
-What our Marathon adds is in `marathon_model.answers`. Every field has a default, because releases differ.
+These are the parts that only the clients read, most of them defined by Apache Marathon. The structs that mesosctl's own
+Marathon shares with the clients are in `shared/marathon_model/answers`. Nearly every field has a default, because
+releases of Marathon differ in what they send.
 """
 
 from __future__ import annotations
@@ -17,13 +19,13 @@ from mesosctl.support.frozen import frozen
 Spec = dict[str, Any]
 """The definition of an app, a pod or a group. It stays JSON, so that the fields of later Marathons are kept."""
 Document = dict[str, Any]
-"""An answer that is only passed on, as `-o json` does. Nothing is decided by it."""
+"""The JSON of a response that is only passed on to the user, as with `-o json`. No decision depends on it."""
 
 Struct = TypeVar("Struct")
 
 
 def decoded(document: object, kind: type[Struct], server: str) -> Struct:
-    """Raises MarathonError if the answer of `server` has another form."""
+    """Convert the JSON of a response to the type `kind`. Raises MarathonError, naming `server`, if it does not fit."""
     try:
         return msgspec.convert(document, kind)
     except msgspec.ValidationError as error:
@@ -33,7 +35,7 @@ def decoded(document: object, kind: type[Struct], server: str) -> Struct:
 
 @frozen()
 class Verbatim(Generic[Struct]):
-    """An answer both ways: decoded, and as it came."""
+    """A response both as a decoded struct and as its original JSON."""
 
     answer: Struct
     document: Document
@@ -41,7 +43,7 @@ class Verbatim(Generic[Struct]):
 
 @frozen()
 class ShownSpec:
-    """An app or a pod, with its state."""
+    """An app or a pod as Marathon reports it, with its definition and its current state."""
 
     answer: AppAnswer | PodAnswer
     document: Document
@@ -56,10 +58,11 @@ class ShownSpec:
 
     @property
     def spec(self) -> Spec:
-        """Its definition. That of an app includes what Marathon adds; see `specs.definition_of`."""
+        """Its definition. That of an app also has the state fields that Marathon adds (see `specs.definition_of`)."""
         return self.answer.spec if isinstance(self.answer, PodAnswer) else self.document
 
 
+# The base class of the structs whose JSON fields are in camel case.
 class _Lenient(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     pass
 
@@ -71,19 +74,19 @@ class MarathonConfigAnswer(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class InfoAnswer(_Lenient, frozen=True, kw_only=True):
-    """`/v2/info`."""
+    """The response of `/v2/info`."""
 
     buildref: str = ""
     framework_id: str | None = None
     master_url: str | None = None
     config: MarathonConfigAnswer = msgspec.field(default=MarathonConfigAnswer(), name="marathon_config")
     setup: dict[str, Any] | None = None
-    """A `marathon_model.Setup`, from our Marathon since 0.2."""
+    """The JSON of a `marathon_model.Setup`. Only mesosctl's own Marathon sends it, since release 0.2."""
 
 
 class ActionAnswer(_Lenient, frozen=True, kw_only=True):
     action: str = ""
-    """`StartApplication`, `ScalePod` …"""
+    """The kind of action, such as `StartApplication` or `ScalePod`."""
     app: str = ""
     pod: str = ""
 
@@ -114,7 +117,7 @@ class DeploymentAnswer(_Lenient, frozen=True, kw_only=True):
 
     @property
     def created(self) -> tuple[str, ...]:
-        """The apps and pods that did not exist before."""
+        """The ids of the apps and pods that this deployment creates."""
         actions = (action for step in self.steps for action in step.actions)
         return tuple(action.target for action in actions if action.action in ("StartApplication", "StartPod"))
 
@@ -130,7 +133,7 @@ class QueueDelay(_Lenient, frozen=True, kw_only=True):
 
 class DeclinedOffers(_Lenient, frozen=True, kw_only=True):
     reason: str = ""
-    """A NoOfferMatchReason of Marathon: `InsufficientMemory`."""
+    """Why the offers were declined, as one of Marathon's NoOfferMatchReason values, such as `InsufficientMemory`."""
     declined: int = 0
     processed: int = 0
 
@@ -170,7 +173,7 @@ class EventAnswer(_Lenient, frozen=True, kw_only=True):
 
 
 class LogSourceAnswer(_Lenient, frozen=True, kw_only=True):
-    """A task of `/v2/logs/sources`."""
+    """A task in the response of `/v2/logs/sources`."""
 
     task_id: str
     instance: str = ""
@@ -182,7 +185,7 @@ class LogSourceAnswer(_Lenient, frozen=True, kw_only=True):
 
 
 class LogPart(_Lenient, frozen=True, kw_only=True):
-    """`/v2/logs`."""
+    """A piece of a task's log, from `/v2/logs`."""
 
     data: str = ""
     next_offset: int = 0
@@ -190,7 +193,7 @@ class LogPart(_Lenient, frozen=True, kw_only=True):
 
 
 class RouteAnswer(msgspec.Struct, frozen=True, kw_only=True):
-    """One port of an app, as the ingress is told to serve it."""
+    """How the ingress, the cluster's HAProxy, is told to serve one port of an app."""
 
     index: int = 0
     port: int | None = None
@@ -201,12 +204,12 @@ class RouteAnswer(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class RoutesAnswer(_Lenient, frozen=True, kw_only=True):
-    """`/v2/ingress?id=`."""
+    """The response of `/v2/ingress?id=`, with the routes of one app."""
 
     routes: tuple[RouteAnswer, ...] = ()
     problems: dict[str, tuple[str, ...]] = {}
     attached: bool = False
-    """Whether an ingress reads them."""
+    """Whether an ingress is reading the routes from this Marathon."""
 
 
 class VipAnswer(_Lenient, frozen=True, kw_only=True):
@@ -221,8 +224,8 @@ class AppNamesAnswer(_Lenient, frozen=True, kw_only=True):
 
 
 class NameListAnswer(_Lenient, frozen=True, kw_only=True):
-    """`/v2/names?id=`."""
+    """The response of `/v2/names?id=`, with the DNS names and virtual IPs of apps."""
 
     apps: dict[str, AppNamesAnswer] = {}
     attached: bool = False
-    """Whether a name server reads them."""
+    """Whether a DNS server is reading the names from this Marathon."""

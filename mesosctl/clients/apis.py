@@ -1,4 +1,8 @@
-"""Clients of one cluster's Marathon, masters and agents, with its certificate authority and logins."""
+"""Creates the HTTP clients of one cluster's Marathon, Mesos masters and agents, for mesosctl's commands.
+
+The addresses, the CA certificates and the credentials come from the cluster's inventory (`endpoints.py`), unless the
+user has given others. Connections are made directly or through SSH.
+"""
 
 from __future__ import annotations
 
@@ -18,10 +22,11 @@ if TYPE_CHECKING:
 
 
 class ClusterApis:
-    """Creates each client on first use, so that commands import only what they need.
+    """The clients of one cluster. Each is created on first use, so that a command imports only what it needs.
 
-    `url` and `login` replace the inventory's address and login of Marathon. With `via_ssh` all connections go through
-    a host of the cluster; otherwise `transport.route` decides.
+    `url` and `login` replace Marathon's address and credentials from the inventory, and `url` may list several
+    addresses separated by commas. With `via_ssh`, all connections go through SSH to a host of the cluster. Otherwise
+    `transport.route` decides.
     """
 
     def __init__(
@@ -45,7 +50,7 @@ class ClusterApis:
 
     @property
     def login(self) -> Login | None:
-        """The login for Marathon."""
+        """The credentials for Marathon: those that the user gave, or else those of the inventory."""
         if self._login or not self.cluster:
             return self._login
         from mesosctl.clients import endpoints
@@ -64,7 +69,7 @@ class ClusterApis:
         return MarathonClient([self._server(url, self.login) for url in urls])
 
     def master(self) -> Master:
-        """The leading master of the inventory's cluster."""
+        """Return a client of the leading Mesos master."""
         from mesosctl.clients import endpoints
         from mesosctl.clients.master import Master
         from mesosctl.model import Role
@@ -73,31 +78,36 @@ class ClusterApis:
         return Master(lambda url: self._server(url, login), endpoints.masters(self.cluster) if self.cluster else [])
 
     def trash(self) -> Trash:
-        """The agents of the inventory's cluster, for their volumes."""
+        """Return a client of the agents' trash, in which they keep destroyed volumes."""
         from mesosctl.clients.trash import Trash
 
         assert self.cluster
         return Trash(self.cluster, self._to_agents(self.cluster))
 
     def agent_reports(self, hosts: Sequence[Host]) -> list[AgentReport]:
-        """The tasks and volumes of these hosts' agents."""
+        """Ask the agents of these hosts for their tasks and volumes."""
         from mesosctl.clients.volumes import ask_agents
 
         assert self.cluster
         return ask_agents(self.cluster, self._to_agents(self.cluster), hosts)
 
     def close(self) -> None:
-        """End the connections over SSH."""
+        """Close the SSH connections, if any were opened."""
         if routes := self.__dict__.get("_routes"):
             routes.close()
 
     def _to_agents(self, cluster: DeclaredCluster) -> Connect:
+        """Return a function that connects to the agent at a URL, with the credentials for that agent."""
         from mesosctl.clients import endpoints
 
-        _ = self._routes  # created now, because several threads will connect
+        # Create the cached routes now, because several threads will use them at once.
+        _ = self._routes
         return lambda url: self._server(url, endpoints.agent_login(cluster, url))
 
     def _server(self, url: str, login: Login | None) -> HttpServer:
+        """Return a client of the server at `url` that trusts the cluster's CA and reaches the server by the right
+        route.
+        """
         from mesosctl.transport.http import HttpServer
 
         if not self.cluster:
@@ -115,7 +125,11 @@ class ClusterApis:
         )
 
     def _renewed(self, former: DeclaredCluster, url: str, login: Login | None) -> HttpServer | None:
-        """A server with newer secrets than those of `former`. There are none after an operation's survey."""
+        """Return a client that has newer certificates and passwords than `former`, or None if there are none.
+
+        This is called when a server's certificate is not trusted. Subclasses may look for newer secrets. This class
+        does not, because an operation has already fetched the newest ones while gathering facts.
+        """
         return None
 
     @functools.cached_property

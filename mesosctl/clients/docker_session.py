@@ -1,7 +1,8 @@
-"""Runs a command in a Docker task whose agent cannot, through the Docker engine of its host.
+"""Runs a command inside a task's Docker container through the Docker engine, if the task's Mesos agent cannot do that.
 
-The engine's API is reached over SSH, as root. Unlike `docker exec` it needs no terminal on the host, where sudo's
-dialogue would mix with the command's output. One connection carries the streams, and a second one all other requests.
+The engine's HTTP API is reached over SSH as root, through `docker system dial-stdio`. Unlike `docker exec`, this needs
+no terminal on the host, where sudo's prompts would mix with the command's output. One SSH connection carries the
+command's input and output, and a second one all other requests.
 """
 
 from __future__ import annotations
@@ -23,21 +24,25 @@ if TYPE_CHECKING:
     from mesosctl.transport.ssh import SshTransport
 
 _PATIENCE_SECONDS = 30.0
+"""How long to wait for the exit code after the output has ended."""
 _FRAME = struct.Struct(">BxxxI")
-"""Without a terminal, this precedes each piece of output: the number of its stream, and its length."""
+"""The header of each piece of output if there is no terminal: the number of its stream, and its length."""
 _STDERR = 2
 _END_OF_HEAD = b"\r\n\r\n"
 _NOT_STARTED = b"OCI runtime exec failed"
-"""The engine reports this as the command's output."""
+"""How the engine begins its report that the command could not start. It sends that as the command's output."""
 _CANNOT_RUN = {
     "not found": "No such file or directory",
     "no such file": "No such file or directory",
     "permission denied": "Permission denied",
 }
+"""The usual error message for each phrase that may appear in that report."""
 
 
 class DockerSession:
-    """An `AttachableSession` in the container with this name. It closes the transport."""
+    """A command that runs in a Docker container. It implements `AttachableSession`, and `close` closes the
+    transport.
+    """
 
     def __init__(self, transport: SshTransport, host: Host, container: str, *, docker: Sequence[str]) -> None:
         """`docker` is the command line of Docker's client on the host."""
@@ -50,22 +55,32 @@ class DockerSession:
         self._exit_code: int | None = None
 
     def start(self, command: Sequence[str], size: Size | None, variables: Mapping[str, str]) -> None:
+        """Start the command with these environment variables. With a `size`, it gets a terminal."""
         self._program, self._has_terminal = command[0], size is not None
         self._control = self._transport.connect(self._host)
+
         terminal = {"Tty": self._has_terminal, "ConsoleSize": size}
         streams = {"AttachStdin": True, "AttachStdout": True, "AttachStderr": True}
         process = {"Cmd": list(command), "Env": [f"{name}={value}" for name, value in variables.items()]}
         self._id = self._ask("POST", f"/containers/{self._container}/exec", {**process, **streams, **terminal})["Id"]
+
+        # The response to this request does not end. After its headers, the connection carries the command's streams.
         self._pipe = self._transport.connect(self._host).pipe(self._dial)
         self._pipe.write(_request("POST", f"/exec/{self._id}/start", terminal))
         answer = b""
         while _END_OF_HEAD not in answer and (piece := self._pipe.read()):
             answer += piece
         self._unread = self._body(answer, self._pipe.errors)
+
         if size:
-            self._resize(size)  # engines before 23 ignore ConsoleSize
+            # Docker before version 23 ignores ConsoleSize.
+            self._resize(size)
 
     def output(self) -> Iterator[tuple[bool, bytes]]:
+        """Yield `(is_stderr, data)` until the output ends, and then wait for the exit code.
+
+        Raises MesosctlError if the command could not be started.
+        """
         for is_stderr, data in self._pieces():
             if data.startswith(_NOT_STARTED) and not self._inspect()["Pid"]:
                 raise self._start_failure(data.decode(errors="replace").strip())
@@ -73,14 +88,17 @@ class DockerSession:
         wait_until(self._has_ended, timeout=_PATIENCE_SECONDS, interval=0.1)
 
     def feed(self, inputs: Iterable[Input]) -> None:
-        with suppress(MesosctlError):  # the output has the same connection, and reports its loss
+        """Pass input to the command: data, `b""` for the end of the input, or a new terminal size."""
+        # Ignore a broken connection here. `output` reads from the same one, and reports the failure.
+        with suppress(MesosctlError):
             for item in inputs:
                 if isinstance(item, tuple):
                     self._resize(item)
                 elif item:
                     self._pipe.write(item)
                 elif item == b"" and self._has_terminal:
-                    self._pipe.write(b"\x04")  # the engine would take the end of the input for a detach
+                    # Send Ctrl-D, because the engine would treat a closed input as a request to detach.
+                    self._pipe.write(b"\x04")
                 elif item == b"":
                     self._pipe.end_input()
 
@@ -95,11 +113,16 @@ class DockerSession:
     def close(self) -> None:
         try:
             if self._id and self._exit_code is None:
-                self._kill("KILL")  # the engine would let it run on
+                # Otherwise the engine would leave the command running.
+                self._kill("KILL")
         finally:
             self._transport.close()
 
     def _pieces(self) -> Iterator[tuple[bool, bytes]]:
+        """Yield `(is_stderr, data)` for the output as it arrives.
+
+        With a terminal, the output is one raw stream. Without one, it consists of frames that each begin with `_FRAME`.
+        """
         rest, piece = b"", self._unread or self._pipe.read()
         while piece:
             if self._has_terminal:
@@ -115,10 +138,12 @@ class DockerSession:
             piece = self._pipe.read()
 
     def _start_failure(self, said: str) -> MesosctlError:
+        """Return the error for the engine's report that the command could not start."""
         reason = next((reason for words, reason in _CANNOT_RUN.items() if words in said), None)
         return CannotRunError(self._program, reason) if reason else SessionError(said, where=self._host.name)
 
     def _has_ended(self) -> bool:
+        """Check whether the command has exited, and remember its exit code."""
         self._exit_code = self._inspect()["ExitCode"]
         return self._exit_code is not None
 
@@ -126,11 +151,16 @@ class DockerSession:
         return self._ask("GET", f"/exec/{self._id}/json")
 
     def _resize(self, size: Size) -> None:
-        with suppress(SessionError):  # it has just ended
+        # The command may have just exited.
+        with suppress(SessionError):
             self._ask("POST", f"/exec/{self._id}/resize?h={size[0]}&w={size[1]}")
 
     def _kill(self, name: str) -> None:
-        """The API cannot signal such a command, but names its process, which leads a group."""
+        """Send the signal with this name to the command's process group, if the command is still running.
+
+        Docker's API cannot signal such a command. But it reports the command's process id, so `kill` is run on the
+        host.
+        """
         with suppress(MesosctlError):
             state = self._inspect()
             if state["Running"] and (pid := int(state["Pid"])) > 1:
@@ -138,6 +168,7 @@ class DockerSession:
                     self._control.upload(f"kill -s {name} -- -{pid} || kill -s {name} {pid}", ())
 
     def _ask(self, method: str, path: str, body: Json | None = None) -> Json:
+        """Send a request to the engine over the second connection, and return the JSON of its response."""
         with self._turn:
             pipe = self._control.pipe(self._dial)
             pipe.write(_request(method, path, body))
@@ -145,10 +176,14 @@ class DockerSession:
         return dict(json.loads(self._body(answer, pipe.errors) or "{}"))
 
     def _body(self, answer: bytes, errors: str) -> bytes:
-        """Raises SessionError unless the engine has accepted the request."""
+        """Return the body of an HTTP response. Raises SessionError unless its status is 2xx.
+
+        `errors` is the standard error of Docker's client, which is reported if the body is empty.
+        """
         head, _, body = answer.partition(_END_OF_HEAD)
         if head.partition(b" ")[2].startswith(b"2"):
             return body
+
         said = body.decode(errors="replace").strip() or errors.strip() or "it gave no answer"
         with suppress(ValueError, KeyError):
             said = json.loads(said)["message"]
@@ -158,7 +193,7 @@ class DockerSession:
 
 
 def _request(method: str, path: str, body: Json | None) -> bytes:
-    """With HTTP/1.0 the answer is not chunked, and ends with the connection."""
+    """Return an HTTP request. It uses HTTP/1.0, so that the response is not chunked and ends with the connection."""
     content = "" if body is None else json.dumps(body)
     headers = f"Host: docker\r\nContent-Type: application/json\r\nContent-Length: {len(content)}"
     return f"{method} {path} HTTP/1.0\r\n{headers}\r\n\r\n{content}".encode()

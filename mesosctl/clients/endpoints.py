@@ -1,4 +1,8 @@
-"""Addresses and credentials of a cluster's services, from its inventory."""
+"""Derives the URLs, CA certificates and credentials of a cluster's Marathon, masters and agents from its inventory.
+
+`apis.py` uses them to create clients. A *secured* cluster has certificates and passwords that mesosctl manages, its
+*vault*. A cluster is *moving* while it is being changed from open to secured.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ from mesosctl.transport.http import Login
 
 
 def urls(cluster: DeclaredCluster) -> list[str]:
-    """Addresses of all Marathons of the cluster, in the inventory's order. Raises UsageError if there is none."""
+    """Return the URLs of all Marathons, in the inventory's order. Raises UsageError if there is none."""
     hosts = cluster.with_role(Role.MARATHON)
     if not hosts:
         raise UsageError(
@@ -23,12 +27,11 @@ def urls(cluster: DeclaredCluster) -> list[str]:
 
 
 def masters(cluster: DeclaredCluster) -> list[str]:
-    """URLs of all masters."""
     return [url(cluster, host, Role.MASTER) for host in cluster.with_role(Role.MASTER)]
 
 
 def url(cluster: DeclaredCluster, host: Host, role: Role) -> str:
-    """URL of the program that a host runs in a role: master, agent or Marathon."""
+    """Return the URL of the Mesos master, Mesos agent or Marathon on a host, depending on `role`."""
     if role is Role.MARATHON:
         port, tls = cluster.marathon.client_port, cluster.marathon.https_only
     else:
@@ -38,12 +41,12 @@ def url(cluster: DeclaredCluster, host: Host, role: Role) -> str:
 
 
 def authorities(cluster: DeclaredCluster | None) -> str:
-    """The certificates by which the cluster's servers are verified, as PEM; "" for the system's."""
+    """Return the PEM certificates that verify the cluster's servers, or "" if the system's CAs do."""
     return (cluster and cluster.mesos.tls and cluster.mesos.tls.ca) or ""
 
 
 def require_vault(cluster: DeclaredCluster) -> None:
-    """Raise MesosctlError if the cluster is secured, and this machine has nothing to verify its servers with."""
+    """Raise MesosctlError if the cluster is secured and this machine does not have its certificates and passwords."""
     if cluster.secure is True and not ClusterState(cluster.state_dir).secrets.exists():
         raise MesosctlError(
             f"this machine does not have the certificates and passwords of {cluster.name}",
@@ -53,7 +56,9 @@ def require_vault(cluster: DeclaredCluster) -> None:
 
 
 def advice(cluster: DeclaredCluster) -> dict[str, str]:
-    """What to do, by the cause of a failed connection, if the reason may be that this machine is out of date."""
+    """Return advice for connection failures that may be due to outdated data on this machine, by the failure's
+    cause.
+    """
     moved = "is it running on that host? If the host has a new address, `mesosctl status` updates this machine"
     of_addresses = {"refused": moved} if any(host.place for host in cluster.hosts) else {}
     return of_addresses | _advice_on_security(cluster)
@@ -70,12 +75,17 @@ def _advice_on_security(cluster: DeclaredCluster) -> dict[str, str]:
 
 
 def login(cluster: DeclaredCluster, role: Role = Role.MARATHON) -> Login | None:
-    """The credential that a role's service requires; for Mesos the first one."""
+    """Return the credentials for the service of a role, or None if there are none to send.
+
+    For masters and agents, these are the first of the inventory's Mesos credentials.
+    """
     if role is Role.MARATHON:
         user, colon, password = cluster.marathon.flags.get("http_credentials", "").partition(":")
         return Login(user, password) if colon else None
+
     authentication = cluster.mesos.authentication
-    if cluster.moving:  # the ports are not encrypted everywhere yet
+    # Do not send a password while some ports may still be unencrypted.
+    if cluster.moving:
         return None
     if not authentication or not authentication.credentials:
         return None
@@ -84,13 +94,16 @@ def login(cluster: DeclaredCluster, role: Role = Role.MARATHON) -> Login | None:
 
 
 def logins(cluster: DeclaredCluster, url: str) -> tuple[Login | None, ...]:
-    """The credentials for a URL if it is Marathon's, a master's, and an agent's."""
+    """Return three credentials: those for Marathon, those for a master, and those for an agent at `url`."""
     return login(cluster), login(cluster, Role.MASTER), agent_login(cluster, url)
 
 
 def agent_login(cluster: DeclaredCluster, agent_url: str) -> Login | None:
-    """The credential for the agent at a URL. Root there can read it, so it is one that is valid nowhere else, unless
-    the host has had the secrets of servers anyway."""
+    """Return the credentials to send to the agent at a URL.
+
+    Root on the agent's host can read them. So in a secured cluster, each agent gets a password that is valid nowhere
+    else, unless its host has held the servers' secrets anyway.
+    """
     vault, target = cluster.vault, urlsplit(agent_url)
     if vault and not cluster.moving and target.port == cluster.mesos.agent.port:
         for host in cluster.with_role(Role.AGENT):

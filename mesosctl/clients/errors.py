@@ -1,4 +1,7 @@
-"""Turns Marathon's refusals into errors that say what to do."""
+"""The errors of mesosctl's Marathon client, and their creation from Marathon's HTTP error responses.
+
+An error says which server failed (`where`) and, if possible, what the user can do about it (`fix`).
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,7 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.transport.http import HttpAnswer
 
 AGAIN = (502, 503, 504)
-"""Statuses of a Marathon that does not know or reach the leader."""
+"""The HTTP statuses of a Marathon that does not know the leader or cannot reach it. The request may be retried."""
 LOCKED_FIX = "wait for it (mesosctl app wait), undo it (mesosctl app cancel), or replace it with --force"
 
 
@@ -30,7 +33,7 @@ class InvalidDefinition(MarathonError):
 
 
 class Forbidden(MarathonError):
-    """The login is known, but may not do this."""
+    """The user is authenticated, but may not do this."""
 
 
 class Unavailable(MarathonError):
@@ -46,7 +49,11 @@ class Locked(RefusedError):
 
 
 def failure(answer: HttpAnswer, where: str, sent: object = None, *, has_login: bool = False) -> MesosctlError:
-    """The error for an answer whose status is 400 or more. `sent` is the request's JSON."""
+    """Return the error for a response whose status is 400 or higher.
+
+    `where` is the server's URL. `sent` is the JSON of the request, which helps to explain an invalid definition.
+    `has_login` says whether the request had credentials.
+    """
     try:
         body = answer.json
     except ValueError:
@@ -55,6 +62,7 @@ def failure(answer: HttpAnswer, where: str, sent: object = None, *, has_login: b
     message = str(
         body.get("message") or answer.body[:300].decode(errors="replace").strip() or f"status {answer.status}"
     )
+
     if answer.status == 409 and body.get("deployments"):
         return _locked(body["deployments"], where)
     if answer.status == 409:
@@ -80,7 +88,9 @@ def failure(answer: HttpAnswer, where: str, sent: object = None, *, has_login: b
 
 
 def refused(body: dict[str, Any], where: str, sent: object = None) -> InvalidDefinition:
-    """The error for a definition that is not valid, from Marathon's JSON about it."""
+    """Return the error for an invalid definition, with a line for each wrong field that Marathon's JSON `body`
+    lists.
+    """
     details = _details(body, sent)
     # Marathon's own headline says little, and speaks of JSON even if the file was YAML.
     message = "the definition is not valid" if details else str(body["message"])
@@ -97,13 +107,14 @@ def _locked(deployments: Iterable[Any], where: str) -> Locked:
 
 
 def _details(body: dict[str, Any], sent: object) -> list[str]:
-    """A line for each wrong field, such as `  /container/docker/image: must not be empty`."""
+    """Return a line for each wrong field, such as `  /container/docker/image: must not be empty`."""
     from mesosctl.shared.marathon_model import Violation  # commands that succeed start faster without these
     from mesosctl.shared.marathon_model.type_errors import explain
 
     details = body.get("details")
     if isinstance(details, str):
         return [f"  {details}"]
+
     lines = []
     for detail in details if isinstance(details, list) else ():
         if isinstance(detail, dict):
@@ -116,4 +127,5 @@ def _details(body: dict[str, Any], sent: object) -> list[str]:
 
 
 def _one(wrong: object) -> str:
+    """Return the text of one validation error, which is either a string or an object with the field `error`."""
     return str(wrong.get("error", wrong)) if isinstance(wrong, dict) else str(wrong)

@@ -1,4 +1,8 @@
-"""A client of the jobs in the bundled Marathon."""
+"""A client of the jobs API of mesosctl's own Marathon, for the `mesosctl job` commands.
+
+A *job* is a task that runs to completion, on request or by a schedule, and each execution of it is a *run*. Apache
+Marathon has no jobs. The `embed` arguments name optional parts to include in a response, such as `activeRuns`.
+"""
 
 from __future__ import annotations
 
@@ -21,6 +25,7 @@ _WITH_SCHEDULES = "/v0/scheduled-jobs"
 
 class ActiveRun(NamedTuple):
     job: str
+    """The id of a job, and that of one of its runs that has not finished."""
     id: str
 
     def __str__(self) -> str:
@@ -28,11 +33,11 @@ class ActiveRun(NamedTuple):
 
 
 class NoJobsError(MarathonError):
-    """This Marathon is Apache's, or one of an earlier release."""
+    """This Marathon has no jobs, because it is Apache's or comes from an earlier release of mesosctl."""
 
 
 class JobClient:
-    """Raises what `MarathonClient` raises, and NoJobsError."""
+    """Reads, stores, starts and stops jobs. Its methods raise the errors of `MarathonClient`, and NoJobsError."""
 
     def __init__(self, marathon: MarathonClient) -> None:
         self.marathon = marathon
@@ -49,28 +54,32 @@ class JobClient:
         return self._decoded(answer, list[JobStatus])
 
     def job(self, id: str, *embed: str) -> JobStatus:
-        """Raises NotFound."""
+        """Return a job. Raises NotFound if there is none with this id."""
         return self._decoded(self._ask_about(id, "GET", _path(id), embed=list(embed)), JobStatus)
 
     def completed(self, job: Json, *, exists: bool) -> JobStatus:
-        """The job as `put` would store it, with its defaults. Nothing is stored. Raises InvalidDefinition."""
+        """Return the job as `put` would store it, with its defaults, but store nothing. Raises InvalidDefinition."""
         return self._put(job, exists=exists, dry_run=True)
 
     def put(self, job: Json, *, exists: bool) -> JobStatus:
-        """Store a job with exactly its `schedules`. Raises InvalidDefinition."""
+        """Create a job, or replace it and its schedules if it `exists`. Raises InvalidDefinition."""
         return self._put(job, exists=exists, dry_run=False)
 
     def destroy(self, id: str, *, stop_runs: bool) -> None:
-        """Raises Exists if it has active runs, unless these are to be stopped."""
+        """Delete a job. If it has active runs, stop them if `stop_runs` is set, and otherwise raise Exists."""
         self._ask_about(id, "DELETE", _path(id), stopCurrentJobRuns=str(stop_runs).lower())
 
     def start(self, id: str) -> RunStatus:
-        """The request may be repeated at another Marathon while the leader changes, and still starts one run."""
+        """Start a run of a job.
+
+        The request carries a random suffix for the run's id. So it starts only one run even if it is repeated at
+        another Marathon while the leader changes.
+        """
         suffix = "".join(random.choices(string.ascii_letters + string.digits, k=5))
         return self._decoded(self._ask_about(id, "POST", _path(id, "runs"), idSuffix=suffix), RunStatus)
 
     def run(self, id: str, run_id: str) -> RunStatus:
-        """An active run, or one of the history."""
+        """Return a run of a job, whether it is active or has finished."""
         return self._decoded(self._ask_about(id, "GET", _path(id, "runs", run_id), embed="history"), RunStatus)
 
     def stop(self, id: str, run_id: str) -> None:
@@ -80,7 +89,7 @@ class JobClient:
         return self.marathon.log_part(f"job:{id}", task, file, **position)
 
     def deploy_group(self) -> str | None:
-        """The first group of the caller, if it is a `deploy` login."""
+        """Return the user's first group if the user's account is of the kind `deploy`, and otherwise None."""
         login = self._ask_about(None, "GET", "/v2/login").get("login") or {}
         return str(login["groups"][0]) if login.get("kind") == "deploy" else None
 
@@ -92,7 +101,11 @@ class JobClient:
         return self._decoded(self._ask_about(id, method, path, job, dryRun=str(dry_run).lower()), JobStatus)
 
     def _ask_about(self, id: str | None, method: str, path: str, body: object = None, **query: object) -> Any:
-        """A 404 may mean a Marathon without jobs, an unknown job, or an unknown run. The list of jobs tells which."""
+        """Send a request about the job `id`, and return the JSON of the response.
+
+        A 404 may mean a Marathon without jobs, an unknown job or an unknown run. The list of jobs is then fetched, so
+        as to raise the right error.
+        """
         try:
             return self.marathon.request(method, path, body, query)
         except NotFound:
@@ -106,7 +119,7 @@ class JobClient:
 
 
 def runs_by_host(marathon: MarathonClient) -> dict[str, tuple[ActiveRun, ...]]:
-    """The runs that have a task, by the host name of its agent. Empty for a Marathon without jobs."""
+    """Return the active runs that have a task, by the host name of their agent. A Marathon without jobs has none."""
     try:
         jobs = JobClient(marathon).jobs("activeRuns")
     except NoJobsError:
@@ -118,6 +131,7 @@ def runs_by_host(marathon: MarathonClient) -> dict[str, tuple[ActiveRun, ...]]:
 
 
 def _advice(id: str, known: list[str]) -> str:
+    """Return a hint for an unknown job id, which names similar ids if there are any."""
     import difflib
 
     similar = [job for job in known if job.endswith(f".{id}")] or difflib.get_close_matches(id, known, n=1)

@@ -1,6 +1,9 @@
-"""A client of Marathon's REST API (`/v2/…` of Marathon 1.5), as far as `mesosctl app` needs it.
+"""The client of Marathon's REST API (`/v2/…` of Marathon 1.5) that `mesosctl app` and other commands use.
 
-Answers are decoded into structs. Only definitions stay JSON, so that fields of later Marathons work as well.
+It works with Apache Marathon and with mesosctl's own, which has additional routes. Responses are decoded into the
+structs of `answers.py`. Only definitions of apps, pods and groups stay JSON, so that fields of later Marathons work as
+well. A method that changes something usually returns the `Deployment` that Marathon has started, and its `force`
+overrides a deployment that is in progress.
 """
 
 from __future__ import annotations
@@ -39,7 +42,7 @@ from mesosctl.transport.http import HttpAnswer, HttpServer
 Json = dict[str, Any]
 
 STATE = ("tasks", "counts", "deployments", "lastTaskFailure", "diagnosis")
-"""What an answer must embed for the state of an app."""
+"""The parts that a request must `embed` to get the state of an app."""
 
 
 @frozen()
@@ -51,7 +54,7 @@ class Deployment:
 
 
 class _Begun(msgspec.Struct, frozen=True, rename="camel"):
-    """The answer to a change: a deployment, or the new app or pod."""
+    """The response to a change, which is either a deployment, or the new app or pod with its deployments."""
 
     deployment_id: str = ""
     version: str = ""
@@ -74,17 +77,19 @@ class MarathonClient:
         return self._servers[0].url
 
     def framework_id(self) -> str | None:
-        """None until Marathon has registered with a master."""
+        """Return Marathon's framework id, or None if it has not registered with a Mesos master yet."""
         return self._get(InfoAnswer, "/v2/info").framework_id
 
     def master_url(self) -> str | None:
-        """The address of the leading master, None while Marathon has none."""
+        """Return the URL of the leading Mesos master, or None while Marathon knows none."""
         info = self._get(InfoAnswer, "/v2/info", {"embed": "masterUrl"})
         url = info.master_url or info.config.mesos_leader_ui_url
         return url.rstrip("/") if url else None
 
     def responding(self) -> HttpServer:
-        """The first server that responds at all, for a request that must be sent only once."""
+        """Return the first server that responds to a ping, or else the last one, for a request that is sent only
+        once.
+        """
         for server in self._servers[:-1]:
             with suppress(TransportError):
                 server.get("/ping")
@@ -92,36 +97,38 @@ class MarathonClient:
         return self._servers[-1]
 
     def settings(self) -> InfoAnswer:
-        """Asked only once: for what stays the same while a command runs."""
+        """Return Marathon's `/v2/info`. It is fetched only once, so use it only for what cannot change during a
+        command.
+        """
         if self._info is None:
             self._info = self._get(InfoAnswer, "/v2/info", {"embed": "setup"})
         return self._info
 
     def apps(self, *, id: str | None = None, label: str | None = None, embed: Sequence[str] = ()) -> list[ShownSpec]:
-        """The apps that match: `id` is a part of their ids, `label` is a selector such as `tier==web`."""
+        """Return the apps whose id contains `id` and that match the selector `label`, such as `tier==web`."""
         query: Json = {name: value for name, value in (("id", id), ("label", label)) if value}
         query["embed"] = [f"apps.{part}" for part in embed]
         return [self._shown(AppAnswer, app) for app in self._listed("/v2/apps", "apps", query)]
 
     def app(self, id: str) -> ShownSpec:
-        """The app with its tasks, deployments, last failure and diagnosis. Raises NotFound."""
+        """Return an app with its tasks, deployments, last failure and diagnosis. Raises NotFound."""
         answer = self._object(f"/v2/apps{_path(id)}", {"embed": [f"app.{part}" for part in STATE]})
         return self._shown(AppAnswer, answer.get("app"))
 
     def definitions(self) -> list[Spec]:
-        """The definitions of all apps and pods."""
+        """Return the definitions of all apps and pods."""
         return [shown.spec for shown in (*self.apps(), *self.pods())]
 
     def versions(self, id: str) -> list[str]:
-        """The versions of an app, the newest first."""
+        """Return the versions of an app, the newest first."""
         return decoded(self._listed(f"/v2/apps{_path(id)}/versions", "versions"), list[str], self.url)
 
     def app_at(self, id: str, version: str) -> Spec:
-        """The definition of an app in an earlier version. Raises NotFound."""
+        """Return the definition that an app had in a version. Raises NotFound."""
         return self._object(f"/v2/apps{_path(id)}/versions/{quote(version)}")
 
     def group(self, id: str) -> Spec:
-        """Raises NotFound."""
+        """Return the definition of a group. Raises NotFound."""
         return self._object(f"/v2/groups{_path(id)}")
 
     def pods(self) -> list[ShownSpec]:
@@ -131,19 +138,21 @@ class MarathonClient:
             return []
 
     def pod(self, id: str) -> ShownSpec:
-        """Raises NotFound."""
+        """Return a pod with its state. Raises NotFound."""
         return self._shown(PodAnswer, self._object(f"/v2/pods{_path(id)}::status"))
 
     def pod_versions(self, id: str) -> list[str]:
-        """The versions of a pod, the newest first."""
+        """Return the versions of a pod, the newest first."""
         return sorted(self._get(list[str], f"/v2/pods{_path(id)}::versions"), reverse=True)
 
     def pod_at(self, id: str, version: str) -> Spec:
-        """The definition of a pod in an earlier version. Raises NotFound."""
+        """Return the definition that a pod had in a version. Raises NotFound."""
         return self._object(f"/v2/pods{_path(id)}::versions/{quote(version)}")
 
     def history(self, id: str) -> list[Verbatim[EventAnswer]]:
-        """The recent events of an app or a pod, the oldest first. Empty if this Marathon keeps none."""
+        """Return the recent events of an app or a pod, the oldest first. The list is empty if Marathon keeps no
+        history.
+        """
         try:
             documents = self._listed("/v2/history", "events", {"id": id})
         except NotFound:
@@ -152,14 +161,20 @@ class MarathonClient:
         return [event for event in events if event.answer.id == id]
 
     def log_sources(self, id: str) -> list[LogSourceAnswer] | None:
-        """The present tasks, then the ended ones from the newest. None if Marathon serves no logs of this id."""
+        """Return the tasks whose logs can be read: the current ones, and then the ended ones, the newest first.
+
+        Return None if Marathon serves no logs for this id.
+        """
         try:
             return decoded(self._listed("/v2/logs/sources", "sources", {"id": id}), list[LogSourceAnswer], self.url)
         except NotFound:
             return None
 
     def log_part(self, id: str, task: str, file: str, **position: int) -> LogPart:
-        """A part of a task's `stdout` or `stderr`: the `tail` of so many lines, or what follows an `offset`."""
+        """Return a part of a task's `stdout` or `stderr`.
+
+        Pass either `tail`, the number of lines at the end, or `offset`, the position from which to read.
+        """
         return self._get(LogPart, "/v2/logs", {"id": id, "instance": task, "file": file, **position})
 
     def deployments(self) -> list[DeploymentAnswer]:
@@ -169,40 +184,47 @@ class MarathonClient:
         return [item.answer for item in self.queue_verbatim()]
 
     def queue_verbatim(self) -> list[Verbatim[QueueAnswer]]:
+        """Return the entries of the launch queue, each with its original JSON."""
         items = self._listed("/v2/queue", "queue", {"embed": "diagnosis"})
         return [Verbatim(decoded(item, QueueAnswer, self.url), item) for item in items]
 
     def overview(self, id: str) -> AppOverview | None:
-        """None from Apache's Marathon and our releases before 0.4."""
+        """Return the overview of an app or a pod, or None from Apache Marathon and mesosctl's releases before 0.4."""
         return self._get_if_served(AppOverview, "/v2/overview", id)
 
     def ports(self, id: str) -> Sequence[ports.AppPort]:
-        """Empty from Apache's Marathon and our releases before 0.5."""
+        """Return the ports of an app or a pod. Apache Marathon and mesosctl's releases before 0.5 report none."""
         listed = self._get_if_served(ports.PortList, ports.PATH, id)
         return listed.ports if listed else ()
 
     def routes(self, id: str) -> RoutesAnswer | None:
-        """None if this Marathon knows of no ingress."""
+        """Return the ingress routes of an app, or None if this Marathon does not support an ingress."""
         return self._get_if_served(RoutesAnswer, "/v2/ingress", id)
 
     def names(self, id: str) -> NameListAnswer | None:
-        """None if this Marathon has no names."""
+        """Return the DNS names of an app, or None if this Marathon does not support them."""
         return self._get_if_served(NameListAnswer, "/v2/names", id)
 
     def verdict(self, change: verdict.Change) -> verdict.Verdict | None:
-        """What Marathon would do with a change. None from Apache's Marathon and our releases before 0.4."""
+        """Ask what Marathon would do with a change, without making it.
+
+        Return None from Apache Marathon and mesosctl's releases before 0.4.
+        """
         try:
             answer = self._ask("POST", verdict.PATH, msgspec.to_builtins(change), is_repeatable=True)
-        except (NotFound, NoSuchMethod, Forbidden):  # to those releases, an unknown route needs an admin
+        # Those releases of mesosctl answer 403 for an unknown route unless the user is an admin.
+        except (NotFound, NoSuchMethod, Forbidden):
             return None
         return decoded(self._json(answer), verdict.Verdict, self.url)
 
     def create(self, definition: Spec, *, force: bool = False) -> Deployment:
-        """Raises Exists."""
+        """Create an app. Raises Exists if its id is taken."""
         return self._change("POST", "/v2/apps", definition, {"force": force})
 
     def update(self, id: str, definition: Spec, *, force: bool = False, whole: bool = False) -> Deployment:
-        """`whole` resets fields that the definition omits to their defaults. Otherwise they stay."""
+        """Change an app. Fields that the definition omits keep their values, or with `whole` are reset to their
+        defaults.
+        """
         query = {"force": force, "partialUpdate": not whole}
         return self._change("PUT", f"/v2/apps{_path(id)}", {**definition, "id": id}, query)
 
@@ -211,7 +233,7 @@ class MarathonClient:
         return self._change("PUT", "/v2/apps", list(definitions), {"force": force, "partialUpdate": False})
 
     def cancel(self, deployment: str) -> Deployment:
-        """Cancel a deployment. Returns the one that undoes it, and destroys what it created. Raises NotFound."""
+        """Cancel a deployment, and return the new one that undoes it and destroys what it created. Raises NotFound."""
         return self._change("DELETE", f"/v2/deployments/{quote(deployment)}", None, {})
 
     def abandon(self, deployment: str) -> None:
@@ -237,7 +259,7 @@ class MarathonClient:
         self._ask("POST", "/v2/tasks/delete", {"ids": list(ids)}, {"wipe": "true"})
 
     def create_pod(self, definition: Spec, *, force: bool = False) -> Deployment:
-        """Raises Exists."""
+        """Create a pod. Raises Exists if its id is taken."""
         return self._change("POST", "/v2/pods", definition, {"force": force})
 
     def destroy_pod(self, id: str, *, force: bool = False) -> Deployment:
@@ -255,7 +277,7 @@ class MarathonClient:
         self._ask("DELETE", f"/v2/pods{_path(id)}::instances", list(instances), {"wipe": "true"})
 
     def set_dependencies(self, group: str, dependencies: Sequence[str], *, force: bool = False) -> Deployment:
-        """Creates the group if it is missing. Its apps and groups stay."""
+        """Set the dependencies of a group, and create the group if it is missing. Its apps and subgroups are kept."""
         body = {"id": group, "dependencies": list(dependencies)}
         return self._change("PUT", f"/v2/groups{_path(group)}", body, {"force": force})
 
@@ -263,12 +285,15 @@ class MarathonClient:
         return self._change("DELETE", f"/v2/groups{_path(id)}", None, {"force": force})
 
     def request(self, method: str, path: str, body: object = None, query: Mapping[str, Any] | None = None) -> Any:
-        """The JSON of any other request, for the clients that build on this one. None if it has no content."""
+        """Send any other request, and return the JSON of the response, or None if it has no content.
+
+        This is for the clients that build on this one.
+        """
         answer = self._ask(method, path, body, query)
         return None if answer.status == HTTPStatus.NO_CONTENT else self._json(answer)
 
     def duplicate(self) -> MarathonClient:
-        """A client of the same servers, for another thread."""
+        """Return a client of the same servers with its own connections, for use in another thread."""
         return MarathonClient([server.duplicate() for server in self._servers])
 
     def close(self) -> None:
@@ -276,6 +301,11 @@ class MarathonClient:
             server.close()
 
     def _change(self, method: str, path: str, body: object, flags: Mapping[str, bool]) -> Deployment:
+        """Send a request that starts a deployment, and return that deployment.
+
+        Depending on the route, Marathon reports its id in a field, in a header, or in the list of the app's
+        deployments.
+        """
         answer = self._ask(method, path, body, _query(flags))
         begun = decoded(self._json(answer) if answer.body else {}, _Begun, self.url)
         listed = begun.deployments[0].id if begun.deployments else ""
@@ -285,16 +315,18 @@ class MarathonClient:
         return decoded(self._json(self._ask("GET", path, query=query)), kind, self.url)
 
     def _get_if_served(self, kind: type[Struct], path: str, id: str) -> Struct | None:
+        """GET a route for one app or pod, or return None if this Marathon does not have the route."""
         try:
             return self._get(kind, path, {"id": id})
-        except (NotFound, Forbidden):  # to our earlier releases, an unknown route needs an admin
+        # Earlier releases of mesosctl answer 403 for an unknown route unless the user is an admin.
+        except (NotFound, Forbidden):
             return None
 
     def _object(self, path: str, query: Mapping[str, Any] | None = None) -> Json:
         return self._get(Json, path, query)
 
     def _listed(self, path: str, field: str, query: Mapping[str, Any] | None = None) -> list[Any]:
-        """The list in a field of the answer."""
+        """GET a JSON object, and return the list in one of its fields."""
         return decoded(self._object(path, query).get(field) or [], list[Any], self.url)
 
     def _array(self, path: str) -> list[Any]:
@@ -322,9 +354,12 @@ class MarathonClient:
         *,
         is_repeatable: bool = False,
     ) -> HttpAnswer:
-        """The answer of the first server that gives one. This server is asked first from then on.
+        """Send a request to one server after another, and return the first response, or raise the error that it
+        reports.
 
-        If the connection breaks during a change, the change may have been made, so it is not sent to another server.
+        Servers that are down or have no leader are skipped. The server that responds is tried first from then on. If
+        the connection breaks during a change, the change may have been made, so it is not sent to another server unless
+        `is_repeatable` is set.
         """
         failed: MesosctlError | None = None
         for server in list(self._servers):
@@ -335,15 +370,18 @@ class MarathonClient:
                 if method != "GET" and not is_repeatable and error.cause == "connection-lost":
                     break
                 continue
+
             problem = failure(answer, server.url, body, has_login=server.has_login) if answer.status >= 400 else None
             if isinstance(problem, Unavailable):
                 failed = problem
                 continue
+
             self._servers.remove(server)
             self._servers.insert(0, server)
             if problem:
                 raise problem
             return answer
+
         assert failed is not None
         if isinstance(failed, TransportError) and failed.cause == "refused" and len(self._servers) > 1:
             failed.fix = "no other Marathon responds either; `mesosctl status` shows what is running"
@@ -351,7 +389,7 @@ class MarathonClient:
 
 
 def absolute(id: str) -> str:
-    """An app's id with its leading slash."""
+    """Return an app's id with a leading slash and without a trailing one."""
     return "/" + id.strip("/")
 
 
@@ -360,4 +398,5 @@ def _query(flags: Mapping[str, bool]) -> dict[str, str]:
 
 
 def _path(id: str) -> str:
+    """Return an id as the end of a URL path. The root group becomes ""."""
     return quote(absolute(id)).rstrip("/")

@@ -1,4 +1,8 @@
-"""A client of the leading Mesos master: which agents there are, and the operator calls that take one out."""
+"""The client of the leading Mesos master that mesosctl's commands use.
+
+It lists agents, tasks and frameworks, and makes the operator calls that take an agent out of service. It works with
+Apache Mesos and with mesosctl's own master. Only the latter has the routes under `/page/`, so their data is optional.
+"""
 
 from __future__ import annotations
 
@@ -18,12 +22,14 @@ from mesosctl.transport.http import HttpAnswer, HttpServer
 
 Json = dict[str, Any]
 ELECTION_SECONDS = 30.0
-"""How long to wait for a leader while some masters respond. ZooKeeper notices a lost one after ten seconds."""
+"""How long to wait for a leader while some masters respond. ZooKeeper notices a lost leader after ten seconds."""
 NOT_LEADING = (307, 503)
-"""Statuses of a master that knows another leader, and of one that knows none or has just been elected."""
+"""The HTTP statuses of a master that is not leading: 307 if it knows the leader, 503 if not or if it is still
+starting.
+"""
 SCALARS = ("cpus", "mem", "disk", "gpus")
 _LISTED_AGENTS = 50
-"""More ids would make a URL too long, so then all agents are asked."""
+"""The most agent ids in a URL. For more, the usage of all agents is requested."""
 _NO_SECRETS = "does this machine have the cluster's passwords? mesosctl state import or recover secrets brings them"
 
 
@@ -34,22 +40,25 @@ class Agent:
     id: str
     hostname: str
     endpoint: str
-    """Address and port."""
+    """Its address and port, as `ip:port`."""
     deactivated: bool
     state: str
     """`DRAINING`, `DRAINED`, or "" if it was not drained."""
     attributes: Mapping[str, str] = field(default_factory=dict)
-    """With `@region` and `@zone`, if it has a fault domain."""
+    """Its attributes, including `@region` and `@zone` if it has a fault domain."""
     total: Mapping[str, float] = field(default_factory=dict)
     """Its scalar resources."""
     free: Mapping[str, float] = field(default_factory=dict)
-    """The part of them that no task uses."""
+    """The part of its scalar resources that no task uses."""
     connected: bool = True
     held: Sequence[Json] = field(default=(), compare=False, repr=False)
-    """The `Resource`s that are in use or reserved dynamically, each with the role that the agent's flags give it."""
+    """The JSON of the resources that are in use, reserved dynamically, or in persistent volumes.
+
+    The `role` of each is the one for which the agent's flags reserve it statically, or `*`.
+    """
 
     def value_of(self, name: str) -> str | None:
-        """The value that a constraint's field has on this agent, None if it has no such field."""
+        """Return this agent's value for a constraint's field, which is the host name or an attribute, or else None."""
         return self.hostname if name in ("hostname", "@hostname") else self.attributes.get(name)
 
 
@@ -59,7 +68,7 @@ class AgentRoster:
 
     registered: Sequence[Agent]
     recovering: Sequence[Agent]
-    """They have not registered again since the last election."""
+    """The agents that have not registered again since the last election."""
     unreachable: Sequence[Agent]
 
 
@@ -71,7 +80,7 @@ class MasterTask:
     name: str
     state: str
     framework: str
-    """Its name, or else its id."""
+    """The name of its framework, or else the framework's id."""
     framework_id: str
     agent_id: str
     executor_id: str
@@ -84,10 +93,13 @@ class MasterTask:
 
 class HostAmount(msgspec.Struct, frozen=True):
     used: float | None = None
+    """How much of a resource a host uses, and how much it has."""
     total: float | None = None
 
 
 class ContainerUse(msgspec.Struct, frozen=True):
+    """The measured resource usage of one container."""
+
     framework_id: str
     executor_id: str
     container_id: str | None = None
@@ -97,7 +109,7 @@ class ContainerUse(msgspec.Struct, frozen=True):
 
 
 class AgentUse(msgspec.Struct, frozen=True):
-    """What an agent has measured."""
+    """The resource usage that an agent has measured on its host and in its containers."""
 
     cpus: HostAmount = HostAmount()
     mem_bytes: HostAmount = HostAmount()
@@ -106,26 +118,28 @@ class AgentUse(msgspec.Struct, frozen=True):
 
 
 class Master:
-    """The leading master. Requests follow a change of the leader.
+    """A client that sends each request to whichever master leads at the time.
 
-    All methods raise MesosctlError if no master leads, or if it refuses.
+    All methods raise MesosctlError if no master leads, or if the leader refuses the request.
     """
 
     def __init__(
         self, connect: Callable[[str], HttpServer], masters: Sequence[str], login_fix: str = _NO_SECRETS
     ) -> None:
-        """`masters`: addresses of possible leaders. `login_fix`: what to do if they refuse the login."""
+        """`masters` are the URLs of all possible leaders. `login_fix` is the advice to give if they refuse the
+        login.
+        """
         self._login_fix = login_fix
         self._connect = connect
         self._masters = list(masters)
-        """The one that answered last comes first."""
+        """The masters' URLs. The one that answered last comes first."""
 
     def find(self, host: Host) -> Agent | None:
-        """The agent of a host, None if it is not registered."""
+        """Return the agent of a host, or None if it is not registered."""
         return agent_of(host, self.agents())
 
     def agent(self, host: Host) -> Agent:
-        """The agent of a host. Raises MesosctlError if it is not registered."""
+        """Return the agent of a host. Raises MesosctlError if it is not registered."""
         if agent := self.find(host):
             return agent
         raise MesosctlError(f"the agent of {host.name} is not registered", fix="mesosctl status shows its state")
@@ -142,7 +156,7 @@ class Master:
         )
 
     def tasks(self) -> list[MasterTask]:
-        """Those of all frameworks, including the unreachable ones."""
+        """Return the tasks of all frameworks, including unreachable tasks."""
         return [
             _task(framework, task)
             for framework in self._get("/frameworks").get("frameworks") or ()
@@ -150,41 +164,51 @@ class Master:
         ]
 
     def use(self, agent_ids: Sequence[str], *, containers: bool) -> dict[str, AgentUse]:
-        """By id, for the agents that answer. Empty from a master that does not ask them."""
+        """Return the measured resource usage by agent id, for the agents that answer the master.
+
+        The result is empty if the master cannot collect usage. With `containers`, it includes that of each container.
+        """
         listed = agent_ids if len(agent_ids) <= _LISTED_AGENTS else []
         query = urlencode({"containers": str(containers).lower(), "agent_id": listed}, doseq=True)
         answers = (self._optional(f"/page/agents/usage?{query}") if agent_ids else None) or {}
+
         measured = {}
         for id, answer in answers.items():
-            with suppress(msgspec.ValidationError):  # one agent's wrong answer must not hide the others
+            # One agent's malformed answer must not hide those of the others.
+            with suppress(msgspec.ValidationError):
                 measured[id] = msgspec.convert(answer, AgentUse)
         return measured
 
     def has_logins(self) -> bool:
-        """Whether it checks a login itself before it passes a request on to an agent. An ACL may hide that."""
+        """Check whether the master has the flag `logins`, and so verifies users itself before it forwards to an agent.
+
+        The result is also False if an ACL hides the master's flags.
+        """
         return "logins" in (self._optional("/flags") or {}).get("flags", {})
 
     def forwards_to_agents(self) -> bool:
+        """Check whether the master can forward requests to agents, which is recognized by its `/page/` routes."""
         return self._optional("/page/agents/unreachable") is not None
 
     def url_of(self, agent: Agent) -> str:
         return f"{self._masters[0].partition('://')[0]}://{agent.endpoint}"
 
     def agent_url(self, id: str) -> str:
-        """Raises MesosctlError if the agent is not registered."""
+        """Return the URL of the agent with this id. Raises MesosctlError if it is not registered."""
         for agent in self.agents():
             if agent.id == id:
                 return self.url_of(agent)
         raise MesosctlError(f"the agent {id} is not registered", fix="mesosctl nodes shows its state")
 
     def frameworks(self, agent: Agent) -> dict[str, str]:
-        """Ids and names of the frameworks with tasks on an agent.
+        """Return the names of the frameworks that have tasks on an agent, by framework id.
 
-        The master is asked, because the agent of a host that needs repair may not respond.
+        This asks the master, because the agent of a host that needs repair may not respond.
         """
         return self.frameworks_by_agent().get(agent.id, {})
 
     def frameworks_by_agent(self) -> dict[str, dict[str, str]]:
+        """Return, for each agent id, the names by id of the frameworks that have tasks there."""
         by_agent: dict[str, dict[str, str]] = {}
         for framework in self._get("/frameworks").get("frameworks") or ():
             for task in framework.get("tasks") or ():
@@ -194,12 +218,12 @@ class Master:
         return by_agent
 
     def connected_frameworks(self) -> set[str]:
-        """The ids of the frameworks whose scheduler is subscribed."""
+        """Return the ids of the frameworks whose scheduler is subscribed."""
         frameworks = self._get("/frameworks").get("frameworks") or ()
         return {framework["id"] for framework in frameworks if framework.get("connected")}
 
     def strangers(self) -> list[str]:
-        """Names of the frameworks that are connected and have shown no credential."""
+        """Return the names of the active frameworks that have no principal."""
         frameworks = self._get("/frameworks").get("frameworks") or ()
         return sorted(
             str(framework.get("name"))
@@ -214,7 +238,7 @@ class Master:
         self._call("REACTIVATE_AGENT", agent)
 
     def drain(self, agent: Agent) -> None:
-        """Kill the tasks that are left, each with its own grace period, and keep the agent out of offers."""
+        """Kill the agent's remaining tasks, each with its own grace period, and stop offering its resources."""
         self._call("DRAIN_AGENT", agent)
 
     def mark_gone(self, host: Host) -> bool:
@@ -231,7 +255,7 @@ class Master:
         return bool(agents)
 
     def tear_down(self, framework_id: str) -> None:
-        """End a framework and all its tasks. Its reservations and volumes stay."""
+        """Remove a framework and kill all its tasks. Its reservations and volumes are kept."""
         call = {"type": "TEARDOWN", "teardown": {"framework_id": {"value": framework_id}}}
         _accepted(self._ask("POST", "/api/v1", call), "TEARDOWN")
 
@@ -243,17 +267,25 @@ class Master:
         return document if isinstance(document, dict) else {}
 
     def _optional(self, path: str) -> Any:
-        """The JSON of a route that not every master has or shows; otherwise None."""
+        """Return the JSON of a route, or None if this master does not have it or does not show it to this user."""
         answer = self._ask("GET", path)
         return answer.json if answer.status == 200 else None
 
     def leader(self) -> HttpServer:
-        """A new client of the leader. Only the known masters are tried: a redirect could lead the login anywhere."""
+        """Find the leader, and return a new connection to it.
+
+        Only the known masters are tried. Redirects are not followed, because they could send the credentials anywhere.
+        """
+        # This cheap request moves the leader to the front of the list.
         self._ask("GET", "/slaves?slave_id=none")
         return self._connect(self._masters[0])
 
     def _ask(self, method: str, path: str, body: object = None) -> HttpAnswer:
-        """The leader's answer. Sending a call twice does no harm: each one declares a state."""
+        """Send a request to each master in turn, and return the response of the one that leads.
+
+        While some masters respond but none leads, keep trying for `ELECTION_SECONDS`. A call may thus arrive twice.
+        That does no harm, because each call only declares a desired state.
+        """
         end = time.monotonic() + ELECTION_SECONDS
         while True:
             failures = []
@@ -266,9 +298,12 @@ class Master:
                     continue
                 finally:
                     server.close()
+
                 if answer.status not in NOT_LEADING:
+                    # Try this master first from now on.
                     self._masters.sort(key=url.__ne__)
                     return answer
+
             if failures and len(failures) == len(self._masters):
                 raise MesosctlError(
                     f"no master responds: {failures[0].where}: {failures[0].what}",
@@ -280,6 +315,7 @@ class Master:
 
 
 def _accepted(answer: HttpAnswer, request: str, fix: str = _NO_SECRETS) -> HttpAnswer:
+    """Return the response, or raise MesosctlError if its status is 300 or higher. `fix` is the advice for a 401."""
     if answer.status < 300:
         return answer
     said = answer.body.decode(errors="replace").strip() or f"status {answer.status}"
@@ -287,7 +323,8 @@ def _accepted(answer: HttpAnswer, request: str, fix: str = _NO_SECRETS) -> HttpA
 
 
 def agent_of(host: Host, agents: Sequence[Agent]) -> Agent | None:
-    # A host whose agent got a new id is listed twice for a while.
+    """Return the agent that runs on a host, or None."""
+    # A host whose agent got a new id is listed twice for a while, so prefer the connected agent.
     return max((agent for agent in agents if is_of(agent, host)), key=lambda agent: agent.connected, default=None)
 
 
@@ -297,12 +334,14 @@ def is_of(agent: Agent, host: Host) -> bool:
 
 
 def agent_from(view: Json) -> Agent:
+    """Convert an agent's JSON from the master's `/slaves` to an `Agent`."""
     attributes = {
         name: value if isinstance(value, str) else f"{value:.15g}"
         for name, value in (view.get("attributes") or {}).items()
     }
     domain = (view.get("domain") or {}).get("fault_domain") or {}
     total, used = view.get("resources") or {}, view.get("used_resources") or {}
+
     return Agent(
         id=str(view.get("id", "")),
         hostname=str(view.get("hostname", "")),
@@ -318,12 +357,14 @@ def agent_from(view: Json) -> Agent:
 
 
 def _held(view: Json) -> list[Json]:
+    """Return the JSON of an agent's resources that are in use or outlast tasks, for `Agent.held`."""
     reserved = (resource for of_role in (view.get("reserved_resources_full") or {}).values() for resource in of_role)
     used = (resource for resource in view.get("used_resources_full") or () if not _outlasts_tasks(resource))
     return [{**resource, "role": _static_role(resource)} for resource in (*filter(_outlasts_tasks, reserved), *used)]
 
 
 def _outlasts_tasks(resource: Json) -> bool:
+    """Check whether a resource is reserved dynamically or is a persistent volume, and so stays taken without a task."""
     is_dynamic = any(reservation.get("type") == "DYNAMIC" for reservation in resource.get("reservations", ()))
     return is_dynamic or "persistence" in resource.get("disk", ())
 
@@ -334,9 +375,11 @@ def _static_role(resource: Json) -> str:
 
 
 def _task(framework: Json, task: Json) -> MasterTask:
+    """Convert a task's JSON from the master's `/frameworks` to a `MasterTask`."""
     statuses = task.get("statuses") or [{}]
     containers = ((status.get("container_status") or {}).get("container_id") or {} for status in statuses)
     resources = task.get("resources") or {}
+
     return MasterTask(
         id=task["id"],
         name=task.get("name", ""),

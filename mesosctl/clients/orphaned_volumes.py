@@ -1,7 +1,7 @@
-"""Volumes that Marathon reserved under a framework id that it no longer has.
+"""Finds orphaned persistent volumes, which Marathon reserved under a Mesos framework id that it no longer has.
 
-It gets a new id when its framework is torn down or times out, or when ZooKeeper has lost its data. The volumes stay on
-their agents with their data, but Marathon only uses reservations that carry its present id.
+Marathon gets a new id when its framework is torn down or times out, or when ZooKeeper has lost its data. The volumes
+stay on their agents with their data, but Marathon uses only reservations that carry its current id.
 """
 
 from __future__ import annotations
@@ -14,14 +14,15 @@ from mesosctl.errors import MesosctlError
 
 
 def orphaned(apis: ClusterApis, volumes: Iterable[Volume]) -> set[str]:
-    """Return the persistence ids of those that are orphaned. Raises MesosctlError if that cannot be known."""
+    """Return the persistence ids of the orphaned volumes among these. Raises MesosctlError if that cannot be known."""
     reserved = [volume for volume in volumes if volume.app and volume.framework_id]
     present = _present_id(apis) if reserved else None
     foreign = [volume for volume in reserved if volume.framework_id != present]
     if not foreign:
         return set()
 
-    connected = apis.master().connected_frameworks()  # a second Marathon may share the cluster
+    # A volume is not orphaned if its framework is connected, because a second Marathon may share the cluster.
+    connected = apis.master().connected_frameworks()
     ids = {volume.id for volume in foreign if volume.framework_id not in connected}
     if ids and present is None:
         raise MesosctlError("Marathon does not tell its framework id", fix="mesosctl doctor says why")
@@ -29,6 +30,7 @@ def orphaned(apis: ClusterApis, volumes: Iterable[Volume]) -> set[str]:
 
 
 def _present_id(apis: ClusterApis) -> str | None:
+    """Return Marathon's current framework id, or None if it has none or does not respond."""
     try:
         return apis.marathon.framework_id()
     except MesosctlError:

@@ -1,4 +1,8 @@
-"""Where Marathon could place an instance, as far as constraints and the master's totals tell."""
+"""Predicts on which agents Marathon could place an instance of an app or a pod.
+
+Commands use this before they stop or move instances, and to explain why one does not start. The prediction considers
+only the app's placement constraints and the scalar resources that the Mesos master reports for each agent.
+"""
 
 from __future__ import annotations
 
@@ -13,13 +17,17 @@ from mesosctl.shared.marathon_model import Constraint, allows
 
 RESOURCE_WORDS = {"cpus": "CPUs", "mem": "memory", "disk": "disk", "gpus": "GPUs"}
 ROUNDING = 0.0005
-"""Mesos counts resources to three decimal places."""
+"""The tolerance for comparing amounts, because Mesos counts resources to three decimal places."""
 
 
 def allowed_agents(
     app: AppState, candidates: Sequence[Agent], placed: Sequence[Agent]
 ) -> tuple[Sequence[Agent], list[str]]:
-    """The candidates that may run one more instance, and the constraints that rule out the others."""
+    """Return the candidates on which the constraints allow one more instance, and the constraints that ruled out
+    others.
+
+    `placed` has the agent of each existing instance. The constraints are returned as text, such as `hostname UNIQUE`.
+    """
     allowed, rules = candidates, []
     for constraint in requirements.constraints(app.spec):
         values = [agent.value_of(constraint.fieldName) for agent in placed]
@@ -31,20 +39,23 @@ def allowed_agents(
 
 
 def _allows(constraint: Constraint, here: str | None, values: Sequence[str | None]) -> bool:
+    """Check whether a constraint allows an agent with the value `here`, if the existing instances have `values`."""
     try:
         return allows(constraint, here, values)
     except (re.error, ValueError):
-        return True  # Apache's Marathon accepts Java's regular expressions; waiting is safer than killing
+        # Apache Marathon accepts Java regular expressions that Python cannot evaluate. Assume that the agent is
+        # allowed, because waiting for a replacement is safer than killing an instance.
+        return True
 
 
 def allowed_hostnames(definition: Spec, hostnames: Iterable[str]) -> list[str]:
-    """The agents among these that the constraints on the hostname leave for a first instance."""
+    """Return those of the host names on which the host name constraints allow a first instance."""
     constraints = list(constraints_on_hostname(definition))
     return [name for name in hostnames if all(_allows(constraint, name, []) for constraint in constraints)]
 
 
 def matches(definition: Spec, agent: Agent) -> bool:
-    """Whether the constraints allow a first instance on this agent."""
+    """Check whether the constraints allow a first instance on this agent."""
     return all(
         _allows(constraint, agent.value_of(constraint.fieldName), [])
         for constraint in requirements.constraints(definition)
@@ -60,11 +71,15 @@ def constraints_on_hostname(definition: Spec) -> Iterator[Constraint]:
 
 
 def lacking(needs: Mapping[str, float], free: Mapping[str, float]) -> list[str]:
+    """Return the names, worded for messages, of the resources of which more is needed than is free."""
     return [RESOURCE_WORDS[name] for name, amount in needs.items() if amount > free.get(name, 0) + ROUNDING]
 
 
 def is_crowded_out(app: AppState, agents: Sequence[Agent]) -> bool:
-    """Whether a further instance would fit on an agent that it may run on, if it were not for the tasks there."""
+    """Check whether only other tasks keep one more instance from starting.
+
+    That is so if some allowed agents are large enough for it, but none of them has enough free resources.
+    """
     needs = requirements.reservation(app)
     placed = [agent for instance in app.active for agent in agents if instance.is_on(agent)]
     allowed, _ = allowed_agents(app, [agent for agent in agents if agent.connected], placed)

@@ -1,7 +1,7 @@
-"""What an instance of an app or a pod requires of an agent, read from its definition.
+"""Reads from the definition of a Marathon app or pod what one instance needs: resources, constraints and images.
 
-The definition is read as JSON, not by Marathon's model: a drain must also move apps that only Apache's Marathon
-accepts.
+Commands that move instances, such as the drain of a host, use this. The definition is read as plain JSON instead of
+being parsed with mesosctl's model of Marathon, because a drain must also move apps that only Apache Marathon accepts.
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ class Image:
     name: str
     is_always_pulled: bool = False
     may_have_login: bool = False
-    """Whether its task may bring a login for the registry: as a secret, or among the files that it fetches."""
+    """Whether its task may supply registry credentials, as a secret or among the files that it fetches."""
 
 
 def resources(app: AppState) -> dict[str, float]:
-    """The scalar resources of one instance, without its persistent volumes."""
+    """Return the scalar resources of one instance, without its persistent volumes."""
     parts = [app.spec]
     if is_pod(app.spec):
         parts = [app.spec.get("executorResources", {}), *(member["resources"] for member in app.spec["containers"])]
@@ -35,14 +35,14 @@ def resources(app: AppState) -> dict[str, float]:
 
 
 def reservation(app: AppState) -> dict[str, float]:
-    """The scalar resources of one instance, including its persistent volumes."""
+    """Return the scalar resources of one instance, including its persistent volumes."""
     needed = resources(app)
     needed["disk"] += sum(volume["persistent"].get("size", 0) for volume in app.volumes if volume.get("persistent"))
     return needed
 
 
 def why_pinned(app: AppState) -> str:
-    """Why a replacement cannot start while the old instance is running; "" if it can."""
+    """Return why a replacement cannot start while the old instance is running, or "" if it can."""
     if app.is_resident:
         return "it has local volumes"
     if is_pod(app.spec):
@@ -55,7 +55,7 @@ def why_pinned(app: AppState) -> str:
 
 
 def constraints(definition: Spec) -> list[Constraint]:
-    """The constraints of an app, a pod or a job's `run`, each of which has its own form for them."""
+    """Return the placement constraints of an app, a pod or a job's `run` section, each of which has its own format."""
     placement = (definition.get("scheduling") or {}).get("placement") or {}
     of_pod = placement.get("constraints") or ()
     of_job = definition.get("placement", {}).get("constraints", ())

@@ -1,4 +1,16 @@
-"""A client of Marathon's `/v2/volumes`: holds instances with persistent volumes stopped, and moves them."""
+"""A client of Marathon's `/v2/volumes`, which stops and moves instances so that mesosctl can copy their volumes.
+
+Backups, restores and moves of persistent volumes use it. Its words are:
+
+    resident       an instance of an app or a pod that has persistent volumes
+    hold           keeps a resident stopped; a hold with a *lease* ends by itself unless it is renewed
+    site, spare    the volumes that the instance uses, and a second set on another agent during a move
+    suspended      the app was scaled down, and the instance keeps its volumes without running
+    incarnation    the number of the instance's current or next task
+
+To move an instance, a caller asks for a spare (`move`), holds the instance, copies the data, and calls `switch` and
+then `finish`. The server's side is in `runtime/marathon/core/residents.py`.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +40,7 @@ from mesosctl.transport import TransportError
 Answer = TypeVar("Answer")
 
 LEASE_SECONDS = 60.0
-"""A hold ends this long after its client was killed."""
+"""The length of a hold's lease, and so the longest time that a hold outlives a client that was killed."""
 UNCHECKED_SECONDS = 5.0
 """How long a task without health checks must keep running to count as healthy."""
 POLL_SECONDS = 0.25
@@ -36,7 +48,7 @@ _RENEWALS_PER_LEASE = 6
 
 
 class ResidentsUnsupported(MarathonError):
-    """Apache's Marathon and our releases before 0.4 cannot hold or move an instance."""
+    """This Marathon cannot hold or move an instance, because it is Apache's or from mesosctl before release 0.4."""
 
 
 class ResidentTimeout(MesosctlError):
@@ -44,13 +56,14 @@ class ResidentTimeout(MesosctlError):
 
 
 class ResidentCrashing(MesosctlError):
-    """The tasks of an instance keep ending before it is healthy."""
+    """An instance keeps crashing before it becomes healthy."""
 
 
 class Residents:
-    """Instances are named by their ids. Methods raise MesosctlError.
+    """Lists, holds and moves resident instances, which are identified by their ids. Its methods raise MesosctlError.
 
-    `timeout` is in seconds, for each wait. For `patience` seconds a step is repeated while no Marathon leads.
+    `timeout` limits each wait for an instance. `patience` is how long a request is retried while no Marathon leads.
+    Both are in seconds.
     """
 
     def __init__(self, marathon: MarathonClient, timeout: float = 600.0, *, patience: float = 60.0) -> None:
@@ -59,10 +72,11 @@ class Residents:
         self._timeout = timeout
 
     def list(self) -> Sequence[Resident]:
-        """Raises ResidentsUnsupported."""
+        """Return all instances with persistent volumes. Raises ResidentsUnsupported."""
         return self._listing().instances
 
     def can_add_on_host(self) -> bool:
+        """Check whether this Marathon supports the `host` argument of `add`."""
         try:
             return self._listing().adds_on_host
         except ResidentsUnsupported:
@@ -72,6 +86,7 @@ class Residents:
         return [resident for resident in self._despite_elections(self.list) if resident.unreachable]
 
     def can_start_over(self) -> bool:
+        """Check whether this Marathon supports `start_over`."""
         return self._listing().starts_over
 
     def list_lost(self) -> Sequence[LostVolume]:
@@ -92,25 +107,26 @@ class Residents:
     # Holds.
 
     def add(self, app: str, reason: str, seconds: float | None = LEASE_SECONDS, *, host: str = "") -> Resident:
-        """A new instance that is suspended and held. It gets volumes, which the app uses when it is next scaled up.
+        """Add an instance that is suspended and held, and return it.
 
-        They are on the agent with the hostname `host`, or on any.
+        It gets volumes, which the app uses when it is next scaled up. They are on the agent with the host name `host`,
+        or on any agent if that is empty.
         """
         call = {"app": app, "reason": reason, "seconds": seconds} | ({"host": host} if host else {})
         document = self._marathon.request("POST", PATH, call)
         return decoded(document, Resident, self._marathon.url)
 
     def hold(self, instance: str, reason: str, seconds: float | None = None) -> None:
-        """Stop the instance until `release`, or for so many seconds. If it has no volumes, it gets them."""
+        """Keep the instance stopped until `release`, or for `seconds`. If it has no volumes yet, it gets them."""
         self._step(instance, "hold", {"reason": reason, "seconds": seconds})
 
     def release(self, instance: str, reason: str = "") -> None:
-        """Let the instance run again, unless it is suspended. With a `reason`, a hold for another one stays."""
+        """Let the instance run again, unless it is suspended. If `reason` is given, a hold for another reason stays."""
         with suppress(NotFound):
             self._step(instance, "release", {"reason": reason})
 
     def rename(self, instance: str, hostname: str) -> None:
-        """Set the lasting host name of a held instance's container."""
+        """Set the host name that a held instance's container keeps on every agent."""
         self._step(instance, "rename", {"hostname": hostname})
 
     def start_over(self, instance: str, host: str, reason: str) -> None:
@@ -118,33 +134,44 @@ class Residents:
         self._step(instance, "start-over", {"host": host, "reason": reason})
 
     def note_filled(self, instance: str) -> None:
-        """Tell Marathon that the instance's volumes have got saved data. Releases before 0.7 do not record that."""
+        """Tell Marathon that the instance's volumes have been filled from a backup. Releases before 0.7 ignore this."""
         with suppress(NotFound):
             self._step(instance, "filled", {})
 
     @contextmanager
     def held(self, instance: str, reason: str) -> Iterator[Resident]:
-        """Keep the instance stopped during the block. Raises at its end if a task has started in spite of that."""
+        """Keep the instance stopped during a `with` block. Raises at the end if a task has started in spite of the
+        hold.
+        """
         with self.leased(instance, reason) as resident:
             yield resident
+            # Marathon refuses this last renewal if the incarnation has changed.
             self._step(instance, "hold", _renewal(resident, reason))
 
     @contextmanager
     def leased(self, instance: str, reason: str) -> Iterator[Resident]:
-        """The same for a block that ends with `switch`, which makes that check itself."""
+        """Stop the instance, yield it, and renew its hold until the `with` block ends. Then release the hold.
+
+        Unlike `keep_stopped`, this does not check that no task has started in the meantime. Use it for a block that
+        ends with `switch`, which makes that check itself.
+        """
         try:
             resident = self.wait(instance, _is_stopped, "stopped", lambda: self.hold(instance, reason, LEASE_SECONDS))
             with self._renewing(resident, reason):
                 yield resident
         except BaseException:
-            with suppress(MesosctlError):  # the lease will end it
+            # Try only once. If that fails, the hold ends when its lease expires.
+            with suppress(MesosctlError):
                 Residents(self._marathon, patience=0).release(instance, reason)
             raise
         self.release(instance, reason)
 
     @contextmanager
     def _renewing(self, resident: Resident, reason: str) -> Iterator[None]:
-        """The thread has its own connections, because the block may talk to Marathon too."""
+        """Renew a hold's lease in a thread during a `with` block.
+
+        The thread has its own connections, because the block may talk to Marathon too.
+        """
         ended, marathon = threading.Event(), self._marathon.duplicate()
 
         def renew() -> None:
@@ -164,34 +191,36 @@ class Residents:
     # Moves.
 
     def move(self, instance: str, host: str = "") -> None:
-        """Ask for spare volumes on the agent with this hostname, or on any other than the present one."""
+        """Ask for spare volumes on the agent with the host name `host`, or on any other agent if that is empty."""
         self._step(instance, "move", {"host": host})
 
     def switch(self, stopped: Resident) -> None:
-        """Start on the spare volumes. `stopped` is the instance as it was when they were filled."""
+        """Start the instance on its spare volumes. `stopped` is the instance as it was when the data was copied."""
         assert stopped.spare
         self._step(stopped.id, "switch", {"incarnation": stopped.incarnation, "agentId": stopped.spare.agent_id})
 
     def finish(self, instance: str) -> None:
-        """Release the volumes that the instance has left."""
+        """Finish a move by releasing the volumes that the instance has left."""
         self._step(instance, "finish", {})
 
     def cancel(self, instance: str) -> None:
-        """Stay on the old volumes. Marathon refuses once a process may have started on the copy."""
+        """Cancel a move and stay on the old volumes. Marathon refuses once a process may have started on the copy."""
         self._step(instance, "cancel", {})
 
     def give_up(self, instance: str, host: str) -> None:
-        """Stop counting on the volumes on the agent with this hostname. Without others, the app gets empty ones."""
+        """Give up the instance's volumes on the agent with this host name. If it has no others, the app gets empty
+        ones.
+        """
         with suppress(NotFound):
             self._step(instance, "give-up", {"host": host})
 
     # Waiting.
 
     def wait_ready(self, instance: str, *, with_readiness_checks: bool = False) -> Resident:
-        """Wait until the instance is healthy or suspended, or has failed to launch on a copy.
+        """Wait until the instance is healthy, is suspended, or has failed to launch on copied volumes, and return it.
 
-        Raises ResidentCrashing after as many crashes as fail a release. Those before this wait do not count, because
-        the app may have been repaired since.
+        Raises ResidentCrashing once it has crashed `CRASHES` times, the number that also fails a deployment. Crashes
+        before this wait do not count, because the app may have been repaired since.
         """
         first_incarnation = self.get(instance).incarnation
         ready_since: dict[int, float] = {}
@@ -211,7 +240,10 @@ class Residents:
     def wait(
         self, instance: str, holds: Callable[[Resident], bool], state: str, renew: Callable[[], None] = lambda: None
     ) -> Resident:
-        """The instance as soon as something `holds` for it, which `state` names. Raises ResidentTimeout."""
+        """Poll the instance until `holds` is true for it, and return it. Raises ResidentTimeout.
+
+        `state` describes the awaited state for the error message. `renew` is called before each poll.
+        """
         app = ""
 
         def resident_if_it_holds() -> Resident | None:
@@ -227,6 +259,7 @@ class Residents:
         raise ResidentTimeout(what, fix=f"`mesosctl app show {app}` says why")
 
     def get(self, instance: str) -> Resident:
+        """Return the instance with this id. Raises NotFound if it no longer exists."""
         residents = self._despite_elections(self.list)
         resident = next((resident for resident in residents if resident.id == instance), None)
         if resident is None:
@@ -234,13 +267,17 @@ class Residents:
         return resident
 
     def _step(self, instance: str, name: str, call: dict[str, Any]) -> None:
+        """Ask Marathon for one step on an instance, such as `hold` or `switch`."""
         try:
             self._despite_elections(lambda: self._marathon.request("POST", _step_path(instance, name), call))
         except Exists as conflict:
             raise MarathonError(conflict.what, where=conflict.where, fix="run this again once that is over") from None
 
     def _despite_elections(self, request: Callable[[], Answer]) -> Answer:
-        """All steps can be repeated, so it does not matter whether an earlier attempt has arrived."""
+        """Call `request`, and retry it while no Marathon responds or leads.
+
+        Every step can be repeated safely, so it does not matter whether an earlier attempt has arrived.
+        """
         return retry(request, on=(TransportError, Unavailable), timeout=self._patience, interval=POLL_SECONDS)
 
 
@@ -251,15 +288,19 @@ def select_bound_to(residents: Sequence[Resident], hostnames: Collection[str]) -
 
 
 def _can_return(resident: Resident) -> bool:
-    """Whether it has switched to a copy, and its original is still up to date."""
+    """Check whether the instance has switched to a copy but never run there, so that its original is still up to
+    date.
+    """
     return resident.awaits_first_start and resident.stopped
 
 
 def _is_stopped(resident: Resident) -> bool:
+    """Check whether the instance has no task, and its volumes exist."""
     return resident.stopped and resident.site is not None
 
 
 def _renewal(resident: Resident, reason: str) -> dict[str, Any]:
+    """Return the body of a request that renews a hold."""
     return {"reason": reason, "seconds": LEASE_SECONDS, "incarnation": resident.incarnation}
 
 

@@ -1,7 +1,8 @@
-"""Reads files in the sandboxes of instances, from the agents and through Mesos' operator API.
+"""Reads log files from the sandboxes of Marathon's instances, directly from the Mesos agents.
 
-The master knows the agent's address, and the agent's `/state` the path of the sandbox. Files are read with READ_FILE of
-the v1 API, which counts bytes; `/files/read` answers with text, in which invalid bytes would shift the offset.
+A *sandbox* is a task's working directory on its agent. The master knows the agent's address, and the agent's `/state`
+has the path of the sandbox. Files are read with the operator API's READ_FILE call, which counts bytes. The older
+`/files/read` is not used because it returns text, in which invalid bytes would shift the offset.
 """
 
 from __future__ import annotations
@@ -31,10 +32,10 @@ class SandboxError(MesosctlError):
 
 
 class Agents:
-    """The agents of a cluster, by id."""
+    """Finds the agents on which instances run, and keeps one connection to each."""
 
     def __init__(self, connect: Connect, masters: Sequence[str], *, agent_port: int = AGENT_PORT) -> None:
-        """`masters`: addresses of possible leaders. `agent_port` is used if none of them responds."""
+        """`masters` are the URLs of all possible leaders. `agent_port` is assumed if none of them knows an agent."""
         self._connect = connect
         self._masters = masters
         self._agent_port = agent_port
@@ -42,7 +43,7 @@ class Agents:
         self._servers: dict[str, HttpServer] = {}
 
     def of(self, instance: Instance) -> HttpServer:
-        """The agent that an instance runs on."""
+        """Return the connection to the agent on which an instance runs."""
         if instance.agent not in self._urls:
             self._urls |= self._known()
         url = self._urls.setdefault(instance.agent, f"http://{bracketed(instance.host)}:{self._agent_port}")
@@ -51,7 +52,7 @@ class Agents:
         return self._servers[url]
 
     def _known(self) -> dict[str, str]:
-        """The agents' addresses by their ids, from the leading master. Empty if it does not respond."""
+        """Return the agents' URLs by agent id, from the leading master. The result is empty if no master answers."""
         for url in self._masters:
             try:
                 server = self._connect(url)
@@ -66,6 +67,7 @@ class Agents:
 
 
 def _slaves(answer: HttpAnswer) -> Iterator[Json]:
+    """Yield the well-formed entries of a response from the master's `/slaves`."""
     document = answer.json
     for agent in document.get("slaves") or () if isinstance(document, dict) else ():
         if isinstance(agent, dict) and isinstance(agent.get("id"), str) and isinstance(agent.get("pid"), str):
@@ -73,7 +75,7 @@ def _slaves(answer: HttpAnswer) -> Iterator[Json]:
 
 
 class Tail:
-    """The end of a file in an instance's sandbox, and what is appended to it."""
+    """Reads the end of a file in an instance's sandbox, and then the lines that are appended to it, like `tail -f`."""
 
     def __init__(self, server: HttpServer, instance: Instance, name: str) -> None:
         """`name` is the file's path in the sandbox."""
@@ -86,20 +88,23 @@ class Tail:
         self._rest = ""
 
     def last(self, lines: int) -> list[str]:
-        """The last lines of the file. Raises SandboxError, TransportError."""
+        """Return the last `lines` complete lines of the file. Raises SandboxError or TransportError."""
         self._path = f"{self._sandbox()}/{self._name}"
         size, _ = self._read(0, 0)
+
+        # Read backwards, a chunk at a time, until there are enough lines.
         data = b""
         start = size
         while start > 0 and data.count(b"\n") <= lines:
             start = max(start - CHUNK, 0)
             data = self._all(start, min(start + CHUNK, size)) + data
+
         self._offset = start + len(data)
         last_lines = self._lines(data)
         return last_lines[-lines:] if lines else []
 
     def more(self) -> list[str]:
-        """Complete lines since the last call. Raises SandboxError, TransportError."""
+        """Return the complete lines that were added since the last call. Raises SandboxError or TransportError."""
         if not self._path:
             self._path = f"{self._sandbox()}/{self._name}"
         lines: list[str] = []
@@ -114,16 +119,18 @@ class Tail:
             lines += self._lines(data)
 
     def end(self) -> list[str]:
-        """The incomplete last line."""
+        """Return the incomplete last line in a list, which is empty if there is no such line."""
         rest = self._rest + self._decoder.decode(b"", final=True)
         self._rest = ""
         return [rest] if rest else []
 
     def _lines(self, data: bytes) -> list[str]:
+        """Decode more data and return the lines that it completes. An incomplete line is kept for the next call."""
         *lines, self._rest = (self._rest + self._decoder.decode(data)).split("\n")
         return lines
 
     def _all(self, start: int, end: int) -> bytes:
+        """Return the bytes from `start` to `end`, with as many requests as that takes."""
         data = b""
         while start + len(data) < end:
             _, piece = self._read(start + len(data), end - start - len(data))
@@ -133,7 +140,9 @@ class Tail:
         return data
 
     def _read(self, offset: int, length: int) -> tuple[int, bytes]:
-        """The file's size, and bytes from `offset`. A file that does not exist yet is empty."""
+        """Return the file's size, and up to `length` bytes from `offset`. A file that does not exist yet counts as
+        empty.
+        """
         call = {"type": "READ_FILE", "read_file": {"path": self._path, "offset": offset, "length": length}}
         answer = self._server.request("POST", "/api/v1", call)
         if answer.status == 404:
@@ -142,6 +151,7 @@ class Tail:
         return int(content.get("size", 0)), base64.b64decode(content.get("data") or "")
 
     def _sandbox(self) -> str:
+        """Return the path of the instance's sandbox from the agent's `/state`. Raises SandboxError if there is none."""
         state = self._object(self._server.get("/state"))
         frameworks = [*(state.get("frameworks") or ()), *(state.get("completed_frameworks") or ())]
         for framework in frameworks:
@@ -152,6 +162,7 @@ class Tail:
         raise SandboxError(f"has no sandbox for {self.instance.task}; it may have been deleted", where=self._server.url)
 
     def _object(self, answer: HttpAnswer) -> Json:
+        """Return the JSON object in an agent's response. Raises SandboxError if it is a refusal or anything else."""
         if answer.status in (401, 403):
             raise SandboxError(
                 f"does not show its files (status {answer.status})",
@@ -160,6 +171,7 @@ class Tail:
             )
         if answer.status == 400 and (reason := answer.body[:500].decode(errors="replace").strip()):
             raise SandboxError(f"refuses to read {self._name}: {printable(reason)}", where=self._server.url)
+
         try:
             document = answer.json if answer.status == 200 else None
         except ValueError:
@@ -170,7 +182,10 @@ class Tail:
 
 
 def _directory(executor: Json, task: str) -> str | None:
-    """The sandbox of a task if this executor runs it. An executor with several tasks has a folder for each."""
+    """Return a task's sandbox if this executor runs the task, or else None.
+
+    An executor with several tasks has a subdirectory for each.
+    """
     directory = str(executor.get("directory") or "")
     if executor.get("id") == task:
         return directory

@@ -1,6 +1,7 @@
-"""A framework that lives as long as its connection: the master ends its tasks when the client is gone, however it ends.
+"""A minimal Mesos scheduler, with which mesosctl's health checks launch short test tasks ("probes") on agents.
 
-It speaks the v1 scheduler API of Mesos in JSON (docs/scheduler-http-api.md of Apache Mesos).
+Its framework lives only as long as its connection, so the master kills the tasks even if mesosctl crashes. It speaks
+the v1 scheduler API in JSON (docs/scheduler-http-api.md of Apache Mesos).
 """
 
 from __future__ import annotations
@@ -24,7 +25,11 @@ _NOT_LEADING = (307, 503)
 
 
 class TransientFramework:
-    """`connect` gives a new connection to a URL. Raises MesosctlError if no master accepts the framework."""
+    """A context manager that subscribes a framework with the FrameworkInfo `info`, and removes it at the end.
+
+    `connect` returns a new connection to a URL. Entering raises MesosctlError if none of the `masters` accepts the
+    framework.
+    """
 
     def __init__(self, connect: Callable[[str], HttpServer], masters: Sequence[str], info: Json) -> None:
         self._connect = connect
@@ -33,7 +38,7 @@ class TransientFramework:
         self._events: queue.SimpleQueue[Json] = queue.SimpleQueue()
         self._id: Json = {}
         self.leader = ""
-        """The URL of the master."""
+        """The URL of the master that has accepted the subscription."""
 
     def __enter__(self) -> Self:
         answer = self._subscribe()
@@ -57,7 +62,10 @@ class TransientFramework:
             self._stream.abort()
 
     def next_event(self, seconds: float) -> Json | None:
-        """None if none comes within that time. Raises MesosctlError once the subscription has ended."""
+        """Return the next event, or None if none arrives within `seconds`.
+
+        Raises MesosctlError once the subscription has ended.
+        """
         try:
             event = self._events.get(timeout=max(seconds, 0))
         except queue.Empty:
@@ -67,7 +75,10 @@ class TransientFramework:
         return event
 
     def call(self, kind: str, **fields: Any) -> None:
-        """May be used by several threads. Raises MesosctlError."""
+        """Send a call of the type `kind` with these fields. Raises MesosctlError if it fails.
+
+        Several threads may do this at once.
+        """
         body = {"framework_id": self._id, "type": kind, **({kind.lower(): fields} if fields else {})}
         server = self._connect(self.leader)
         try:
@@ -78,6 +89,9 @@ class TransientFramework:
             raise MesosctlError(f"the master refuses {kind}: {answer.body.decode(errors='replace').strip()}")
 
     def _subscribe(self) -> http.client.HTTPResponse:
+        """Send SUBSCRIBE to each master until the leader accepts it, and return the response, which streams the
+        events.
+        """
         failure = MesosctlError("no master leads")
         for url in self._masters:
             self._stream = self._connect(url)
@@ -86,9 +100,11 @@ class TransientFramework:
             except TransportError as error:
                 failure = error
                 continue
+
             if answer.status == 200:
                 self.leader = url
                 return answer
+
             answer.close()
             self._stream.close()
             if answer.status not in _NOT_LEADING:
@@ -96,7 +112,10 @@ class TransientFramework:
         raise failure
 
     def _read(self, answer: http.client.HTTPResponse) -> None:
-        """Each record is its length, a line break, and an event."""
+        """Queue the events of the response until it ends, and then queue an error. This runs in its own thread.
+
+        Each record consists of its length, a line break, and the event's JSON.
+        """
         with suppress(OSError, ValueError, http.client.HTTPException), answer:
             while length := answer.readline().strip():
                 self._events.put(json.loads(answer.read(int(length))))

@@ -1,4 +1,7 @@
-"""A client of the secrets in the bundled Marathon."""
+"""A client of the secrets API of mesosctl's own Marathon. Apache Marathon has no such API.
+
+A *secret* is a named value, such as a password, that Marathon stores and passes to the apps that refer to it.
+"""
 
 from __future__ import annotations
 
@@ -16,13 +19,13 @@ Answer = TypeVar("Answer")
 
 
 class SecretClient:
-    """Raises what `MarathonClient` raises."""
+    """Lists, sets, rolls back and removes secrets. Its methods raise the errors of `MarathonClient`."""
 
     def __init__(self, marathon: MarathonClient) -> None:
         self._marathon = marathon
 
     def secrets(self) -> dict[str, SecretStatus]:
-        """The secrets that the login may use, by name."""
+        """Return the status of each secret that the user may use, by name."""
         try:
             answer = self._marathon.request("GET", PATH)
         except NotFound:
@@ -34,7 +37,10 @@ class SecretClient:
         return self._put(name, SecretUpdate(base64=value), force=force)
 
     def roll_back(self, secret: SecretStatus) -> SecretStatus:
-        """Return to the previous value. May be repeated. Raises Exists if the secret has been set again meanwhile."""
+        """Restore the secret's previous value. Raises Exists if the secret has been set again since `secret` was read.
+
+        Repeating the call is harmless.
+        """
         return self._put(secret.name, SecretUpdate(rollback=secret.changed_at), force=False)
 
     def remove(self, name: str, *, force: bool = False) -> None:
