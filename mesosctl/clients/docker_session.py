@@ -67,10 +67,10 @@ class DockerSession:
         # The response to this request does not end. After its headers, the connection carries the command's streams.
         self._pipe = self._transport.connect(self._host).pipe(self._dial)
         self._pipe.write(_request("POST", f"/exec/{self._id}/start", terminal))
-        answer = b""
-        while _END_OF_HEAD not in answer and (piece := self._pipe.read()):
-            answer += piece
-        self._unread = self._body(answer, self._pipe.errors)
+        response = b""
+        while _END_OF_HEAD not in response and (piece := self._pipe.read()):
+            response += piece
+        self._unread = self._body(response, self._pipe.errors)
 
         if size:
             # Docker before version 23 ignores ConsoleSize.
@@ -123,24 +123,24 @@ class DockerSession:
 
         With a terminal, the output is one raw stream. Without one, it consists of frames that each begin with `_FRAME`.
         """
-        rest, piece = b"", self._unread or self._pipe.read()
+        buffered, piece = b"", self._unread or self._pipe.read()
         while piece:
             if self._has_terminal:
                 yield False, piece
             else:
-                rest += piece
-            while len(rest) >= _FRAME.size:
-                stream, length = _FRAME.unpack_from(rest)
-                if len(rest) < (end := _FRAME.size + length):
+                buffered += piece
+            while len(buffered) >= _FRAME.size:
+                stream, length = _FRAME.unpack_from(buffered)
+                if len(buffered) < (end := _FRAME.size + length):
                     break
-                yield stream == _STDERR, rest[_FRAME.size : end]
-                rest = rest[end:]
+                yield stream == _STDERR, buffered[_FRAME.size : end]
+                buffered = buffered[end:]
             piece = self._pipe.read()
 
-    def _start_failure(self, said: str) -> MesosctlError:
+    def _start_failure(self, report: str) -> MesosctlError:
         """Return the error for the engine's report that the command could not start."""
-        reason = next((reason for words, reason in _CANNOT_RUN.items() if words in said), None)
-        return CannotRunError(self._program, reason) if reason else SessionError(said, where=self._host.name)
+        reason = next((reason for phrase, reason in _CANNOT_RUN.items() if phrase in report), None)
+        return CannotRunError(self._program, reason) if reason else SessionError(report, where=self._host.name)
 
     def _has_ended(self) -> bool:
         """Check whether the command has exited, and remember its exit code."""
@@ -184,11 +184,11 @@ class DockerSession:
         if head.partition(b" ")[2].startswith(b"2"):
             return body
 
-        said = body.decode(errors="replace").strip() or errors.strip() or "it gave no answer"
+        message = body.decode(errors="replace").strip() or errors.strip() or "it gave no answer"
         with suppress(ValueError, KeyError):
-            said = json.loads(said)["message"]
+            message = json.loads(message)["message"]
         raise SessionError(
-            f"Docker: {said}", where=self._host.name, fix="`mesosctl doctor` checks the engine and the app"
+            f"Docker: {message}", where=self._host.name, fix="`mesosctl doctor` checks the engine and the app"
         )
 
 

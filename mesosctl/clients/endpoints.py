@@ -59,9 +59,9 @@ def advice(cluster: DeclaredCluster) -> dict[str, str]:
     """Return advice for connection failures that may be due to outdated data on this machine, by the failure's
     cause.
     """
-    moved = "is it running on that host? If the host has a new address, `mesosctl status` updates this machine"
-    of_addresses = {"refused": moved} if any(host.place for host in cluster.hosts) else {}
-    return of_addresses | _advice_on_security(cluster)
+    address_hint = "is it running on that host? If the host has a new address, `mesosctl status` updates this machine"
+    address_advice = {"refused": address_hint} if any(host.place for host in cluster.hosts) else {}
+    return address_advice | _advice_on_security(cluster)
 
 
 def _advice_on_security(cluster: DeclaredCluster) -> dict[str, str]:

@@ -126,6 +126,6 @@ def _details(body: dict[str, Any], sent: object) -> list[str]:
     return lines
 
 
-def _one(wrong: object) -> str:
+def _one(error: object) -> str:
     """Return the text of one validation error, which is either a string or an object with the field `error`."""
-    return str(wrong.get("error", wrong)) if isinstance(wrong, dict) else str(wrong)
+    return str(error.get("error", error)) if isinstance(error, dict) else str(error)

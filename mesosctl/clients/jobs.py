@@ -109,10 +109,10 @@ class JobClient:
         try:
             return self.marathon.request(method, path, body, query)
         except NotFound:
-            known = [job.id for job in self.jobs()]
-            if id is None or id in known:
+            job_ids = [job.id for job in self.jobs()]
+            if id is None or id in job_ids:
                 raise
-            raise NotFound(f"Job '{id}' does not exist", where=self.marathon.url, fix=_advice(id, known)) from None
+            raise NotFound(f"Job '{id}' does not exist", where=self.marathon.url, fix=_advice(id, job_ids)) from None
 
     def _decoded(self, answer: object, kind: type[Answer]) -> Answer:
         return decoded(answer, kind, self.marathon.url)

@@ -194,8 +194,8 @@ class MarathonClient:
 
     def ports(self, id: str) -> Sequence[ports.AppPort]:
         """Return the ports of an app or a pod. Apache Marathon and mesosctl's releases before 0.5 report none."""
-        listed = self._get_if_served(ports.PortList, ports.PATH, id)
-        return listed.ports if listed else ()
+        port_list = self._get_if_served(ports.PortList, ports.PATH, id)
+        return port_list.ports if port_list else ()
 
     def routes(self, id: str) -> RoutesAnswer | None:
         """Return the ingress routes of an app, or None if this Marathon does not support an ingress."""
@@ -308,8 +308,10 @@ class MarathonClient:
         """
         answer = self._ask(method, path, body, _query(flags))
         begun = decoded(self._json(answer) if answer.body else {}, _Begun, self.url)
-        listed = begun.deployments[0].id if begun.deployments else ""
-        return Deployment(begun.deployment_id or answer.headers.get("marathon-deployment-id") or listed, begun.version)
+        listed_id = begun.deployments[0].id if begun.deployments else ""
+        return Deployment(
+            begun.deployment_id or answer.headers.get("marathon-deployment-id") or listed_id, begun.version
+        )
 
     def _get(self, kind: type[Struct], path: str, query: Mapping[str, Any] | None = None) -> Struct:
         return decoded(self._json(self._ask("GET", path, query=query)), kind, self.url)
@@ -361,19 +363,19 @@ class MarathonClient:
         the connection breaks during a change, the change may have been made, so it is not sent to another server unless
         `is_repeatable` is set.
         """
-        failed: MesosctlError | None = None
+        error_to_raise: MesosctlError | None = None
         for server in list(self._servers):
             try:
                 answer = server.request(method, path, body, query=query)
             except TransportError as error:
-                failed = failed or error
+                error_to_raise = error_to_raise or error
                 if method != "GET" and not is_repeatable and error.cause == "connection-lost":
                     break
                 continue
 
             problem = failure(answer, server.url, body, has_login=server.has_login) if answer.status >= 400 else None
             if isinstance(problem, Unavailable):
-                failed = problem
+                error_to_raise = problem
                 continue
 
             self._servers.remove(server)
@@ -382,10 +384,10 @@ class MarathonClient:
                 raise problem
             return answer
 
-        assert failed is not None
-        if isinstance(failed, TransportError) and failed.cause == "refused" and len(self._servers) > 1:
-            failed.fix = "no other Marathon responds either; `mesosctl status` shows what is running"
-        raise failed
+        assert error_to_raise is not None
+        if isinstance(error_to_raise, TransportError) and error_to_raise.cause == "refused" and len(self._servers) > 1:
+            error_to_raise.fix = "no other Marathon responds either; `mesosctl status` shows what is running"
+        raise error_to_raise
 
 
 def absolute(id: str) -> str:

@@ -168,16 +168,16 @@ class Master:
 
         The result is empty if the master cannot collect usage. With `containers`, it includes that of each container.
         """
-        listed = agent_ids if len(agent_ids) <= _LISTED_AGENTS else []
-        query = urlencode({"containers": str(containers).lower(), "agent_id": listed}, doseq=True)
+        ids_in_url = agent_ids if len(agent_ids) <= _LISTED_AGENTS else []
+        query = urlencode({"containers": str(containers).lower(), "agent_id": ids_in_url}, doseq=True)
         answers = (self._optional(f"/page/agents/usage?{query}") if agent_ids else None) or {}
 
-        measured = {}
+        usage_by_agent = {}
         for id, answer in answers.items():
             # One agent's malformed answer must not hide those of the others.
             with suppress(msgspec.ValidationError):
-                measured[id] = msgspec.convert(answer, AgentUse)
-        return measured
+                usage_by_agent[id] = msgspec.convert(answer, AgentUse)
+        return usage_by_agent
 
     def has_logins(self) -> bool:
         """Check whether the master has the flag `logins`, and so verifies users itself before it forwards to an agent.
@@ -286,7 +286,7 @@ class Master:
         While some masters respond but none leads, keep trying for `ELECTION_SECONDS`. A call may thus arrive twice.
         That does no harm, because each call only declares a desired state.
         """
-        end = time.monotonic() + ELECTION_SECONDS
+        deadline = time.monotonic() + ELECTION_SECONDS
         while True:
             failures = []
             for url in self._masters:
@@ -309,7 +309,7 @@ class Master:
                     f"no master responds: {failures[0].where}: {failures[0].what}",
                     fix="if only SSH reaches the hosts, add --via-ssh; otherwise mesosctl doctor says why",
                 )
-            if not self._masters or time.monotonic() > end:
+            if not self._masters or time.monotonic() > deadline:
                 raise MesosctlError("no master leads", fix="mesosctl doctor says why")
             time.sleep(0.5)
 
@@ -318,8 +318,8 @@ def _accepted(answer: HttpAnswer, request: str, fix: str = _NO_SECRETS) -> HttpA
     """Return the response, or raise MesosctlError if its status is 300 or higher. `fix` is the advice for a 401."""
     if answer.status < 300:
         return answer
-    said = answer.body.decode(errors="replace").strip() or f"status {answer.status}"
-    raise MesosctlError(f"the master refuses {request}: {said}", fix=fix if answer.status == 401 else None)
+    reason = answer.body.decode(errors="replace").strip() or f"status {answer.status}"
+    raise MesosctlError(f"the master refuses {request}: {reason}", fix=fix if answer.status == 401 else None)
 
 
 def agent_of(host: Host, agents: Sequence[Agent]) -> Agent | None:

@@ -16,15 +16,15 @@ from mesosctl.errors import MesosctlError
 def orphaned(apis: ClusterApis, volumes: Iterable[Volume]) -> set[str]:
     """Return the persistence ids of the orphaned volumes among these. Raises MesosctlError if that cannot be known."""
     reserved = [volume for volume in volumes if volume.app and volume.framework_id]
-    present = _present_id(apis) if reserved else None
-    foreign = [volume for volume in reserved if volume.framework_id != present]
+    current_id = _present_id(apis) if reserved else None
+    foreign = [volume for volume in reserved if volume.framework_id != current_id]
     if not foreign:
         return set()
 
     # A volume is not orphaned if its framework is connected, because a second Marathon may share the cluster.
     connected = apis.master().connected_frameworks()
     ids = {volume.id for volume in foreign if volume.framework_id not in connected}
-    if ids and present is None:
+    if ids and current_id is None:
         raise MesosctlError("Marathon does not tell its framework id", fix="mesosctl doctor says why")
     return ids
 

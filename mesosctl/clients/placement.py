@@ -31,10 +31,10 @@ def allowed_agents(
     allowed, rules = candidates, []
     for constraint in requirements.constraints(app.spec):
         values = [agent.value_of(constraint.fieldName) for agent in placed]
-        left = [agent for agent in allowed if _allows(constraint, agent.value_of(constraint.fieldName), values)]
-        if len(left) < len(allowed):
+        remaining = [agent for agent in allowed if _allows(constraint, agent.value_of(constraint.fieldName), values)]
+        if len(remaining) < len(allowed):
             rules.append(" ".join(filter(None, (constraint.fieldName, constraint.operator, constraint.value))))
-        allowed = left
+        allowed = remaining
     return allowed, rules
 
 

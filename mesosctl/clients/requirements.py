@@ -57,14 +57,14 @@ def why_pinned(app: AppState) -> str:
 def constraints(definition: Spec) -> list[Constraint]:
     """Return the placement constraints of an app, a pod or a job's `run` section, each of which has its own format."""
     placement = (definition.get("scheduling") or {}).get("placement") or {}
-    of_pod = placement.get("constraints") or ()
-    of_job = definition.get("placement", {}).get("constraints", ())
-    written = (
+    pod_rules = placement.get("constraints") or ()
+    job_rules = definition.get("placement", {}).get("constraints", ())
+    rules = (
         *(definition.get("constraints") or ()),
-        *((rule["fieldName"], rule["operator"], rule.get("value")) for rule in of_pod),
-        *((rule["attribute"], rule["operator"].replace("EQ", "IS"), rule.get("value")) for rule in of_job),
+        *((rule["fieldName"], rule["operator"], rule.get("value")) for rule in pod_rules),
+        *((rule["attribute"], rule["operator"].replace("EQ", "IS"), rule.get("value")) for rule in job_rules),
     )
-    return [Constraint(*words) for words in written]
+    return [Constraint(*parts) for parts in rules]
 
 
 def images(app: AppState) -> list[Image]:
